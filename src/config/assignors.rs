@@ -40,16 +40,21 @@ impl Config {
         if name == BALANCED && !self.has_custom_balanced { HIGHLY_AVAILABLE } else { name }
     }
 
-    /// Whether streams groups may use the assignor, under any of its names.
-    pub(super) fn lists_assignor(&self, name: &str) -> bool {
-        self.streams_assignors().any(|listed| self.resolve_assignor(listed) == self.resolve_assignor(name))
+    /// Returns the assignors that streams groups may select. Unless the broker has been given a list, all built-in ones
+    /// are among them. The default list is Kafka's, so that `DescribeConfigs` reports what Kafka does.
+    pub(super) fn available_assignors(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = self.streams_assignors().map(String::as_str).collect();
+        if self.explicit_text("group.streams.assignors").is_none() && !names.contains(&HIGHLY_AVAILABLE) {
+            names.push(HIGHLY_AVAILABLE);
+        }
+        names
     }
 
-    /// Whether the KIP-1071 draft's group setting may select the assignor although it is not listed. The draft has no
-    /// list, so the built-in assignors are available unless the broker has been given one.
-    pub(super) fn draft_allows_assignor(&self, name: &str) -> bool {
-        let is_built_in = [STICKY, HIGHLY_AVAILABLE].contains(&self.resolve_assignor(name));
-        is_built_in && self.explicit_text("group.streams.assignors").is_none()
+    /// Whether streams groups may select the assignor, under any of its names.
+    pub(super) fn has_assignor(&self, name: &str) -> bool {
+        self.available_assignors()
+            .iter()
+            .any(|available| self.resolve_assignor(available) == self.resolve_assignor(name))
     }
 }
 

@@ -393,8 +393,8 @@ config_table! {
         /// Maximum assignment interval that a streams group may configure, in milliseconds.
         group_streams_max_assignment_interval_ms: i32 = "group.streams.max.assignment.interval.ms", "15000", Bounds::AtLeast(0), fixed;
         /// Assignors available to streams groups. The first is the default, unless `group.streams.assignor` is set.
-        /// `sticky` and `highly_available` (or `balanced`) are built in, and an application that embeds the broker can
-        /// register its own.
+        /// `sticky` and `highly_available` (or `balanced`) are built in, and both are available while this is not set.
+        /// An application that embeds the broker can register its own.
         group_streams_assignors: Vec<String> = "group.streams.assignors", "sticky", Bounds::NotEmpty, fixed;
         /// The default assignor of all streams groups, in place of the first entry of `group.streams.assignors`. It
         /// does not have to be listed there. This setting's name comes from the KIP-1071 draft.

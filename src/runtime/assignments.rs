@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::{Handle, Input};
-use crate::state::coordinator::{self, Assignment, AssignmentTask, Assignors, GroupSpec};
+use crate::state::coordinator::{self, AssignmentTask, Assignors, Plan};
 use crate::types::GroupId;
 
 /// Maximum number of assignments waiting for a thread.
@@ -25,7 +25,7 @@ pub(super) const QUEUED_MAX: usize = 64;
 /// Maximum number of threads per assignor.
 const THREADS_MAX: usize = 16;
 
-type Outcome = Result<Assignment, String>;
+type Outcome = Result<Plan, String>;
 
 /// Runs until `stop` is cancelled or the runtime has stopped.
 pub(super) async fn run(
@@ -71,8 +71,8 @@ struct Computation {
 impl AssignorRunner {
     /// Starts a computation. The future resolves to the input that reports the result, or a timeout.
     fn start(&mut self, task: AssignmentTask) -> impl Future<Output = coordinator::Input> + use<> {
-        let AssignmentTask { group, epoch, assignor, spec } = task;
-        let spawn_result = self.start_thread(&group, &assignor, spec);
+        let (group, epoch, assignor) = (task.group.clone(), task.epoch, task.assignor.clone());
+        let spawn_result = self.start_thread(task);
         let timeout = self.timeout;
         async move {
             let outcome = match spawn_result {
@@ -86,29 +86,24 @@ impl AssignorRunner {
         }
     }
 
-    fn start_thread(
-        &mut self,
-        group: &GroupId,
-        name: &str,
-        spec: GroupSpec,
-    ) -> Result<oneshot::Receiver<Outcome>, String> {
+    fn start_thread(&mut self, task: AssignmentTask) -> Result<oneshot::Receiver<Outcome>, String> {
+        let AssignmentTask { group, assignor, input, .. } = task;
         self.running.retain(|_, computation| computation.token.strong_count() > 0);
-        if self.running.contains_key(group) {
+        if self.running.contains_key(&group) {
             return Err("its previous call for this group has not returned".to_owned());
         }
-        let threads = self.running.values().filter(|computation| computation.assignor == name).count();
+        let threads = self.running.values().filter(|computation| computation.assignor == assignor).count();
         if threads >= THREADS_MAX {
             return Err(format!("it is busy with {THREADS_MAX} other groups"));
         }
 
         let assignors = self.assignors.clone();
-        let assignor = name.to_owned();
         let (sender, receiver) = oneshot::channel();
         let token = Arc::new(());
-        self.running.insert(group.clone(), Computation { assignor: assignor.clone(), token: Arc::downgrade(&token) });
+        self.running.insert(group, Computation { assignor: assignor.clone(), token: Arc::downgrade(&token) });
 
         let work = move || {
-            let outcome = catch_unwind(AssertUnwindSafe(|| assignors.assign(&assignor, &spec)));
+            let outcome = catch_unwind(AssertUnwindSafe(|| assignors.plan(&assignor, &input.into_spec())));
             drop(token);
             let outcome = outcome.unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_message(&*panic))));
             // After a timeout the receiver has been dropped.

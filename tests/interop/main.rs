@@ -28,6 +28,7 @@ mod ports;
 mod python_streams;
 mod registry;
 mod reset;
+mod scale_out;
 mod share_groups;
 mod streams;
 mod toolchains;

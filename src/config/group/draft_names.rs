@@ -5,8 +5,6 @@
 
 use super::GroupConfig;
 
-pub(super) const DRAFT_ASSIGNOR: &str = "group.streams.assignor";
-
 /// Pairs of the draft's name and the released name.
 const NAMES: [(&str, &str); 7] = [
     ("group.streams.session.timeout.ms", "streams.session.timeout.ms"),
@@ -15,7 +13,7 @@ const NAMES: [(&str, &str); 7] = [
     ("group.streams.max.warmup.replicas", "streams.num.warmup.replicas"),
     ("group.streams.num.standby.replicas", "streams.num.standby.replicas"),
     ("group.streams.task.offset.interval.ms", "streams.task.offset.interval.ms"),
-    (DRAFT_ASSIGNOR, "streams.assignor.name"),
+    ("group.streams.assignor", "streams.assignor.name"),
 ];
 
 impl GroupConfig {

@@ -7,7 +7,6 @@ mod topology_updates;
 
 use std::collections::BTreeMap;
 
-use self::draft_names::DRAFT_ASSIGNOR;
 use self::topology_updates::TOPOLOGY_UPDATES;
 pub(crate) use self::topology_updates::TopologyUpdates;
 use super::key::{Bounds, list_elements};
@@ -71,8 +70,8 @@ config_table! {
         streams_num_warmup_replicas: i32 = "streams.num.warmup.replicas", "2", Bounds::AtLeast(0), dynamic like "group.streams.num.warmup.replicas", internal;
         /// Maximum lag, in records, at which a task replica counts as caught up.
         streams_acceptable_recovery_lag: i64 = "streams.acceptable.recovery.lag", "10000", Bounds::AtLeast(0), dynamic like "group.streams.acceptable.recovery.lag", internal;
-        /// The group's assignor, which must be `group.streams.assignor` or one of `group.streams.assignors`. Defaults
-        /// to `group.streams.assignor` if that is set, and otherwise to the first in the list.
+        /// The group's assignor: `sticky`, or `highly_available` (or `balanced`), unless `group.streams.assignors` lists
+        /// others. Defaults to `group.streams.assignor` if that is set, and otherwise to the first in the list.
         streams_assignor_name: Option<String> = "streams.assignor.name", unset, Bounds::Any, dynamic like "group.streams.assignors";
 
         /// Dead-letter topic for records that a share group rejects or cannot deliver. An empty value disables it.
@@ -178,13 +177,11 @@ impl GroupConfig {
     /// Applies a group's overrides to the broker's defaults and clamps the result to the broker's limits.
     #[must_use]
     pub fn effective<'a>(broker: &Config, overrides: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        let mut uses_draft_assignor = false;
-        let overrides = overrides.into_iter().inspect(|(name, _)| uses_draft_assignor |= *name == DRAFT_ASSIGNOR);
         let mut effective = Self::unclamped(broker, overrides);
         for (_, number, limits) in bounded_settings(&mut effective, broker) {
             *number = limits.clamp(*number);
         }
-        if !effective.has_available_assignor(broker, uses_draft_assignor) {
+        if !effective.has_available_assignor(broker) {
             effective.streams_assignor_name = broker.streams_assignors().next().cloned();
         }
         if let Some(name) = &mut effective.streams_assignor_name
@@ -195,9 +192,8 @@ impl GroupConfig {
         effective
     }
 
-    fn has_available_assignor(&self, broker: &Config, uses_draft_name: bool) -> bool {
-        let Some(name) = &self.streams_assignor_name else { return false };
-        broker.lists_assignor(name) || (uses_draft_name && broker.draft_allows_assignor(name))
+    fn has_available_assignor(&self, broker: &Config) -> bool {
+        self.streams_assignor_name.as_ref().is_some_and(|name| broker.has_assignor(name))
     }
 
     /// Applies a group's overrides to the broker's defaults without clamping. `DescribeConfigs` reports these values.
@@ -246,7 +242,6 @@ impl GroupConfig {
     /// Kafka's error message for the first problem.
     pub fn validate(broker: &Config, overrides: &BTreeMap<String, String>) -> Result<(), String> {
         Self::check_names(overrides.keys().map(String::as_str)).map_err(|error| error.message)?;
-        let uses_draft_assignor = overrides.contains_key(DRAFT_ASSIGNOR);
         let released = overrides.iter().map(|(name, value)| (Self::released_name(name).to_owned(), value.clone()));
         let overrides = &released.collect::<BTreeMap<_, _>>();
         let mut group = Self::from_broker(broker);
@@ -267,7 +262,7 @@ impl GroupConfig {
             }
         }
         group.check_timeouts(overrides)?;
-        group.check_referenced_names(broker, uses_draft_assignor)
+        group.check_referenced_names(broker)
     }
 
     /// Checks that every name is a group setting.
@@ -312,14 +307,13 @@ impl GroupConfig {
     }
 
     /// Checks that the assignor is available and that the dead-letter topic's name is allowed.
-    fn check_referenced_names(&self, broker: &Config, uses_draft_assignor: bool) -> Result<(), String> {
-        let assignors: Vec<&str> = broker.streams_assignors().map(String::as_str).collect();
+    fn check_referenced_names(&self, broker: &Config) -> Result<(), String> {
         if let Some(name) = &self.streams_assignor_name
-            && !self.has_available_assignor(broker, uses_draft_assignor)
+            && !self.has_available_assignor(broker)
         {
             return Err(format!(
                 "streams.assignor.name '{name}' is not a registered task assignor. Registered assignors are: [{}].",
-                assignors.join(", ")
+                broker.available_assignors().join(", ")
             ));
         }
         if self.errors_deadletterqueue_topic_name.starts_with("__") {

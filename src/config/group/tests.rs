@@ -39,8 +39,8 @@ const INVALID_SETTINGS: &str = "
     streams.heartbeat.interval.ms=4999 => streams.heartbeat.interval.ms must be in the range 5000 to 15000 inclusive.
     streams.assignment.interval.ms=15001 => streams.assignment.interval.ms must be in the range 0 to 15000 inclusive.
     streams.initial.rebalance.delay.ms=-1 => Invalid value -1 for configuration streams.initial.rebalance.delay.ms: Value must be at least 0
-    streams.assignor.name=X => streams.assignor.name 'X' is not a registered task assignor. Registered assignors are: [sticky].
-    streams.assignor.name= => streams.assignor.name '' is not a registered task assignor. Registered assignors are: [sticky].
+    streams.assignor.name=X => streams.assignor.name 'X' is not a registered task assignor. Registered assignors are: [sticky, highly_available].
+    streams.assignor.name= => streams.assignor.name '' is not a registered task assignor. Registered assignors are: [sticky, highly_available].
     streams.rack.aware.assignment.tags=a,b,a => streams.rack.aware.assignment.tags must not contain duplicate tag keys.
     streams.rack.aware.assignment.tags=a,,b => Configuration 'streams.rack.aware.assignment.tags' values must not be empty.
     streams.topology.updates=always => Invalid value always for configuration streams.topology.updates: String must be one of: reject, when-empty
@@ -164,6 +164,13 @@ fn each_broker_synonym_sets_its_group_key() {
         let group = GroupConfig::effective(&broker, []);
         assert_eq!(group.text(key.name), Some(Some(value.to_owned())), "{}", key.name);
     }
+}
+
+#[test]
+fn balanced_needs_no_broker_setting() {
+    let effective = GroupConfig::effective(&Config::default(), [("streams.assignor.name", "balanced")]);
+    assert_eq!(effective.streams_assignor_name.as_deref(), Some("highly_available"));
+    assert_eq!(error_message(&[("streams.assignor.name", "balanced")]), None);
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, STEP, Sample, SampleHistory};
 use crate::runtime::Handle;
 use crate::state::coordinator::GroupType;
-use crate::state::coordinator::streams::stats::Role;
+use crate::state::coordinator::streams::tasks::Role;
 use crate::types::{GroupId, TimestampMs, TopicName};
 
 /// How long the list waits for explanations before it is returned without them.

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::runtime::Handle;
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyDescriptionValue, TopicInfo};
-use crate::state::coordinator::streams::stats::{Health, Role, StreamsDetails, StreamsMemberDetails};
-use crate::state::coordinator::streams::tasks::SubtopologyId;
+use crate::state::coordinator::streams::stats::{Health, StreamsDetails, StreamsMemberDetails};
+use crate::state::coordinator::streams::tasks::{Role, SubtopologyId};
 use crate::types::{InstanceId, MemberId, ProcessId, TopicName};
 
 /// The topology and tasks of a streams group.

@@ -345,6 +345,7 @@ impl Engine {
         let origin = events::groups::Origin::of(&input);
         let changes_only_by_records = input.changes_only_by_records();
         let meter = coordinator::Meter::of(&input);
+        let warmups_before = self.coordinator.soft.meters().streams_warmups;
         let rejection = Rejection::of(caller, input.error_if_too_large());
         let decision =
             catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, |machine, soft, env| {
@@ -353,7 +354,9 @@ impl Engine {
         if let Some(decision) = decision {
             let Some(items) = self.encode(self.coordinator_items(&decision), rejection, step) else { return };
             self.coordinator.hard.accept(&mut self.coordinator.soft, &self.env, meter, &decision.records);
-            step.is_inert = changes_only_by_records && decision.records.is_empty();
+            // A warm-up can catch up without changing the assignment.
+            let has_warmed_up = self.coordinator.soft.meters().streams_warmups != warmups_before;
+            step.is_inert = changes_only_by_records && decision.records.is_empty() && !has_warmed_up;
             if origin.is_routine(&decision.records) {
                 self.apply_coordinator(decision, items, step);
             } else {

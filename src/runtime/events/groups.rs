@@ -86,7 +86,7 @@ pub(in crate::runtime) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
             Cause::TopicsNotReady => (None, "group's topics are missing or have the wrong partition counts"),
             Cause::ConfigChanged(_) => (None, "group's assignment config changed"),
             // These causes are covered by the new-assignment line below.
-            Cause::InitialDelayOver | Cause::AssignmentDue => continue,
+            Cause::InitialDelayOver | Cause::AssignmentDue | Cause::NextStep => continue,
         };
         info!(group_id, epoch, member_id = member_id.map(|member| truncated(member)), "{message}");
     }

@@ -58,6 +58,7 @@ impl Meter {
                 Self::StreamsRebalances.unless_leaving(context.request.member_epoch)
             }
             Input::StreamsGroupJoin(_)
+            | Input::AssignmentComputed { .. }
             | Input::Expired(TimerKey::StreamsHeldJoin(..))
             | Input::StreamsGroupInitialize(_) => Some(Self::StreamsRebalances),
             Input::OffsetCommit(_) => Some(Self::OffsetCommits),
@@ -67,7 +68,7 @@ impl Meter {
             | any_of! { Input:
                 JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
                 StreamsGroupTopologyDescriptionUpdate TxnOffsetCommit OffsetFetch Describe ListGroups DeleteGroups
-                InternalTopicsCreated AssignmentComputed TopicsDeleted
+                InternalTopicsCreated TopicsDeleted
             } => None,
         }
     }

@@ -53,7 +53,7 @@ pub(crate) use meters::{Meter, Meters};
 pub(crate) use records::{OffsetCommitValue, Record, group_records, values};
 pub(crate) use share::ShareGroupState;
 pub(crate) use streams::StreamsGroupState;
-pub(crate) use streams::assignor::{Assignment, Assignors, GroupSpec};
+pub(crate) use streams::assignor::{Assignors, Plan};
 pub(crate) use streams::offload::AssignmentTask;
 
 use crate::protocol::messages::{
@@ -285,7 +285,7 @@ pub(crate) enum Input {
         /// The group epoch the assignment was computed for.
         epoch: i32,
         /// The tasks of every member, or an error message.
-        outcome: Result<Assignment, String>,
+        outcome: Result<Plan, String>,
     },
     /// Topics were deleted. Their committed offsets are removed, a bounded number per input.
     TopicsDeleted {

@@ -2,6 +2,7 @@
 
 mod classic;
 mod consumers;
+mod moves;
 mod shares;
 
 use std::collections::BTreeMap;
@@ -54,6 +55,7 @@ fn streams_explanation(group: &str, explained: &ExplainedGroup, now: TimestampMs
     for member in &explained.members {
         waits.extend(member.waits.iter().map(|wait| member_wait(&member.member_id, wait, now)));
     }
+    waits.extend(moves::waits(&explained.moves, now));
     let members = explained
         .members
         .iter()
@@ -111,6 +113,10 @@ fn state_reason(explained: &ExplainedGroup) -> String {
         StreamsGroupState::Reconciling => {
             let reconciled_count = explained.members.iter().filter(|member| is_reconciled(member)).count();
             format!("{reconciled_count} of {member_count} members have reached their target assignment.")
+        }
+        StreamsGroupState::Stable if explained.moves.count() > 0 => {
+            let moves = pluralize(explained.moves.count(), "pending task move");
+            format!("All members have reached their target assignment, but the group still has {moves}.")
         }
         StreamsGroupState::Stable if member_count == 1 => "Its only member has all tasks.".to_owned(),
         StreamsGroupState::Stable => format!("All {member_count} members have reached their target assignment."),
@@ -221,6 +227,7 @@ fn cause(cause: &Cause) -> String {
         Cause::TopicsNotReady => "required topics are missing or have the wrong partition counts".to_owned(),
         Cause::ConfigChanged(name) => format!("setting {name} changed"),
         Cause::InitialDelayOver => "the initial rebalance delay ended".to_owned(),
+        Cause::NextStep => "the assignor took its next step".to_owned(),
         Cause::AssignmentDue => "a new assignment was due".to_owned(),
     }
 }

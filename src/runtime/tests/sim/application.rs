@@ -1,10 +1,11 @@
 //! A Streams application and its deployments. Each deployment replaces all processes with those of a new release, which
 //! may have another topology and run in other zones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::actor::{Actor, NEVER, SimContext, SimRequest};
+use super::member::WorkUnit;
 use crate::protocol::message;
 use crate::protocol::messages::streams_group_heartbeat_request::{KeyValue, Topology};
 use crate::runtime::Reply;
@@ -71,6 +72,12 @@ pub(super) struct Application {
     pub(super) stored_version: Option<usize>,
     /// The topology version of every member id that was ever used.
     pub(super) member_versions: BTreeMap<Rc<str>, usize>,
+    /// For each process and each task that it has state for, the time at which that state has caught up.
+    pub(super) local_state: BTreeMap<String, BTreeMap<WorkUnit, i64>>,
+    /// The replicas, by member id, that the coordinator has been told are caught up.
+    pub(super) reported_copies: BTreeSet<(String, WorkUnit)>,
+    /// The member ids of clients that cannot report task offsets.
+    pub(super) silent_members: BTreeSet<Rc<str>>,
     /// Whether the broker's config allows topology changes.
     is_updatable_by_default: bool,
 }
@@ -85,8 +92,18 @@ impl Application {
             stopped_until: 0,
             stored_version: None,
             member_versions: BTreeMap::new(),
+            local_state: BTreeMap::new(),
+            reported_copies: BTreeSet::new(),
+            silent_members: BTreeSet::new(),
             is_updatable_by_default,
         }
+    }
+
+    pub(super) fn is_caught_up(&self, process_id: &str, task: &WorkUnit, now: i64) -> bool {
+        self.local_state
+            .get(process_id)
+            .and_then(|tasks| tasks.get(task))
+            .is_some_and(|caught_up_at| *caught_up_at <= now)
     }
 
     /// Whether the group's config allows topology changes.

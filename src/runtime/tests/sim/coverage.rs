@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 /// Each of these must be hit by at least one run.
-pub(super) const COVERAGE_POINTS: [&str; 52] = [
+pub(super) const COVERAGE_POINTS: [&str; 55] = [
     "a batch is retried",
     "a checkpoint completes",
     "a crash interrupts a checkpoint",
@@ -28,6 +28,7 @@ pub(super) const COVERAGE_POINTS: [&str; 52] = [
     "a member takes over a task",
     "a member with the classic protocol is in a consumer group",
     "a producer is fenced",
+    "a running task moves to a copy that has caught up",
     "a segment sync overtakes another",
     "a share record is redelivered",
     "a share record is acknowledged",
@@ -37,8 +38,10 @@ pub(super) const COVERAGE_POINTS: [&str; 52] = [
     "a static member gets tasks in the response to its first join",
     "a sync of a directory fails",
     "a sync of a file fails",
+    "a streams member is asked for its task offsets",
     "a task has a standby",
     "a task is warmed up",
+    "the moves of a streams group end balanced",
     "a topic is deleted during a transaction",
     "a topology change is rejected because of an internal topic",
     "a topology change waits for old members",

@@ -41,6 +41,7 @@ mod share_member;
 mod storage_model;
 mod streams_invariants;
 mod streams_member;
+mod streams_moves;
 mod subscription;
 mod txn_producer;
 mod workload;

@@ -4,16 +4,18 @@
 //! - The change is one journal entry. It bumps the group epoch and deletes no offsets.
 //! - No crash undoes a change that was acknowledged.
 //! - Every member runs the group's topology, and holds only tasks of that topology.
-//! - In a `Stable` group, the replicas of each task are spread over as many values of each tag as possible.
+//! - In a `Stable` group without pending moves, the replicas of each task are spread over as many values of each tag as possible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::actor::SimContext;
 use super::application::Application;
 use super::coverage::Coverage;
+use super::streams_moves::{Copies, check_balance};
 use crate::runtime::engine::Engine;
 use crate::runtime::persist;
 use crate::state::coordinator::Record;
+use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::state::coordinator::streams::records::StreamsGroupTopologyValue;
 use crate::state::coordinator::streams::tests::test_support::{MemberView, is_topology};
 use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState};
@@ -30,6 +32,7 @@ pub(super) struct StreamsChecker {
     epoch: i32,
     /// Whether the config allowed topology changes after the previous batch.
     was_updatable: bool,
+    copies: Copies,
 }
 
 struct StoredTopology {
@@ -63,6 +66,7 @@ impl StreamsChecker {
             live_members: BTreeSet::new(),
             epoch: 0,
             was_updatable: false,
+            copies: Copies::default(),
         }
     }
 
@@ -75,6 +79,9 @@ impl StreamsChecker {
         }
         assert!(!has_changed || is_updatable || self.was_updatable, "{} must reject topology changes", self.group);
         self.was_updatable = is_updatable;
+        if !has_changed {
+            self.copies.check_kept(engine, &self.group, &ctx.applications[&self.group], ctx.now, &mut ctx.coverage);
+        }
         self.check_group(engine, ctx);
         has_changed
     }
@@ -102,6 +109,8 @@ impl StreamsChecker {
             self.check_change(&changes, ctx);
         }
         for member in &changes.left {
+            // The member may come back under the same id within the batch.
+            self.copies = Copies::default();
             self.live_members.remove(member);
         }
         self.live_members.extend(changes.live);
@@ -151,18 +160,21 @@ impl StreamsChecker {
         self.check_group(engine, ctx);
     }
 
-    /// Whether the group has the topology that was deployed last.
-    pub(super) fn has_converged(&self, ctx: &SimContext) -> bool {
+    /// Whether the group has the topology that was deployed last, and no move waits for a replica.
+    pub(super) fn has_converged(&self, engine: &Engine, ctx: &SimContext) -> bool {
+        let is_waiting = |moves: &PendingMoves| moves.warmup_count + moves.queued_count + moves.promotions.len() > 0;
         self.version() == Some(ctx.applications[&self.group].release.version)
+            && !engine.coordinator.soft.pending_moves(&self.group).is_some_and(is_waiting)
     }
 
     fn version(&self) -> Option<usize> {
         self.history.last().map(|stored| stored.version)
     }
 
-    fn check_group(&self, engine: &Engine, ctx: &mut SimContext) {
+    fn check_group(&mut self, engine: &Engine, ctx: &mut SimContext) {
         let application = ctx.applications.get_mut(&self.group).expect("a streams group");
         application.stored_version = self.version();
+        self.copies = Copies::reported(engine, &self.group, application);
         let Some(group) = engine.coordinator().find_streams_group(&self.group) else {
             assert_eq!(self.version(), None, "{} was lost", self.group);
             return;
@@ -175,7 +187,9 @@ impl StreamsChecker {
             assert_eq!(Some(version), self.version(), "{} does not run the group's topology", member.id);
             check_tasks_exist(member, topology);
         }
-        if group.state() == StreamsGroupState::Stable {
+        let has_reached_goal = engine.coordinator.soft.pending_moves(&self.group) == Some(&PendingMoves::default());
+        if group.state() == StreamsGroupState::Stable && has_reached_goal {
+            check_balance(group, &mut ctx.coverage);
             for tag in group.rack_aware_tags() {
                 check_spread(&members, tag, &mut ctx.coverage);
             }
@@ -260,22 +274,20 @@ fn check_spread(members: &[MemberView<'_>], tag: &str, coverage: &mut Coverage) 
             let owner_value = owner.metadata.client_tags.get(tag);
             let mut values = BTreeSet::from_iter(owner_value);
             let mut values_max = values.len();
-            let mut candidates = process_values.clone();
             for member in members {
                 if member.assigned.standby.contains(id, partition) {
                     values.extend(member.metadata.client_tags.get(tag));
                     values_max += 1;
                 }
-                if member.assigned.warmup.contains(id, partition) {
-                    // A process holds at most one copy of a task.
-                    candidates.remove(&*member.metadata.process_id);
-                }
             }
-            let available: BTreeSet<&String> = candidates.values().flatten().copied().collect();
+            let available: BTreeSet<&String> = process_values.values().flatten().copied().collect();
             let possible = values_max.min(available.len());
             // A single value is no better than none.
-            assert!(values.len().max(1) >= possible, "task {id}_{partition} is only in {values:?} of {candidates:?}");
-            if possible > 1 && candidates.len() > available.len().max(values_max) {
+            assert!(
+                values.len().max(1) >= possible,
+                "task {id}_{partition} is only in {values:?} of {process_values:?}"
+            );
+            if possible > 1 && process_values.len() > available.len().max(values_max) {
                 coverage.hit("replicas are spread over zones that have several processes");
             }
         }

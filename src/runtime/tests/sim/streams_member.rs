@@ -36,6 +36,12 @@ struct Tasks {
     warmup: BTreeSet<WorkUnit>,
 }
 
+impl Tasks {
+    fn all(&self) -> impl Iterator<Item = &WorkUnit> {
+        self.active.iter().chain(&self.standby).chain(&self.warmup)
+    }
+}
+
 pub(super) struct StreamsMember {
     group: Rc<str>,
     /// The number of the process that runs this member.
@@ -54,12 +60,13 @@ pub(super) struct StreamsMember {
     revocation: Option<Tasks>,
     /// The tasks last reported, or `None` if the coordinator may not have received them.
     reported: Option<Tasks>,
-    reported_offsets: Option<Vec<TaskOffset>>,
+    /// The offsets and the end offsets last reported.
+    reported_offsets: [Option<Vec<TaskOffset>>; 2],
+    /// The replicas that had caught up when the request in flight was built.
+    caught_up: Vec<WorkUnit>,
     heartbeats_without_source: u32,
     /// The number of joins sent by all processes of this member.
     join_count: u64,
-    /// For each task with local state, the time at which that state has caught up.
-    local_state: BTreeMap<WorkUnit, i64>,
 }
 
 impl StreamsMember {
@@ -79,10 +86,10 @@ impl StreamsMember {
             target: Tasks::default(),
             revocation: None,
             reported: None,
-            reported_offsets: None,
+            reported_offsets: [None, None],
+            caught_up: Vec::new(),
             heartbeats_without_source: 0,
             join_count: 0,
-            local_state: BTreeMap::new(),
         }
     }
 
@@ -106,7 +113,7 @@ impl StreamsMember {
         }
         if is_full {
             request.instance_id = self.instance_id.as_deref().map(Into::into);
-            request.process_id = Some(format!("{}-p{}", self.group, self.process).into());
+            request.process_id = Some(self.process_id().into());
             request.client_tags = Some(self.release.client_tags(self.process));
             request.rebalance_timeout_ms = ctx.rebalance_timeout_ms;
         }
@@ -117,26 +124,43 @@ impl StreamsMember {
             self.reported = Some(self.assigned.clone());
         }
         if self.version > 0 {
-            self.report_offsets(&mut request, ctx.now);
+            self.report_offsets(&mut request, ctx);
         }
         request
     }
 
-    /// Adds the task offsets to the request if they have changed.
-    fn report_offsets(&mut self, request: &mut StreamsGroupHeartbeatRequest, now: i64) {
-        let task_offset = |((id, partition), caught_up_at): (&WorkUnit, &i64)| {
-            let offset = if now < *caught_up_at { 0 } else { END_OFFSET };
-            message!(TaskOffset { subtopology_id: (&**id).into(), partition: *partition, offset: offset })
-        };
-        let offsets: Vec<TaskOffset> = self.local_state.iter().map(task_offset).collect();
-        if self.reported_offsets.as_ref() != Some(&offsets) {
-            let mut ends = offsets.clone();
-            for end in &mut ends {
-                end.offset = END_OFFSET;
+    fn process_id(&self) -> String {
+        format!("{}-p{}", self.group, self.process)
+    }
+
+    /// Adds each list of task offsets to the request if it has changed. The offsets cover the state of the whole process
+    /// except for the member's running tasks. The end offsets cover the replicas that the member restores or follows.
+    fn report_offsets(&mut self, request: &mut StreamsGroupHeartbeatRequest, ctx: &SimContext) {
+        let mut offsets = Vec::new();
+        let mut end_offsets = Vec::new();
+        self.caught_up.clear();
+        for (task, caught_up_at) in
+            ctx.applications[&*self.group].local_state.get(&self.process_id()).into_iter().flatten()
+        {
+            let entry = |offset: i64| {
+                message!(TaskOffset { subtopology_id: (&*task.0).into(), partition: task.1, offset: offset })
+            };
+            let is_caught_up = *caught_up_at <= ctx.now;
+            let is_held = self.assigned.all().any(|held| held == task);
+            if is_held && is_caught_up {
+                self.caught_up.push(task.clone());
             }
-            request.task_end_offsets = Some(ends);
-            request.task_offsets = Some(offsets.clone());
-            self.reported_offsets = Some(offsets);
+            if !is_caught_up || !self.assigned.active.contains(task) {
+                offsets.push(entry(if is_caught_up { END_OFFSET } else { 0 }));
+                end_offsets.extend(is_held.then(|| entry(END_OFFSET)));
+            }
+        }
+        let fields = [(&mut request.task_offsets, offsets), (&mut request.task_end_offsets, end_offsets)];
+        for ((field, list), reported) in fields.into_iter().zip(&mut self.reported_offsets) {
+            if reported.as_ref() != Some(&list) {
+                *field = Some(list.clone());
+                *reported = Some(list);
+            }
         }
     }
 
@@ -211,11 +235,14 @@ impl StreamsMember {
     }
 
     fn set_assigned(&mut self, tasks: Tasks, ctx: &mut SimContext) {
-        for task in tasks.active.iter().chain(&tasks.standby).chain(&tasks.warmup) {
-            if !self.local_state.contains_key(task) {
-                let caught_up_at = ctx.now + ctx.random_between(0, RESTORE_MS_MAX);
-                self.local_state.insert(task.clone(), caught_up_at);
-            }
+        let is_stateful = |(id, _): &&WorkUnit| {
+            let mut subtopologies = self.topology.subtopologies.iter();
+            subtopologies.any(|entry| *entry.subtopology_id == **id && !entry.state_changelog_topics.is_empty())
+        };
+        for task in tasks.all().filter(is_stateful) {
+            let caught_up_at = ctx.now + ctx.random_between(0, RESTORE_MS_MAX);
+            let application = ctx.applications.get_mut(&*self.group).expect("a streams group");
+            application.local_state.entry(self.process_id()).or_default().entry(task.clone()).or_insert(caught_up_at);
         }
         self.assigned = tasks;
         self.change_count += 1;
@@ -232,6 +259,9 @@ impl MemberProtocol for StreamsMember {
         self.release = application.release;
         self.topology = application.topologies[self.release.version].clone();
         application.member_versions.insert(Rc::clone(&member_id), self.release.version);
+        if self.version == 0 {
+            application.silent_members.insert(Rc::clone(&member_id));
+        }
         self.abandon_tasks();
         self.member_id = member_id;
         self.heartbeats_without_source = 0;
@@ -276,6 +306,11 @@ impl MemberProtocol for StreamsMember {
         }
         match ErrorCode::from_code(heartbeat.error_code) {
             Some(ErrorCode::None) => {}
+            Some(ErrorCode::CoordinatorLoadInProgress) => {
+                ctx.coverage.hit("a streams member is asked for its task offsets");
+                self.on_timeout();
+                return NextAction::SendAfter(RETRY_MS);
+            }
             Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId) => {
                 assert!(
                     !text.contains("has a greater member epoch"),
@@ -297,6 +332,8 @@ impl MemberProtocol for StreamsMember {
             heartbeat.member_epoch
         );
         self.epoch = heartbeat.member_epoch;
+        let copies = self.caught_up.drain(..).map(|task| (self.member_id.to_string(), task));
+        ctx.applications.get_mut(&*self.group).expect("a streams group").reported_copies.extend(copies);
         if let Some(active) = &heartbeat.active_tasks {
             let to_units = |tasks: &Option<Vec<response::TaskIds>>| {
                 work_units(tasks.as_ref().expect("all three task lists are present or none is"))
@@ -325,7 +362,7 @@ impl MemberProtocol for StreamsMember {
     /// After a lost response, the next heartbeat is a full one.
     fn on_timeout(&mut self) {
         self.reported = None;
-        self.reported_offsets = None;
+        self.reported_offsets = [None, None];
     }
 
     /// Revokes tasks first, then starts the new ones immediately.

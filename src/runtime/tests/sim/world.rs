@@ -332,7 +332,7 @@ impl World {
             && node.has_replied_to_all()
             && node.is_checkpointed()
             && self.have_clients_finished()
-            && self.streams_checkers.iter().all(|checker| checker.has_converged(&self.ctx))
+            && self.streams_checkers.iter().all(|checker| checker.has_converged(node.engine(), &self.ctx))
             && self.ctx.oracle.is_all_stable(&node.logs, &self.ctx.image)
     }
 

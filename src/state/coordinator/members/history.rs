@@ -76,6 +76,8 @@ pub(crate) enum Cause {
     /// A deferred assignment was computed. It was deferred because members had left or the previous assignment was too
     /// recent.
     AssignmentDue,
+    /// The assignor of an unchanged streams group has moved tasks, usually because replicas have caught up.
+    NextStep,
 }
 
 /// A join that the coordinator rejected.
@@ -147,7 +149,8 @@ impl Cause {
             | Self::TopicsReady
             | Self::TopicsNotReady
             | Self::InitialDelayOver
-            | Self::AssignmentDue => "",
+            | Self::AssignmentDue
+            | Self::NextStep => "",
         }
     }
 }

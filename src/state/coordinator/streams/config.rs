@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::StreamsGroup;
-use super::assignor::AssignmentSettings;
+use super::assignor::{AssignmentSettings, BuiltIn};
 use crate::config::{GroupConfig, STICKY};
 use crate::state::Env;
 pub(super) use crate::state::coordinator::members::config::group_config;
@@ -15,6 +15,29 @@ const RACK_AWARE_ASSIGNMENT_TAGS: &str = "rack.aware.assignment.tags";
 /// The broker setting for the number of warm-up replicas in the draft dialect. In the released protocol, the same
 /// setting is only the upper bound for the group config.
 const DRAFT_WARMUP_REPLICAS: &str = "group.streams.max.warmup.replicas";
+
+/// What the coordinator knows about a group's assignor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AssignorKind {
+    /// `sticky` as in Kafka. It runs only when the group changes.
+    Immediate,
+    /// A built-in assignor that moves tasks as replicas catch up, and tells which moves are pending.
+    Stepwise,
+    /// A custom assignor, which may or may not wait for replicas.
+    Custom,
+}
+
+impl AssignorKind {
+    pub(super) fn of(config: &GroupConfig) -> Self {
+        let has_tags = !config.streams_rack_aware_assignment_tags.is_empty();
+        let spreads_standbys = has_tags && config.streams_num_standby_replicas > 0;
+        match BuiltIn::named(assignor_name(config)) {
+            Some(assignor) if assignor.works_in_steps(spreads_standbys) => Self::Stepwise,
+            Some(_) => Self::Immediate,
+            None => Self::Custom,
+        }
+    }
+}
 
 /// Returns the effective config of an existing group.
 pub(super) fn effective(env: &Env, group_id: &str, group: &StreamsGroup) -> GroupConfig {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::history::History;
+use super::moves::{self, ExplainedMoves};
 use super::reconcile::MemberState;
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
 use super::soft::configured;
@@ -33,6 +34,7 @@ pub(crate) struct ExplainedGroup {
     pub(crate) assignment_epoch: i32,
     /// The conditions that the group as a whole is waiting for.
     pub(crate) waits: Vec<StreamsGroupWait>,
+    pub(crate) moves: ExplainedMoves,
     pub(crate) members: Vec<ExplainedMember>,
     /// The input topics of each subtopology.
     pub(crate) sources: BTreeMap<SubtopologyId, Vec<TopicName>>,
@@ -108,6 +110,7 @@ pub(in crate::state::coordinator) fn group(
         epoch: group.epoch(),
         assignment_epoch: group.assignment_epoch(),
         waits: explainer.waits(),
+        moves: moves::explain(group, soft_group, &config),
         members: explainer.members(),
         sources: explainer.sources(),
         history: soft_group.map(|soft| soft.history.clone()).unwrap_or_default(),

@@ -72,7 +72,9 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
     }
     if causes.is_empty() && is_assigned {
         let is_initial = trigger == Trigger::InitialDelay;
-        causes.push(if is_initial { Cause::InitialDelayOver } else { Cause::AssignmentDue });
+        let cause = if is_initial { Cause::InitialDelayOver } else { Cause::AssignmentDue };
+        // Only a probe bumps the group epoch without another cause.
+        causes.push(if metadata.is_some() { Cause::NextStep } else { cause });
     }
     let epoch = metadata.map_or(group.epoch(), |metadata| metadata.epoch);
     Some(HistoryEntry { at: now, epoch, causes, is_assigned })

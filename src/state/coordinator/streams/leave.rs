@@ -7,6 +7,7 @@ use super::reconcile::MemberState;
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue,
 };
+use super::soft::steps::Steps;
 use super::tasks::{ActiveTasks, TaskSet};
 use super::{StreamsGroup, group};
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
@@ -83,6 +84,7 @@ pub(super) fn fence_member(
             soft_group.shutdown_requested_by = None;
             soft_group.joins_since_shutdown = 0;
             soft_group.endpoint_has_left = false;
+            soft_group.steps = Steps::default();
         }
     } else if group.members.get(member_id).is_some_and(|metadata| metadata.user_endpoint.is_some()) {
         // Make the next heartbeat bump the endpoint information epoch, so that the other members drop this endpoint.

@@ -23,6 +23,7 @@ pub(super) mod internal_topics;
 mod invariants;
 mod leave;
 mod member;
+pub(crate) mod moves;
 pub(super) mod offload;
 mod offset_rules;
 mod ownership;

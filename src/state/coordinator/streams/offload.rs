@@ -7,28 +7,31 @@
 //! If the group epoch has changed by then, the result is discarded and the next heartbeat requests a new assignment. A
 //! heartbeat also requests a new one after a restart, because the in-flight request is soft state.
 
-use super::assignor::{Assignment, GroupSpec};
+use super::assignor::{Assignment, Plan};
 use super::group::NO_TOPOLOGY_EPOCH;
+use super::target::AssignorInput;
 use super::{StreamsGroup, target};
-use crate::state::coordinator::{Coordinator, Effect, Soft, capacity};
+use crate::state::coordinator::{Coordinator, Effect, Record, Soft, capacity};
 use crate::state::{Decision, Env};
-use crate::types::GroupId;
+use crate::types::{GroupId, TimestampMs};
 
 /// A request to compute an assignment on a background thread.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AssignmentTask {
     pub(crate) group: GroupId,
-    /// The group epoch that the assignment is for.
+    /// The group epoch when the assignment was requested. For a probe, that epoch already has an assignment.
     pub(crate) epoch: i32,
     /// The name of the assignor.
     pub(crate) assignor: String,
-    /// The assignor's input.
-    pub(crate) spec: GroupSpec,
+    pub(crate) input: AssignorInput,
 }
 
 /// Marks the assignment as in flight and returns the effect that computes it.
-pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>) -> Effect {
-    soft.streams.entry(task.group.clone()).or_default().offload.begin(task.epoch);
+pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>, now: TimestampMs) -> Effect {
+    let soft_group = soft.streams.entry(task.group.clone()).or_default();
+    soft_group.offload.begin(task.epoch);
+    soft_group.steps.ran_at = Some(now);
+    soft_group.steps.has_news = false;
     Effect::ComputeAssignment(task)
 }
 
@@ -38,7 +41,7 @@ pub(in crate::state::coordinator) fn on_computed(
     soft: &mut Soft,
     env: &Env,
     (group_id, epoch): (&GroupId, i32),
-    outcome: Result<Assignment, String>,
+    outcome: Result<Plan, String>,
 ) -> Decision<Coordinator> {
     let Some(soft_group) = soft.streams.get_mut(group_id) else { return Decision::empty() };
     if !soft_group.offload.is_in_flight(epoch) {
@@ -47,25 +50,45 @@ pub(in crate::state::coordinator) fn on_computed(
     soft_group.offload.finish();
 
     let Some(group) = coordinator.streams_group(group_id) else { return Decision::empty() };
-    let targets = match outcome {
-        Ok(targets) => targets,
+    // Unless the result is stored, a probe has to be repeated.
+    let had_news = std::mem::replace(&mut soft_group.steps.has_news, true);
+    let plan = match outcome {
+        Ok(plan) => plan,
         Err(text) => {
             soft_group.offload.record_failure(epoch, text, env.now);
             return Decision::empty();
         }
     };
-    if !is_current(group, epoch, &targets) {
+    if !is_current(group, epoch, &plan.assignment) {
         return Decision::empty();
     }
 
-    let targets = target::add_missing_members(targets, group.members.keys());
-    let target = target::with_epoch(targets, epoch, env.wall());
-    let records = target::records(group_id, &target, |member_id| group.target_of(member_id));
+    let records = records(group_id, group, plan.assignment, env.wall());
     if capacity::check_fits(coordinator, env, &records).is_err() {
         soft_group.offload.record_failure(epoch, "its assignment is too large to store".to_owned(), env.now);
         return Decision::empty();
     }
+    soft_group.steps.moves = plan.moves;
+    soft_group.steps.has_news = had_news;
     Decision { records, ..Decision::empty() }
+}
+
+/// Returns the records that store an assignment. There are none for a probe that changes nothing.
+fn records(group_id: &GroupId, group: &StreamsGroup, assignment: Assignment, wall: TimestampMs) -> Vec<Record> {
+    let assignment = target::add_missing_members(assignment, group.members.keys());
+    let mut records = Vec::new();
+    let mut epoch = group.epoch();
+    if let Some(metadata) = group.metadata.as_ref().filter(|_| group.assignment_epoch() == epoch) {
+        if target::is_unchanged(&assignment, |member_id| group.target_of(member_id)) {
+            return records;
+        }
+        let metadata = target::with_next_epoch(metadata);
+        epoch = metadata.epoch;
+        records.push(Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
+    }
+    let target = target::with_epoch(assignment, epoch, wall);
+    records.extend(target::records(group_id, &target, |member_id| group.target_of(member_id)));
+    records
 }
 
 /// Whether the result still applies to the group. Member ids are compared too, because a static member can rejoin with
@@ -73,5 +96,5 @@ pub(in crate::state::coordinator) fn on_computed(
 fn is_current(group: &StreamsGroup, epoch: i32, targets: &Assignment) -> bool {
     let eligible = group.members.iter().filter(|(_, metadata)| metadata.topology_epoch != NO_TOPOLOGY_EPOCH);
     let eligible_ids = eligible.map(|(member_id, _)| member_id);
-    group.epoch() == epoch && group.assignment_epoch() < epoch && targets.keys().eq(eligible_ids)
+    group.epoch() == epoch && targets.keys().eq(eligible_ids)
 }

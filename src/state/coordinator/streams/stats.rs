@@ -8,7 +8,7 @@ use super::records::{
 };
 use super::soft::{SoftGroup, SoftMember, configured};
 use super::status::Status;
-use super::tasks::{AssignedTasks, SubtopologyId, Tasks};
+use super::tasks::{AssignedTasks, Role, SubtopologyId, Tasks};
 use super::{StreamsGroup, StreamsGroupState, assignor, config};
 use crate::state::Env;
 use crate::state::coordinator::Soft;
@@ -30,14 +30,6 @@ pub(crate) struct Health {
     pub(crate) has_rejected_join: bool,
     /// The restoration progress that members have reported.
     pub(crate) restores: Vec<Restore>,
-}
-
-/// The role in which a member holds a task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Role {
-    Active,
-    Standby,
-    Warmup,
 }
 
 /// A member's last reported progress in restoring an assigned task from its changelogs.
@@ -75,29 +67,6 @@ pub(crate) struct StreamsMemberDetails {
     /// The tasks pending revocation.
     pub(crate) revoking: Tasks,
     pub(crate) target: Tasks,
-}
-
-impl Role {
-    /// The role's name in metrics and in the web UI.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::Standby => "standby",
-            Self::Warmup => "warmup",
-        }
-    }
-
-    fn of(assigned: &AssignedTasks, subtopology: &str, partition: i32) -> Option<Self> {
-        if assigned.active.contains(subtopology, partition) {
-            Some(Self::Active)
-        } else if assigned.standby.contains(subtopology, partition) {
-            Some(Self::Standby)
-        } else if assigned.warmup.contains(subtopology, partition) {
-            Some(Self::Warmup)
-        } else {
-            None
-        }
-    }
 }
 
 pub(in crate::state::coordinator) fn membership(group: &StreamsGroup) -> Membership {
@@ -172,7 +141,7 @@ fn restores(
 ) -> impl Iterator<Item = Restore> {
     soft_member.task_end_offsets.iter().filter_map(move |(task, end_offset)| {
         let (subtopology, partition) = task;
-        let role = Role::of(assigned, subtopology, *partition)?;
+        let role = assigned.role_of(subtopology, *partition)?;
         let offset = soft_member.task_offsets.get(task)?;
         let lag = assignor::lag(*offset, *end_offset)?;
         Some(Restore {

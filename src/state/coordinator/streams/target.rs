@@ -1,16 +1,17 @@
 //! Computes a group's target assignment and builds its records. Kafka's counterpart is `TargetAssignmentBuilder`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::assignor::{
-    Assignment, GroupSpec, MemberSpec, SubtopologySpec, TaskOffsets, built_in_by_own_name, validate,
-};
+use super::assignor::{Assignment, BuiltIn, GroupSpec, MemberSpec, Plan, SubtopologySpec, TaskOffsets, validate};
+use super::config::AssignorKind;
 use super::configure::ConfiguredTopology;
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
     StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
 };
+use super::soft::restores::Restores;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{SubtopologyId, Tasks};
 use super::{StreamsGroup, config};
@@ -18,10 +19,13 @@ use crate::config::GroupConfig;
 use crate::state::coordinator::{GroupError, Record};
 use crate::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
 
-/// The maximum product of member count and task count for which a built-in assignor runs inline on the sequencer.
-const INLINE_SIZE_MAX: usize = 1_000_000;
-/// With rack-aware tags, an assignment of more tasks than this is computed on a background thread.
-const INLINE_RACK_AWARE_TASKS_MAX: usize = 10_000;
+/// The highest cost at which a built-in assignor runs on the sequencer, which it then holds for a few milliseconds. The
+/// unit is the work of `sticky` for one replica or one reported offset.
+const INLINE_COST_MAX: usize = 20_000;
+/// The cost of a member.
+const MEMBER_COST: usize = 10;
+/// The cost of a replica for an assignor that works in steps, which searches for chains of moves.
+const STEPWISE_REPLICA_COST: usize = 10;
 
 /// The reason a due target assignment has not been computed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,15 +43,40 @@ pub(super) struct Candidate<'a> {
     pub(super) metadata: &'a StreamsGroupMemberMetadataValue,
     pub(super) current: Option<&'a StreamsGroupCurrentMemberAssignmentValue>,
     pub(super) target: Option<&'a Tasks>,
-    pub(super) task_offsets: Option<&'a TaskOffsets>,
-    pub(super) task_end_offsets: Option<&'a TaskOffsets>,
+    pub(super) task_offsets: Option<&'a Arc<TaskOffsets>>,
+    pub(super) task_end_offsets: Option<&'a Arc<TaskOffsets>>,
+    pub(super) restores: Option<&'a Restores>,
     pub(super) omits_offsets: bool,
+    pub(super) is_unresponsive: bool,
+}
+
+/// The input of an assignor before the reported offsets are copied into it. They are most of a large group's input, so
+/// the thread that runs the assignor copies them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AssignorInput {
+    spec: GroupSpec,
+    /// The offsets and the end offsets of each member, in the order of `spec`.
+    reports: Vec<[Arc<TaskOffsets>; 2]>,
+}
+
+impl AssignorInput {
+    pub(crate) fn into_spec(mut self) -> GroupSpec {
+        for (member, [offsets, end_offsets]) in self.spec.members.values_mut().zip(self.reports) {
+            for (list, reported) in [(&mut member.task_offsets, offsets), (&mut member.task_end_offsets, end_offsets)] {
+                // The spec already has the assumed offsets, which replace the reported ones.
+                let assumed = std::mem::replace(list, Arc::unwrap_or_clone(reported));
+                list.extend(assumed);
+            }
+        }
+        self.spec
+    }
 }
 
 /// Collects the assignment input of every member.
 pub(super) fn candidates<'a>(
     group: &'a StreamsGroup,
     soft: Option<&'a SoftGroup>,
+    is_unresponsive: impl Fn(&MemberId) -> bool,
 ) -> BTreeMap<MemberId, Candidate<'a>> {
     let to_candidate = |(member_id, metadata): (&MemberId, &'a StreamsGroupMemberMetadataValue)| {
         let soft_member: Option<&SoftMember> = soft.and_then(|soft| soft.members.get(member_id));
@@ -57,7 +86,9 @@ pub(super) fn candidates<'a>(
             target: group.target_of(member_id),
             task_offsets: soft_member.map(|member| &member.task_offsets),
             task_end_offsets: soft_member.map(|member| &member.task_end_offsets),
+            restores: soft_member.map(|member| &member.restores),
             omits_offsets: soft_member.is_some_and(|member| member.omits_offsets),
+            is_unresponsive: is_unresponsive(member_id),
         };
         (member_id.clone(), candidate)
     };
@@ -67,60 +98,65 @@ pub(super) fn candidates<'a>(
 /// The target assignment of every member, with its epoch and timestamp.
 pub(super) type Target = (Assignment, StreamsGroupTargetAssignmentMetadataValue);
 
-/// Builds the target assignment for the group epoch in `metadata`. Returns `None` if the computation must be offloaded.
-pub(super) fn build(
+/// Runs the group's assignor inline. Returns `None` if the computation must be offloaded. Every member gets an empty
+/// target if the topics are not ready or no member runs the group's topology.
+pub(super) fn compute(
     candidates: &BTreeMap<MemberId, Candidate<'_>>,
     configured: &ConfiguredTopology,
     metadata: &StreamsGroupMetadataValue,
     config: &GroupConfig,
-    wall: TimestampMs,
-) -> Result<Option<Target>, GroupError> {
-    if must_offload(config, candidates.len(), configured.total_task_count()) && can_assign(candidates, configured) {
+) -> Result<Option<Plan>, GroupError> {
+    if !configured.is_ready() || !candidates.values().any(Candidate::is_eligible) {
+        return Ok(Some(add_missing_members(Assignment::new(), candidates.keys()).into()));
+    }
+    let Some(assignor) = BuiltIn::named(config::assignor_name(config)) else { return Ok(None) };
+    if cost(candidates, configured, config) > INLINE_COST_MAX {
         return Ok(None);
     }
-    let targets = compute(candidates, configured, &metadata.last_assignment_configs, config)?;
-    Ok(Some(with_epoch(targets, metadata.epoch, wall)))
+    let spec = input(candidates, configured, metadata, config).into_spec();
+    let Plan { mut assignment, moves } = assignor.plan(&spec).map_err(|_| assignor_failed())?;
+    if IS_CHECKED_BUILD {
+        assignment = validate(&spec, assignment).expect("a built-in assignor returns a valid assignment");
+    }
+    Ok(Some(Plan { assignment: add_missing_members(assignment, candidates.keys()), moves }))
 }
 
-/// Whether the assignment must be computed on a background thread.
-fn must_offload(config: &GroupConfig, member_count: usize, task_count: usize) -> bool {
-    let is_custom = built_in_by_own_name(config::assignor_name(config)).is_none();
-    let tag_count = config.streams_rack_aware_assignment_tags.len();
-    let size = member_count.saturating_mul(task_count).saturating_mul(tag_count.max(1));
-    // Balancing replicas over zones can take quadratic time in the number of tasks.
-    let is_long_search = tag_count > 0 && task_count > INLINE_RACK_AWARE_TASKS_MAX;
-    is_custom || is_long_search || size > INLINE_SIZE_MAX
+/// Estimates the work of a built-in assignor.
+fn cost(
+    candidates: &BTreeMap<MemberId, Candidate<'_>>,
+    configured: &ConfiguredTopology,
+    config: &GroupConfig,
+) -> usize {
+    let member_count = candidates.len();
+    let standby_count = usize::try_from(config.streams_num_standby_replicas).unwrap_or(0).min(member_count);
+    let has_several_tags = config.streams_rack_aware_assignment_tags.len() > 1;
+    let replica_cost = match AssignorKind::of(config) {
+        AssignorKind::Immediate | AssignorKind::Custom => 1,
+        // With several tags, the search for the best spread may try every combination of members.
+        AssignorKind::Stepwise if has_several_tags => {
+            STEPWISE_REPLICA_COST.max(member_count.saturating_pow(u32::try_from(standby_count).unwrap_or(u32::MAX)))
+        }
+        AssignorKind::Stepwise => STEPWISE_REPLICA_COST,
+    };
+    let replica_count = configured.total_task_count().saturating_mul(1 + standby_count);
+    let offset_count: usize = candidates.values().filter_map(|member| Some(member.task_offsets?.len())).sum();
+    replica_count.saturating_mul(replica_cost).saturating_add(offset_count + member_count * MEMBER_COST)
+}
+
+/// Whether every member already has its tasks of `assignment` as its target. `stored` looks up a member's target.
+pub(super) fn is_unchanged<'a>(assignment: &Assignment, stored: impl Fn(&MemberId) -> Option<&'a Tasks>) -> bool {
+    assignment.iter().all(|(member_id, tasks)| stored(member_id) == Some(tasks))
+}
+
+/// Returns the group metadata for the assignment of a probe, which needs an epoch of its own.
+pub(super) fn with_next_epoch(metadata: &StreamsGroupMetadataValue) -> StreamsGroupMetadataValue {
+    StreamsGroupMetadataValue { epoch: metadata.epoch.saturating_add(1), ..metadata.clone() }
 }
 
 /// Attaches the assignment epoch and timestamp to a computed assignment.
 pub(super) fn with_epoch(targets: Assignment, epoch: i32, wall: TimestampMs) -> Target {
     let metadata = StreamsGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: wall };
     (targets, metadata)
-}
-
-/// Runs a built-in assignor. Every member gets an empty target if the topics are not ready or no member runs the
-/// group's topology.
-fn compute(
-    candidates: &BTreeMap<MemberId, Candidate<'_>>,
-    configured: &ConfiguredTopology,
-    assignment_configs: &BTreeMap<String, String>,
-    config: &GroupConfig,
-) -> Result<Assignment, GroupError> {
-    if !can_assign(candidates, configured) {
-        return Ok(add_missing_members(Assignment::new(), candidates.keys()));
-    }
-    let assignor = built_in_by_own_name(config::assignor_name(config)).ok_or_else(assignor_failed)?;
-    let spec = spec(candidates, configured, assignment_configs, config);
-    let mut targets = assignor.assign(&spec).map_err(|_| assignor_failed())?;
-    if IS_CHECKED_BUILD {
-        targets = validate(&spec, targets).expect("a built-in assignor returns a valid assignment");
-    }
-    Ok(add_missing_members(targets, candidates.keys()))
-}
-
-/// Whether the topology is ready and at least one member can run its tasks.
-fn can_assign(candidates: &BTreeMap<MemberId, Candidate<'_>>, configured: &ConfiguredTopology) -> bool {
-    configured.is_ready() && candidates.values().any(Candidate::is_eligible)
 }
 
 /// Adds an empty target for each member missing from `targets`. A member that does not run the group's topology is
@@ -138,23 +174,24 @@ pub(super) fn add_missing_members<'a>(
 }
 
 /// Builds the assignor's input.
-pub(super) fn spec(
+pub(super) fn input(
     candidates: &BTreeMap<MemberId, Candidate<'_>>,
     configured: &ConfiguredTopology,
-    assignment_configs: &BTreeMap<String, String>,
+    metadata: &StreamsGroupMetadataValue,
     config: &GroupConfig,
-) -> GroupSpec {
+) -> AssignorInput {
     let eligible = candidates.iter().filter(|(_, candidate)| candidate.is_eligible());
     let subtopologies = configured.subtopologies.iter().flatten();
     let subtopologies = subtopologies.map(|(id, subtopology)| {
         (SubtopologyId::clone(id), SubtopologySpec::new(subtopology.task_count, subtopology.is_stateful))
     });
-    let is_rack_aware = !config.streams_rack_aware_assignment_tags.is_empty();
-    GroupSpec {
-        members: eligible.map(|(member_id, candidate)| (member_id.clone(), candidate.spec(is_rack_aware))).collect(),
+    let spec = GroupSpec {
+        members: eligible.clone().map(|(member_id, candidate)| (member_id.clone(), candidate.spec())).collect(),
         subtopologies: subtopologies.collect(),
-        settings: config::assignment_settings(assignment_configs, config),
-    }
+        settings: config::assignment_settings(&metadata.last_assignment_configs, config),
+    };
+    let lists = eligible.map(|(_, candidate)| [candidate.task_offsets, candidate.task_end_offsets]);
+    AssignorInput { spec, reports: lists.map(|lists| lists.map(|list| list.cloned().unwrap_or_default())).collect() }
 }
 
 /// Returns a record for each member whose target changed, followed by the target assignment metadata record. `stored`
@@ -195,9 +232,11 @@ impl Candidate<'_> {
         self.metadata.topology_epoch != NO_TOPOLOGY_EPOCH
     }
 
-    fn spec(&self, is_rack_aware: bool) -> MemberSpec {
+    /// Returns the member's input without its reported offsets.
+    fn spec(&self) -> MemberSpec {
         let assigned = self.current.map(|current| &current.assigned);
-        let mut spec = MemberSpec {
+        let assumed_offsets: TaskOffsets = self.restores.into_iter().flat_map(Restores::assumed_offsets).collect();
+        MemberSpec {
             instance_id: self.metadata.instance_id.clone(),
             process_id: self.metadata.process_id.clone(),
             rack_id: self.metadata.rack_id.clone(),
@@ -205,18 +244,11 @@ impl Candidate<'_> {
             active: assigned.map(|tasks| tasks.active.to_set()).unwrap_or_default(),
             standby: assigned.map(|tasks| tasks.standby.clone()).unwrap_or_default(),
             warmup: assigned.map(|tasks| tasks.warmup.clone()).unwrap_or_default(),
-            task_offsets: self.task_offsets.cloned().unwrap_or_default(),
-            task_end_offsets: self.task_end_offsets.cloned().unwrap_or_default(),
+            task_offsets: assumed_offsets.clone(),
+            task_end_offsets: assumed_offsets,
             is_silent: self.omits_offsets,
-            pending: None,
-        };
-        if is_rack_aware && let Some(target) = self.target {
-            spec.pending = Some(Tasks {
-                active: target.active.difference(&spec.active),
-                standby: target.standby.difference(&spec.standby),
-                warmup: target.warmup.difference(&spec.warmup),
-            });
+            target: self.target.cloned(),
+            is_unresponsive: self.is_unresponsive,
         }
-        spec
     }
 }

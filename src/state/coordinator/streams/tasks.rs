@@ -16,6 +16,14 @@ pub type TaskSet = PartitionSet<SubtopologyId>;
 /// Active tasks, each with the epoch at which it was assigned to its member.
 pub(crate) type ActiveTasks = PartitionEpochs<SubtopologyId>;
 
+/// The role in which a member holds a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    Active,
+    Standby,
+    Warmup,
+}
+
 /// Active, standby and warm-up tasks without epochs: a target assignment, or the tasks that a member reports as owned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tasks {
@@ -44,7 +52,22 @@ pub(crate) struct AssignedTasks {
     pub(crate) warmup: TaskSet,
 }
 
+impl Role {
+    /// The role's name in metrics and in the web UI.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Standby => "standby",
+            Self::Warmup => "warmup",
+        }
+    }
+}
+
 impl Tasks {
+    pub(crate) fn by_role(&self) -> [(Role, &TaskSet); 3] {
+        [(Role::Active, &self.active), (Role::Standby, &self.standby), (Role::Warmup, &self.warmup)]
+    }
+
     /// Returns `true` if there are no tasks in any role.
     pub fn is_empty(&self) -> bool {
         self.active.is_empty() && self.standby.is_empty() && self.warmup.is_empty()
@@ -52,6 +75,16 @@ impl Tasks {
 }
 
 impl AssignedTasks {
+    pub(crate) fn role_of(&self, subtopology: &str, partition: i32) -> Option<Role> {
+        if self.active.contains(subtopology, partition) {
+            Some(Role::Active)
+        } else if self.standby.contains(subtopology, partition) {
+            Some(Role::Standby)
+        } else {
+            self.warmup.contains(subtopology, partition).then_some(Role::Warmup)
+        }
+    }
+
     /// Returns `true` if there are no tasks in any role.
     pub(crate) fn is_empty(&self) -> bool {
         self.active.is_empty() && self.standby.is_empty() && self.warmup.is_empty()

@@ -113,7 +113,9 @@ fn first_assignment(
     let cached = soft?.configured.as_ref()?;
     let configured = &cached.topology;
     let config = config::effective(env, group_id, group);
-    let candidates = target::candidates(group, soft);
-    let Ok(Some(target)) = target::build(&candidates, configured, metadata, &config, env.wall()) else { return None };
+    // No member has tasks yet, so it does not matter which are unresponsive.
+    let candidates = target::candidates(group, soft, |_| false);
+    let Ok(Some(plan)) = target::compute(&candidates, configured, metadata, &config) else { return None };
+    let target = target::with_epoch(plan.assignment, metadata.epoch, env.wall());
     Some(target::records(group_id, &target, |member_id| group.target_of(member_id)))
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
-use std::ops::{Index, IndexMut};
+use std::ops::{Index, IndexMut, Range};
 
 use super::{GroupSpec, MemberSpec, TaskOffsets};
 use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet};
@@ -49,6 +49,8 @@ index_types! {
     ValueIdx,
     /// The index of a combination of tag values.
     LocationIdx,
+    /// The index of a value of the first tag.
+    ZoneIdx,
 }
 
 /// A vector that is indexed by the typed index `N`.
@@ -102,6 +104,49 @@ impl<N: Idx, T> Index<N> for IndexVec<N, T> {
 impl<N: Idx, T> IndexMut<N> for IndexVec<N, T> {
     fn index_mut(&mut self, idx: N) -> &mut T {
         self.items.get_mut(idx.position()).expect("indexes and vectors come from the same `GroupIndex`")
+    }
+}
+
+/// Items grouped by task, in one allocation.
+pub(super) struct ByTask<T> {
+    items: Vec<T>,
+    ranges: IndexVec<TaskIdx, Range<usize>>,
+}
+
+impl<T: Copy> ByTask<T> {
+    /// Groups the items with a stable counting sort.
+    pub(super) fn new(with_tasks: &[(TaskIdx, T)], index: &GroupIndex<'_>) -> Self {
+        // Count each task's items in the `end` of its range.
+        let mut ranges = index.per_task(|| 0..0);
+        for (task, _) in with_tasks {
+            ranges[*task].end += 1;
+        }
+        // Turn each count into an empty range at the position where the task's items start.
+        let mut end = 0;
+        for range in ranges.items_mut() {
+            let count = range.end;
+            *range = end..end;
+            end += count;
+        }
+        // Append each item to its task's range. This overwrites all initial values.
+        let mut items: Vec<T> = with_tasks.iter().map(|(_, item)| *item).collect();
+        for (task, item) in with_tasks {
+            let range = &mut ranges[*task];
+            *items.get_mut(range.end).expect("every item is counted") = *item;
+            range.end += 1;
+        }
+        Self { items, ranges }
+    }
+
+    pub(super) fn of(&self, task: TaskIdx) -> &[T] {
+        self.items.get(self.ranges[task].clone()).expect("the ranges divide the items among the tasks")
+    }
+
+    /// Sorts the items of each task. The sort is stable.
+    pub(super) fn sort_each_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K) {
+        for range in self.ranges.items() {
+            self.items.get_mut(range.clone()).expect("the ranges divide the items among the tasks").sort_by_key(&key);
+        }
     }
 }
 
@@ -173,12 +218,27 @@ impl<'a> GroupIndex<'a> {
         self.subtopologies.iter().filter(|range| range.is_stateful).map(|stateful| stateful.len).sum()
     }
 
-    pub(super) fn is_stateful(&self, task: TaskIdx) -> bool {
-        self.range_of_task(task).is_stateful
+    pub(super) fn process_id(&self, process: ProcessIdx) -> &ProcessId {
+        let member = self.processes[process].first().expect("a process has members");
+        &self.members[*member].spec.process_id
     }
 
-    pub(super) fn is_same_subtopology(&self, task: TaskIdx, other: TaskIdx) -> bool {
-        self.range_of_task(task).first == self.range_of_task(other).first
+    /// Whether a member of the process cannot report task offsets.
+    pub(super) fn is_silent(&self, process: ProcessIdx) -> bool {
+        self.processes[process].iter().any(|member| self.members[*member].spec.is_silent)
+    }
+
+    /// Returns the stateful or the stateless tasks, in index order.
+    pub(super) fn tasks(&self, is_stateful: bool) -> impl Iterator<Item = TaskIdx> {
+        let ranges = self.subtopologies.iter().filter(move |range| range.is_stateful == is_stateful);
+        ranges.flat_map(|range| range.first..range.end()).map(TaskIdx::new)
+    }
+
+    /// Returns the task's partition as a fraction of its subtopology's partitions, in units of 2^-32. In that order, the
+    /// tasks of each subtopology are evenly spaced.
+    pub(super) fn relative_partition(&self, task: TaskIdx) -> u64 {
+        let range = self.range_of_task(task);
+        (((task.position() - range.first) as u64) << 32) / range.len as u64
     }
 
     /// Returns all tasks, ordered by partition and then by subtopology.
@@ -189,11 +249,6 @@ impl<'a> GroupIndex<'a> {
     /// Returns the stateful tasks, ordered by partition and then by subtopology.
     pub(super) fn stateful_tasks_by_partition(&self) -> Vec<TaskIdx> {
         by_partition(self.subtopologies.iter().filter(|range| range.is_stateful).collect())
-    }
-
-    /// Returns the stateless tasks, ordered by partition and then by subtopology.
-    pub(super) fn stateless_tasks_by_partition(&self) -> Vec<TaskIdx> {
-        by_partition(self.subtopologies.iter().filter(|range| !range.is_stateful).collect())
     }
 
     /// Returns the indexes of `tasks`, skipping tasks that do not exist.

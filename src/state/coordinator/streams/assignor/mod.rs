@@ -7,11 +7,10 @@
 //! The public items are re-exported as [`crate::assignor`] so that users can write custom assignors. Custom assignors,
 //! and the built-in ones for large groups, run on a background thread (see [`super::offload`]).
 
-mod highly_available;
+mod balanced;
+mod built_in;
 mod index;
-mod rack_aware;
 mod registry;
-mod replicas;
 mod sticky;
 #[cfg(test)]
 mod testing;
@@ -19,9 +18,9 @@ mod validate;
 
 use std::collections::BTreeMap;
 
+pub(super) use built_in::BuiltIn;
+pub use built_in::built_in;
 pub(crate) use registry::Assignors;
-pub use registry::built_in;
-pub(super) use registry::built_in_by_own_name;
 pub(super) use validate::validate;
 
 use super::tasks::{SubtopologyId, TaskSet, Tasks};
@@ -59,9 +58,11 @@ pub struct MemberSpec {
     /// True if the member cannot report task offsets. Clients before Kafka 4.4 cannot. An assignor should not wait for
     /// such a member to catch up.
     pub is_silent: bool,
-    /// The tasks of the member's target assignment that it has not received yet, or `None` if it has no target. They
-    /// tell a task that is changing owners from one whose owner has left. Set only for rack-aware assignment.
-    pub(crate) pending: Option<Tasks>,
+    /// The member's target assignment, which it may not have reached yet. `None` if the member has joined since the last
+    /// assignment.
+    pub(crate) target: Option<Tasks>,
+    /// True if the member has missed heartbeats or has left temporarily, so that its reports may be out of date.
+    pub(crate) is_unresponsive: bool,
 }
 
 /// A subtopology as seen by an assignor. It has one task for each partition in `0..task_count`.
@@ -101,6 +102,27 @@ pub struct GroupSpec {
     pub settings: AssignmentSettings,
 }
 
+/// The result of an assignor.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Plan {
+    pub(crate) assignment: Assignment,
+    /// `None` if the assignor does not tell whether it would go on once replicas have caught up.
+    pub(crate) moves: Option<PendingMoves>,
+}
+
+/// The moves that separate an assignment from the assignor's goal.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PendingMoves {
+    /// The standby and warm-up tasks of each process that become active when they have caught up.
+    pub(crate) promotions: BTreeMap<ProcessId, TaskSet>,
+    /// The number of warm-up tasks.
+    pub(crate) warmup_count: usize,
+    /// The number of moves whose warm-up has not started.
+    pub(crate) queued_count: usize,
+    /// The number of moves to processes that cannot warm up. They happen when a member joins.
+    pub(crate) blocked_count: usize,
+}
+
 /// The reason an assignor failed. It is reported to the group's members in the heartbeat status.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -122,7 +144,7 @@ pub trait TaskAssignor: Send + Sync {
 }
 
 /// Clients report an unknown offset as a negative number or as `i64::MAX`.
-fn is_known_offset(offset: i64) -> bool {
+pub(super) fn is_known_offset(offset: i64) -> bool {
     (0..i64::MAX).contains(&offset)
 }
 
@@ -132,6 +154,19 @@ pub(super) fn lag(offset: i64, end_offset: i64) -> Option<i64> {
         return None;
     }
     Some(end_offset.saturating_sub(offset).max(0))
+}
+
+impl From<Assignment> for Plan {
+    fn from(assignment: Assignment) -> Self {
+        Self { assignment, moves: None }
+    }
+}
+
+impl AssignmentSettings {
+    /// Whether there are standbys, and tags to spread them over.
+    fn spreads_standbys(&self) -> bool {
+        !self.rack_aware_assignment_tags.is_empty() && self.num_standby_replicas > 0
+    }
 }
 
 impl AssignorError {

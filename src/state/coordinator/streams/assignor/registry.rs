@@ -4,24 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use super::highly_available::HighlyAvailableAssignor;
-use super::sticky::StickyAssignor;
 use super::validate::validate;
-use super::{Assignment, GroupSpec, TaskAssignor};
+use super::{BuiltIn, GroupSpec, Plan, TaskAssignor, built_in};
 use crate::config::{BALANCED, Config};
-
-const BUILT_IN: [&dyn TaskAssignor; 2] = [&HighlyAvailableAssignor, &StickyAssignor];
-
-/// Returns the built-in assignor with the given name: `sticky`, or `highly_available` or its alias `balanced`.
-pub fn built_in(name: &str) -> Option<&'static dyn TaskAssignor> {
-    built_in_by_own_name(if name == BALANCED { HighlyAvailableAssignor.name() } else { name })
-}
-
-/// Like [`built_in`], but without the alias, which may be the name of a custom assignor. The effective config of a
-/// group has the alias resolved.
-pub(in crate::state::coordinator::streams) fn built_in_by_own_name(name: &str) -> Option<&'static dyn TaskAssignor> {
-    BUILT_IN.into_iter().find(|assignor| assignor.name() == name)
-}
 
 /// The custom assignors by name.
 #[derive(Clone, Default)]
@@ -37,14 +22,15 @@ impl Assignors {
     ///
     /// # Errors
     /// Returns a message if the assignor is unknown, fails or returns an invalid assignment.
-    pub(crate) fn assign(&self, name: &str, group: &GroupSpec) -> Result<Assignment, String> {
-        let assignment = match (built_in_by_own_name(name), self.0.get(name)) {
-            (Some(assignor), _) => assignor.assign(group),
-            (None, Some(assignor)) => assignor.assign(group),
+    pub(crate) fn plan(&self, name: &str, group: &GroupSpec) -> Result<Plan, String> {
+        let plan = match (BuiltIn::named(name), self.0.get(name)) {
+            (Some(assignor), _) => assignor.plan(group),
+            (None, Some(assignor)) => assignor.assign(group).map(Plan::from),
             (None, None) => return Err("there is no such assignor".to_owned()),
         };
-        let assignment = assignment.map_err(|error| error.to_string())?;
-        validate(group, assignment).map_err(|error| error.to_string())
+        let plan = plan.map_err(|error| error.to_string())?;
+        let assignment = validate(group, plan.assignment).map_err(|error| error.to_string())?;
+        Ok(Plan { assignment, ..plan })
     }
 
     /// Checks that custom assignors have usable names that differ from the built-in ones, and that all configured
@@ -56,7 +42,7 @@ impl Assignors {
         if let Some(name) = self.0.keys().find(|name| name.trim().is_empty() || name.contains(',')) {
             return Err(format!("invalid assignor name {name:?}: the name must not be blank or contain a comma"));
         }
-        if let Some(name) = self.0.keys().find(|name| built_in_by_own_name(name).is_some()) {
+        if let Some(name) = self.0.keys().find(|name| BuiltIn::named(name).is_some()) {
             return Err(format!("{name} is the name of a built-in assignor; give the custom assignor another name"));
         }
         let is_unknown = |name: &&String| built_in(name).is_none() && !self.0.contains_key(*name);
@@ -75,7 +61,7 @@ impl Assignors {
     }
 
     fn names(&self) -> Vec<&str> {
-        BUILT_IN.into_iter().map(TaskAssignor::name).chain(self.0.keys().map(String::as_str)).collect()
+        BuiltIn::ALL.iter().map(TaskAssignor::name).chain(self.0.keys().map(String::as_str)).collect()
     }
 }
 
@@ -98,7 +84,7 @@ impl fmt::Debug for Assignors {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::coordinator::streams::assignor::AssignorError;
+    use crate::state::coordinator::streams::assignor::{Assignment, AssignorError};
 
     struct StubAssignor(&'static str);
 
@@ -145,7 +131,7 @@ mod tests {
                 assert_eq!(effective.streams_assignor_name.as_deref(), Some(expected));
                 registry.add(Arc::new(StubAssignor("balanced")));
             }
-            let outcome = registry.assign("balanced", &GroupSpec::default());
+            let outcome = registry.plan("balanced", &GroupSpec::default());
             assert_eq!(outcome, Err("the stub assignor always fails".to_owned()));
         }
     }

@@ -38,7 +38,7 @@ impl Group {
             spec.active = tasks.active.clone();
             spec.standby = tasks.standby.clone();
             spec.warmup = tasks.warmup.clone();
-            spec.pending = Some(Tasks::default());
+            spec.target = Some(tasks.clone());
         }
     }
 
@@ -65,42 +65,6 @@ impl Group {
             }
         }
         hosts.into_iter().map(|((id, partition), hosts)| (format!("{id}_{partition}"), hosts)).collect()
-    }
-}
-
-/// A simulated group. `disks` holds, for each process, the tasks whose local state has caught up.
-pub(super) struct World {
-    pub(super) group: Group,
-    pub(super) disks: BTreeMap<ProcessId, BTreeSet<(SubtopologyId, i32)>>,
-}
-
-impl World {
-    /// Makes each member that can do so report offsets for the tasks that its process has on disk but is not running.
-    pub(super) fn report_offsets(&mut self) {
-        let running_tasks: Vec<_> =
-            self.group.0.members.values().map(|spec| (spec.process_id.clone(), spec.active.clone())).collect();
-        for spec in self.group.0.members.values_mut().filter(|spec| !spec.is_silent) {
-            let runs_here = |task: &&(SubtopologyId, i32)| {
-                running_tasks
-                    .iter()
-                    .any(|(process, active)| *process == spec.process_id && active.contains(&task.0, task.1))
-            };
-            let disk = self.disks.entry(spec.process_id.clone()).or_default();
-            spec.task_offsets = disk.iter().filter(|task| !runs_here(task)).map(|task| (task.clone(), 100)).collect();
-            spec.task_end_offsets = spec.task_offsets.clone();
-        }
-    }
-
-    /// Applies the assignment and lets every member catch up on its tasks.
-    pub(super) fn apply(&mut self, assignment: &Assignment) {
-        self.group.apply(assignment);
-        for spec in self.group.0.members.values() {
-            let disk = self.disks.entry(spec.process_id.clone()).or_default();
-            for tasks in [&spec.active, &spec.standby, &spec.warmup] {
-                disk.extend(tasks.iter().map(|(id, partition)| (id.clone(), partition)));
-            }
-        }
-        self.report_offsets();
     }
 }
 
@@ -153,12 +117,15 @@ pub(super) fn group(case: &str) -> Group {
     group
 }
 
+/// A member that has tasks has them as its target too, with the active tasks after `pending`.
 fn parse_member_tasks(spec: &mut MemberSpec, words: &[&str]) {
     let mut role = "";
+    let mut pending = TaskSet::default();
     for word in words {
         match (role, *word) {
             (_, "active" | "standby" | "warmup" | "offset" | "tag" | "pending") => role = word,
             (_, "silent") => spec.is_silent = true,
+            (_, "unresponsive") => spec.is_unresponsive = true,
             ("tag", word) => {
                 let (key, value) = word.split_once('=').unwrap();
                 spec.client_tags.insert(key.to_owned(), value.to_owned());
@@ -174,11 +141,14 @@ fn parse_member_tasks(spec: &mut MemberSpec, words: &[&str]) {
                 let set = match role {
                     "active" => &mut spec.active,
                     "standby" => &mut spec.standby,
-                    "pending" => &mut spec.pending.get_or_insert_default().active,
+                    "pending" => &mut pending,
                     _ => &mut spec.warmup,
                 };
                 set.insert(&id, partition);
             }
         }
     }
+    pending.extend(&spec.active);
+    let target = Tasks { active: pending, standby: spec.standby.clone(), warmup: spec.warmup.clone() };
+    spec.target = Some(target).filter(|target| !target.is_empty());
 }

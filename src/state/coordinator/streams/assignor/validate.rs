@@ -4,11 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Assignment, AssignorError, GroupSpec};
-use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet, Tasks};
+use crate::state::coordinator::streams::tasks::{Role, SubtopologyId, TaskSet, Tasks};
 use crate::types::{MemberId, ProcessId};
-
-/// The name of the active role in error messages.
-const ACTIVE: &str = "active";
 
 /// Returns the assignment if it is valid, with an empty entry added for each omitted member.
 ///
@@ -24,7 +21,7 @@ pub(in crate::state::coordinator::streams) fn validate(
         let Some(member) = group.members.get(member_id) else {
             return reject(format!("tasks were assigned to unknown member {member_id}"));
         };
-        for (role, set) in roles(tasks) {
+        for (role, set) in tasks.by_role() {
             for (subtopology, partition) in set.iter() {
                 check_task(group, member_id, role, subtopology, partition)?;
                 let processes = processes_by_task.entry((subtopology, partition)).or_default();
@@ -46,14 +43,10 @@ pub(in crate::state::coordinator::streams) fn validate(
     Ok(assignment)
 }
 
-fn roles(tasks: &Tasks) -> [(&'static str, &TaskSet); 3] {
-    [(ACTIVE, &tasks.active), ("standby", &tasks.standby), ("warm-up", &tasks.warmup)]
-}
-
 fn check_task(
     group: &GroupSpec,
     member_id: &MemberId,
-    role: &str,
+    role: Role,
     subtopology: &SubtopologyId,
     partition: i32,
 ) -> Result<(), AssignorError> {
@@ -61,7 +54,8 @@ fn check_task(
     let Some(spec) = spec.filter(|spec| (0..spec.task_count).contains(&partition)) else {
         return reject(format!("unknown task {subtopology}_{partition} was assigned to member {member_id}"));
     };
-    if role != ACTIVE && !spec.is_stateful {
+    if role != Role::Active && !spec.is_stateful {
+        let role = if role == Role::Standby { "standby" } else { "warm-up" };
         return reject(format!("stateless task {subtopology}_{partition} was assigned as a {role} task"));
     }
     Ok(())

@@ -4,9 +4,11 @@
 use std::sync::Arc;
 
 use super::plan::HeartbeatPlan;
+use super::report;
 use crate::config::GroupConfig;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::streams::reconcile::MemberState;
+use crate::state::coordinator::streams::soft::restores::Restores;
 use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
 use crate::state::coordinator::{Effect, Soft, TimerKey, members};
 use crate::state::{Env, RequestContext, Timers};
@@ -18,9 +20,10 @@ pub(super) fn update_soft_state(
     env: &Env,
     config: &GroupConfig,
     group_id: &GroupId,
-    plan: &HeartbeatPlan<'_>,
+    plan: &mut HeartbeatPlan<'_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Vec<Effect> {
+    let steps = plan.target.steps.take();
     let member_id = &plan.member.member_id;
     if plan.is_new_group || !soft.streams.contains_key(group_id) {
         soft.streams.insert(group_id.clone(), SoftGroup::default());
@@ -30,8 +33,12 @@ pub(super) fn update_soft_state(
     replace_static_member(&mut soft.timers, group, group_id, plan);
     group.configured =
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
-    store_task_offsets(group, plan);
-    soft.meters.streams_warmups += record_caught_up_warmups(group, plan);
+    soft.meters.streams_warmups += newly_warmed_up_count(group, plan);
+    store_report(group, plan, &context.request);
+    match steps {
+        Some(steps) => group.steps = steps,
+        None => group.steps.has_news |= plan.offsets.has_news,
+    }
     if plan.is_join && group.shutdown_requested_by.is_some() {
         group.joins_since_shutdown = group.joins_since_shutdown.saturating_add(1);
     }
@@ -74,40 +81,33 @@ fn replace_static_member(
     }
 }
 
-fn store_task_offsets(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) {
-    let stored_omits_offsets = group.members.get(&plan.member.member_id).is_some_and(|member| member.omits_offsets);
-    if plan.offsets.omits_offsets != stored_omits_offsets {
-        group.members.entry(plan.member.member_id.clone()).or_default().omits_offsets = plan.offsets.omits_offsets;
-    }
+fn store_report(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>, request: &StreamsGroupHeartbeatRequest) {
     let reported = &plan.offsets;
-    if let Some(member) = group.members.get_mut(&plan.member.member_id) {
-        member.unknown_lags.clone_from(&reported.unknown_lags);
-    }
-    if reported.offsets.is_none() && reported.end_offsets.is_none() {
+    let member_id = &plan.member.member_id;
+    let has_lists = reported.offsets.is_some() || reported.end_offsets.is_some();
+    let has_state = has_lists || reported.omits_offsets || reported.restores != Restores::default();
+    if !has_state && !group.members.contains_key(member_id) {
         return;
     }
-    let member = group.members.entry(plan.member.member_id.clone()).or_default();
+    let member = group.members.entry(member_id.clone()).or_default();
+    member.omits_offsets = reported.omits_offsets;
+    member.knows_offsets |= plan.is_join || report::has_both_lists(request);
+    member.restores.clone_from(&reported.restores);
     if let Some(offsets) = &reported.offsets {
-        member.task_offsets.clone_from(offsets);
+        member.task_offsets = Arc::clone(offsets);
     }
     if let Some(end_offsets) = &reported.end_offsets {
-        member.task_end_offsets.clone_from(end_offsets);
+        member.task_end_offsets = Arc::clone(end_offsets);
     }
 }
 
-/// Records which warm-up tasks have caught up. Returns how many did so since the member's last heartbeat.
-fn record_caught_up_warmups(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) -> u64 {
-    let is_unchanged = match group.members.get(&plan.member.member_id) {
-        Some(member) => member.warmed_up == plan.warmed_up,
-        None => plan.warmed_up.is_empty(),
-    };
-    if is_unchanged {
-        return 0;
-    }
-    let member = group.members.entry(plan.member.member_id.clone()).or_default();
-    let newly_caught_up = plan.warmed_up.difference(&member.warmed_up).len();
-    member.warmed_up = plan.warmed_up.clone();
-    newly_caught_up as u64
+/// Returns how many warm-up tasks have caught up since the member's last heartbeat.
+fn newly_warmed_up_count(group: &SoftGroup, plan: &HeartbeatPlan<'_>) -> u64 {
+    let Some(target) = plan.member.target else { return 0 };
+    let before = group.members.get(&plan.member.member_id).map(|member| &member.restores.caught_up);
+    let caught_up =
+        target.warmup.iter().filter(|(id, partition)| plan.offsets.restores.caught_up.contains(id, *partition));
+    caught_up.filter(|(id, partition)| before.is_none_or(|before| !before.contains(id, *partition))).count() as u64
 }
 
 /// Whether the endpoint information changes for other members. Always `false` for a new group, which has no other

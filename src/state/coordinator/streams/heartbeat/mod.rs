@@ -8,6 +8,7 @@
 //! heartbeat that would change nothing skips these phases ([`unchanged`]).
 
 mod apply;
+mod assign;
 mod endpoints;
 mod lookup;
 mod plan;
@@ -17,16 +18,17 @@ pub(super) mod request;
 mod response;
 pub(super) mod unchanged;
 
+use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
-use super::soft::{SoftGroup, held_joins};
+use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
 use super::{StreamsGroup, config, history, leave, offload, timers, topology_description};
 use crate::config::GroupConfig;
-use crate::protocol::member_epoch::JOIN_EPOCH;
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, capacity};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{Authorizer, GroupId, Lsn};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity, members};
+use crate::state::{Decision, Env, RequestContext, Timers};
+use crate::types::{Authorizer, GroupId, Lsn, MemberId};
 
 /// Where a heartbeat comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,12 +53,31 @@ struct HeartbeatView<'a, 's> {
     group: &'a StreamsGroup,
     is_new_group: bool,
     soft: Option<&'s SoftGroup>,
+    timers: &'s Timers<TimerKey>,
     /// Whether the initial rebalance delay is still running.
     initial_delay_is_running: bool,
     /// The member's topology id, which a draft-dialect member sends instead of the topology.
     topology_id: Option<&'s str>,
     /// Whether a static member may join with the member id that already owns its instance id.
     is_retried_join: bool,
+}
+
+impl<'s> HeartbeatView<'_, 's> {
+    /// Returns the soft state of the member, or of the static member it replaces.
+    fn soft_state_of(&self, member: &ResolvedMember<'_>) -> Option<&'s SoftMember> {
+        self.soft?.members.get(member.replaces.as_ref().unwrap_or(&member.member_id))
+    }
+
+    /// Whether the member has missed heartbeats or has left temporarily.
+    fn is_unresponsive(&self, member_id: &MemberId) -> bool {
+        let Some(fenced_at) = self.timers.deadline(&members::timers::session(&self.group_id, member_id)) else {
+            return false;
+        };
+        let session_ms = self.config.streams_session_timeout_ms;
+        let heartbeat_ms = self.config.streams_heartbeat_interval_ms;
+        members::timers::last_heartbeat_if_overdue(self.env.now, fenced_at, session_ms, heartbeat_ms).is_some()
+            || self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH
+    }
 }
 
 /// Handles a join, a regular heartbeat or a leave.
@@ -68,6 +89,9 @@ pub(in crate::state::coordinator) fn decide(
 ) -> Decision<Coordinator> {
     if let Some(decision) = unchanged::try_decide(coordinator, soft, env, context) {
         return decision;
+    }
+    if let Some(error) = report::request_forgotten_offsets(coordinator, soft, env, context) {
+        return reject(coordinator, soft, env, context, error);
     }
     match handle(coordinator, soft, env, context, Origin::Member) {
         Ok((response, mut decision)) => {
@@ -151,6 +175,7 @@ fn update_member(
         is_new_group: existing.is_none(),
         // Ignore soft state left over from a deleted group with the same id, or from a replaced topology.
         soft: if existing.is_some() && update.is_none() { soft.streams.get(&group_id) } else { None },
+        timers: &soft.timers,
         initial_delay_is_running: existing.is_some() && timers::initial_delay_is_running(soft, &group_id),
         topology_id,
         is_retried_join: origin == Origin::RetriedJoin,
@@ -168,9 +193,9 @@ fn update_member(
         Some(update) => update.apply(stored, soft, &group_id),
         None => Vec::new(),
     };
-    let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
+    let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &mut plan, context);
     if let Some(task) = plan.target.offloaded.take() {
-        effects.push(offload::begin(soft, task));
+        effects.push(offload::begin(soft, task, env.now));
     }
 
     let soft_group = soft.streams.get_mut(&group_id).expect("applying a plan creates the group's soft state");

@@ -1,29 +1,36 @@
 //! Validates the owned tasks and reads the task offsets that a member reports.
 
+use std::sync::Arc;
+
 use super::HeartbeatView;
 use super::lookup::ResolvedMember;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::TaskIds;
-use crate::state::RequestContext;
-use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::validation::invalid;
-use crate::state::coordinator::streams::assignor::{self, TaskOffsets};
+use crate::state::coordinator::streams::assignor::TaskOffsets;
+use crate::state::coordinator::streams::config::{self, AssignorKind};
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
 use crate::state::coordinator::streams::soft::SoftMember;
-use crate::state::coordinator::streams::soft::unknown_lags::UnknownLags;
-use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet};
+use crate::state::coordinator::streams::soft::restores::{Observation, Restores};
 use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
+use crate::state::coordinator::{Coordinator, GroupError, Soft};
+use crate::state::{Env, RequestContext};
+use crate::types::{ErrorCode, GroupId};
 
-/// The task offsets in a heartbeat. `None` means unchanged since the last report.
+/// The task offsets in a heartbeat, and what follows from them. `None` means unchanged since the last report.
 #[derive(Default)]
 pub(super) struct ReportedOffsets {
-    pub(super) offsets: Option<TaskOffsets>,
-    pub(super) end_offsets: Option<TaskOffsets>,
+    pub(super) offsets: Option<Arc<TaskOffsets>>,
+    pub(super) end_offsets: Option<Arc<TaskOffsets>>,
     /// Whether the member cannot report task offsets, like clients before Kafka 4.4.
     pub(super) omits_offsets: bool,
-    /// The warm-up tasks whose lag is unknown after the heartbeat.
-    pub(super) unknown_lags: UnknownLags,
+    /// The progress of the member's replicas after the heartbeat.
+    pub(super) restores: Restores,
+    /// Whether the assignor may be able to take a step because of this heartbeat.
+    pub(super) has_news: bool,
+    /// Whether one of the member's replicas is not known to have caught up, and the assignor may be waiting for it.
+    pub(super) is_restoring: bool,
 }
 
 /// Rejects owned tasks that are not in the topology. Skipped while the topology is not ready, because the task counts
@@ -60,41 +67,79 @@ fn check_tasks(tasks: &TaskIds, configured: &ConfiguredTopology) -> Result<(), G
 
 /// Reads the task offsets of a heartbeat. Offsets of unknown tasks are kept, because they may belong to a later
 /// topology.
-pub(super) fn offsets(
+pub(super) fn read(
+    view: &HeartbeatView<'_, '_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
-    soft_member: Option<&SoftMember>,
+    member: &ResolvedMember<'_>,
 ) -> Result<ReportedOffsets, GroupError> {
-    let read = |list: Option<&Vec<_>>| list.map(|list| wire::task_offsets(list)).transpose();
+    let read = |list: Option<&Vec<_>>| list.map(|list| wire::task_offsets(list).map(Arc::new)).transpose();
     let offsets = read(context.request.task_offsets.as_ref())?;
     let end_offsets = read(context.request.task_end_offsets.as_ref())?;
-    let omits_offsets = offsets.is_none() && lacks_offset_support(context, soft_member);
-    Ok(ReportedOffsets { offsets, end_offsets, omits_offsets, unknown_lags: UnknownLags::default() })
+    let omits_offsets = offsets.is_none() && lacks_offset_support(context, view.soft_state_of(member));
+    let mut reported = ReportedOffsets { offsets, end_offsets, omits_offsets, ..ReportedOffsets::default() };
+    track_restores(&mut reported, view, member);
+    Ok(reported)
 }
 
-/// Tracks the warm-up tasks whose lag is unknown, and fills in the end offsets of those that count as caught up.
-pub(super) fn resolve_unknown_lags(
-    reported: &mut ReportedOffsets,
-    view: &HeartbeatView<'_, '_>,
-    member: &ResolvedMember<'_>,
-    soft_member: Option<&SoftMember>,
-) {
+fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, member: &ResolvedMember<'_>) {
     let Some(target) = member.target else { return };
-    let Some(soft_member) = soft_member else { return };
-    let offsets = reported.offsets.as_ref().unwrap_or(&soft_member.task_offsets);
-    let end_offsets = reported.end_offsets.as_ref().unwrap_or(&soft_member.task_end_offsets);
-    // A client pauses its replicas while it restores an active task, so their progress means nothing then.
-    let is_active = |task: &(SubtopologyId, i32)| member.current.assigned.active.contains(&task.0, task.1);
-    if target.warmup.is_empty() || end_offsets.keys().any(is_active) {
+    let kind = AssignorKind::of(&view.config);
+    if kind == AssignorKind::Immediate || reported.omits_offsets {
+        // Only an assignor that the group no longer uses can have assigned these warm-up tasks.
+        reported.has_news = kind == AssignorKind::Immediate && !target.warmup.is_empty();
         return;
     }
-    let now = view.env.now;
-    reported.unknown_lags = soft_member.unknown_lags.next(&target.warmup, offsets, end_offsets, now);
-    let assumed = reported.unknown_lags.assumed_end_offsets(view.config.streams_task_offset_interval_ms, now);
-    if !assumed.is_empty() {
-        let mut end_offsets = end_offsets.clone();
-        end_offsets.extend(assumed);
-        reported.end_offsets = Some(end_offsets);
+    let no_reports = SoftMember::default();
+    let before = view.soft_state_of(member).unwrap_or(&no_reports);
+    let seen = Observation {
+        target,
+        assigned: &member.current.assigned,
+        offsets: reported.offsets.as_ref().unwrap_or(&before.task_offsets),
+        end_offsets: reported.end_offsets.as_ref().unwrap_or(&before.task_end_offsets),
+    };
+    let restores = before.restores.next(&seen, &view.config, view.env.now);
+
+    let has_pending_moves = view.soft.is_some_and(|soft| soft.steps.has_pending_moves());
+    let has_stalled_task = !restores.behind.is_disjoint(&target.active);
+    let may_act = kind == AssignorKind::Custom || has_pending_moves || has_stalled_task;
+    let has_returned = has_pending_moves && view.is_unresponsive(&member.member_id);
+    reported.has_news = has_returned || (may_act && restores.differs_from(&before.restores));
+    reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
+    reported.restores = restores;
+}
+
+/// Returns the error that makes a member send its task offsets again, if the assignor needs them and the broker has
+/// forgotten them. A client sends a list only when it changes or after an error, and the protocol has no other way to
+/// ask. A member is asked once, so that one which ignores this stays in the group.
+pub(super) fn request_forgotten_offsets(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &Env,
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
+) -> Option<GroupError> {
+    let request = &context.request;
+    if request.member_epoch <= JOIN_EPOCH || has_both_lists(request) {
+        return None;
     }
+    let group = coordinator.streams_group(&request.group_id)?;
+    let (member_id, stored) = group.member_targets.get_key_value(&*request.member_id)?;
+    let soft_member = soft.streams.get(&*request.group_id).and_then(|group| group.members.get(member_id));
+    let has_replicas = !stored.tasks.standby.is_empty() || !stored.tasks.warmup.is_empty();
+    let knows_offsets = soft_member.is_some_and(|member| member.knows_offsets);
+    if !has_replicas || knows_offsets || lacks_offset_support(context, soft_member) {
+        return None;
+    }
+    if AssignorKind::of(&config::effective(env, &request.group_id, group)) == AssignorKind::Immediate {
+        return None;
+    }
+    let soft_group = soft.streams.entry(GroupId::from(&*request.group_id)).or_default();
+    soft_group.members.entry(member_id.clone()).or_default().knows_offsets = true;
+    let text = "The coordinator needs the member's task offsets again. Retry with a full heartbeat.";
+    Some(GroupError::new(ErrorCode::CoordinatorLoadInProgress, text))
+}
+
+pub(super) fn has_both_lists(request: &StreamsGroupHeartbeatRequest) -> bool {
+    request.task_offsets.is_some() && request.task_end_offsets.is_some()
 }
 
 /// Whether a heartbeat without task offsets comes from a client that cannot report them.
@@ -109,40 +154,4 @@ pub(super) fn lacks_offset_support(
     context.request.member_epoch == JOIN_EPOCH
         || context.version < FIRST_VERSION_WITH_LAG
         || soft_member.is_some_and(|soft_member| soft_member.omits_offsets)
-}
-
-/// Returns the warm-up tasks in the member's target assignment that have caught up. The next assignment can make them
-/// active. The default assignor, `sticky`, assigns warm-up tasks only in a rack-aware group.
-pub(super) fn warmed_up(
-    member: &ResolvedMember<'_>,
-    reported: &ReportedOffsets,
-    soft_member: Option<&SoftMember>,
-    acceptable_recovery_lag: i64,
-) -> TaskSet {
-    let mut warmed_up = TaskSet::default();
-    let Some(target) = member.target else { return warmed_up };
-    if target.warmup.is_empty() {
-        return warmed_up;
-    }
-    let offsets = reported.offsets.as_ref().or(soft_member.map(|soft_member| &soft_member.task_offsets));
-    let end_offsets = reported.end_offsets.as_ref().or(soft_member.map(|soft_member| &soft_member.task_end_offsets));
-    let (Some(offsets), Some(end_offsets)) = (offsets, end_offsets) else { return warmed_up };
-
-    for (id, partition) in target.warmup.iter() {
-        let task = (SubtopologyId::clone(id), partition);
-        let (Some(offset), Some(end_offset)) = (offsets.get(&task), end_offsets.get(&task)) else { continue };
-        if assignor::lag(*offset, *end_offset).is_some_and(|lag| lag <= acceptable_recovery_lag) {
-            warmed_up.insert(id, partition);
-        }
-    }
-    warmed_up
-}
-
-/// Whether a warm-up task has newly caught up. Each such task triggers one new assignment, whether or not the assignor
-/// then moves the task.
-pub(super) fn has_newly_caught_up(warmed_up: &TaskSet, soft_member: Option<&SoftMember>) -> bool {
-    match soft_member {
-        Some(soft_member) => !warmed_up.is_subset(&soft_member.warmed_up),
-        None => !warmed_up.is_empty(),
-    }
 }

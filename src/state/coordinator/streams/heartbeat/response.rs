@@ -72,6 +72,10 @@ pub(super) fn from_plan(
     let member_id = plan.member.member_id.as_str().into();
     let mut response = with_settings(member_id, plan.current().member_epoch, config, context.version);
     response.heartbeat_interval_ms = heartbeat_interval_ms(plan, config);
+    // A client reports a standby's progress only at this interval, and the next move may be waiting for it.
+    if plan.offsets.is_restoring || soft.steps.has_pending_moves() {
+        response.task_offset_interval_ms = response.task_offset_interval_ms.min(config.streams_heartbeat_interval_ms);
+    }
     response.status = Some(statuses);
     if includes_assignment(plan) {
         let assigned = &plan.current().assigned;

@@ -9,8 +9,10 @@ use super::{Origin, handle, report, required_lsn, response};
 use crate::config::GroupConfig;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::state::coordinator::members::timers;
+use crate::state::coordinator::streams::config::AssignorKind;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::SoftGroup;
+use crate::state::coordinator::streams::soft::restores::Restores;
 use crate::state::coordinator::streams::soft::settled::Settled;
 use crate::state::coordinator::streams::{StreamsGroup, member, topology_description};
 use crate::state::coordinator::{Coordinator, Meters, Soft};
@@ -44,7 +46,7 @@ pub(in crate::state::coordinator::streams) fn try_decide(
     let group = stored.kind.as_streams()?;
     let soft_group = soft.streams.get(group_id)?;
     let settled = soft_group.settled.as_deref()?;
-    if !settled.holds(group, env) || has_news(soft_group, request) {
+    if !settled.holds(group, env) || has_news(soft_group, request) || may_probe(soft_group, settled, env) {
         return None;
     }
     let member_id = unchanged_member(group, soft_group, settled, env, context)?;
@@ -83,6 +85,14 @@ fn has_news(soft_group: &SoftGroup, request: &StreamsGroupHeartbeatRequest) -> b
         || soft_group.creations.has_failures()
 }
 
+/// Whether the assignor is running or may run.
+fn may_probe(soft_group: &SoftGroup, settled: &Settled, env: &Env) -> bool {
+    let steps = &soft_group.steps;
+    steps.has_pending_moves()
+        || steps.is_probe_due(settled.assignor == AssignorKind::Stepwise, &settled.config, env.now)
+        || soft_group.offload.is_in_flight(settled.epoch)
+}
+
 /// Returns the member's id if the heartbeat changes nothing about the member, and its response needs no tasks, status
 /// or description request.
 fn unchanged_member<'a>(
@@ -113,10 +123,14 @@ fn unchanged_member<'a>(
     }
 
     let soft_member = soft_group.members.get(member_id);
-    let has_warmups = group.target_of(member_id).is_some_and(|target| !target.warmup.is_empty())
-        || soft_member.is_some_and(|member| !member.warmed_up.is_empty());
+    let target = group.target_of(member_id)?;
+    let follows_changelogs =
+        !target.standby.is_empty() || soft_member.is_some_and(|member| !member.task_end_offsets.is_empty());
+    let tracks_restores = !target.warmup.is_empty()
+        || (settled.assignor != AssignorKind::Immediate && follows_changelogs)
+        || soft_member.is_some_and(|member| member.restores != Restores::default());
     let stored_omits_offsets = soft_member.is_some_and(|member| member.omits_offsets);
-    if has_warmups || report::lacks_offset_support(context, soft_member) != stored_omits_offsets {
+    if tracks_restores || report::lacks_offset_support(context, soft_member) != stored_omits_offsets {
         return None;
     }
 
@@ -148,7 +162,8 @@ fn assert_full_path_agrees(
 #[derive(Debug, PartialEq, Eq)]
 struct SoftSnapshot {
     omits_offsets: Option<bool>,
-    warmed_up_count: Option<usize>,
+    restores: Option<Restores>,
+    has_news: bool,
     session_deadline: Option<TimestampMs>,
     rebalance_deadline: Option<TimestampMs>,
     topics_version: Option<u64>,
@@ -163,7 +178,8 @@ impl SoftSnapshot {
         let member = group.members.get(member_id);
         Self {
             omits_offsets: member.map(|member| member.omits_offsets),
-            warmed_up_count: member.map(|member| member.warmed_up.len()),
+            restores: member.map(|member| member.restores.clone()),
+            has_news: group.steps.has_news,
             session_deadline: soft.timers.deadline(&timers::session(group_id, member_id)),
             rebalance_deadline: soft.timers.deadline(&timers::rebalance(group_id, member_id)),
             topics_version: group.configured.as_ref().map(|configured| configured.topics_version),

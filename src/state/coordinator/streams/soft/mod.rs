@@ -4,9 +4,10 @@ pub(super) mod description_backoff;
 pub(super) mod draft;
 pub(super) mod held_joins;
 mod offload;
+pub(super) mod restores;
 pub(super) mod settled;
+pub(super) mod steps;
 pub(super) mod topology_changes;
-pub(super) mod unknown_lags;
 mod waiting_joins;
 
 use std::collections::BTreeMap;
@@ -14,16 +15,16 @@ use std::sync::Arc;
 
 use self::description_backoff::DescriptionBackoff;
 use self::offload::Offload;
+use self::restores::Restores;
 use self::settled::Settled;
+use self::steps::Steps;
 use self::topology_changes::TopologyChanges;
-use self::unknown_lags::UnknownLags;
 use self::waiting_joins::WaitingJoins;
 use super::assignor::TaskOffsets;
 use super::configure::{ConfiguredTopology, configure};
 use super::history::History;
 use super::internal_topics::TopicCreations;
 use super::records::StreamsGroupTopologyValue;
-use super::tasks::TaskSet;
 use crate::state::Env;
 use crate::state::coordinator::{GroupError, Soft};
 use crate::types::{GroupId, MemberId, MetadataImage};
@@ -52,6 +53,8 @@ pub(crate) struct SoftGroup {
     pub(super) initializer: Option<draft::Initializer>,
     /// The state of the offloaded assignment.
     pub(super) offload: Offload,
+    /// The last run of the assignor.
+    pub(super) steps: Steps,
     /// Limits how often members are asked for the topology description.
     pub(super) description_backoff: DescriptionBackoff,
     /// The members that wait to join with a changed topology.
@@ -84,7 +87,7 @@ impl SoftGroup {
 }
 
 /// Measures a member's task offsets after they may have changed, and evicts offsets if all of them exceed the limit. A
-/// member whose offsets are evicted counts as having no local state until it reports again, as after a restart.
+/// member whose offsets are evicted is treated as after a restart.
 pub(in crate::state::coordinator) fn account_task_offsets(
     soft: &mut Soft,
     env: &Env,
@@ -106,8 +109,9 @@ pub(in crate::state::coordinator) fn account_task_offsets(
     // Large applications report more offsets than other soft state takes, and their warm-ups depend on them.
     while let Some((group_id, member_id)) = soft.task_offsets.pop_excess(env.limits.soft_bytes * 4) {
         if let Some(member) = soft.streams.get_mut(&group_id).and_then(|group| group.members.get_mut(&member_id)) {
-            member.task_offsets.clear();
-            member.task_end_offsets.clear();
+            member.task_offsets = Arc::default();
+            member.task_end_offsets = Arc::default();
+            member.knows_offsets = false;
         }
     }
 }
@@ -116,15 +120,15 @@ pub(in crate::state::coordinator) fn account_task_offsets(
 #[derive(Debug, Default)]
 pub(super) struct SoftMember {
     /// The changelog offsets of the member's local state, as last reported.
-    pub(super) task_offsets: TaskOffsets,
+    pub(super) task_offsets: Arc<TaskOffsets>,
     /// The changelog end offsets of the same tasks.
-    pub(super) task_end_offsets: TaskOffsets,
+    pub(super) task_end_offsets: Arc<TaskOffsets>,
     /// Whether the member cannot report task offsets.
     pub(super) omits_offsets: bool,
-    /// The warm-up tasks that have caught up and have already triggered an assignment.
-    pub(super) warmed_up: TaskSet,
-    /// The progress of the warm-up tasks whose lag is unknown.
-    pub(super) unknown_lags: UnknownLags,
+    /// Whether the offsets are complete, or the member has been asked for them. False after a restart or an eviction.
+    pub(super) knows_offsets: bool,
+    /// The progress of the member's replicas. Empty if the assignor never waits for them.
+    pub(super) restores: Restores,
     /// The member epoch at which the rebalance timer was armed.
     pub(super) rebalance_epoch: Option<i32>,
     /// The values last sent to the member (draft dialect only).

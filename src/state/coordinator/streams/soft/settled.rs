@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use crate::config::{Config, GroupConfig};
 use crate::state::Env;
 use crate::state::coordinator::streams::StreamsGroup;
+use crate::state::coordinator::streams::config::AssignorKind;
 use crate::types::MetadataImage;
 
 /// Records that a group's topics are ready and its assignment is up to date. This holds until its epoch, the metadata
@@ -17,11 +18,13 @@ pub(in crate::state::coordinator::streams) struct Settled {
     image: Weak<MetadataImage>,
     broker_config: Weak<Config>,
     pub(in crate::state::coordinator::streams) config: GroupConfig,
+    pub(in crate::state::coordinator::streams) assignor: AssignorKind,
 }
 
 impl Settled {
     pub(in crate::state::coordinator::streams) fn new(epoch: i32, config: GroupConfig, env: &Env) -> Self {
-        Self { epoch, image: Arc::downgrade(&env.image), broker_config: Arc::downgrade(&env.config), config }
+        let assignor = AssignorKind::of(&config);
+        Self { epoch, image: Arc::downgrade(&env.image), broker_config: Arc::downgrade(&env.config), config, assignor }
     }
 
     /// Whether the group is still settled.

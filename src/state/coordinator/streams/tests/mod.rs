@@ -15,6 +15,7 @@ mod endpoints;
 mod explain;
 mod held_joins;
 mod membership;
+mod moves;
 mod offsets;
 mod properties;
 mod rack_aware;

@@ -1,6 +1,8 @@
 //! Streams group accessors for tests in other modules.
 
 use crate::protocol::messages::streams_group_heartbeat_request::Topology;
+use crate::state::coordinator::Soft;
+use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::state::coordinator::streams::configure::configure;
 use crate::state::coordinator::streams::group::initial_assignment;
 use crate::state::coordinator::streams::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue};
@@ -21,6 +23,13 @@ pub(crate) struct MemberView<'a> {
 /// Whether `stored` has the subtopologies that a member has `sent`.
 pub(crate) fn is_topology(stored: &StreamsGroupTopologyValue, sent: &Topology) -> bool {
     topology::from_wire(sent).expect("a valid topology").subtopologies == stored.subtopologies
+}
+
+impl Soft {
+    /// Returns the moves that remained after the last run of the group's assignor, if it works in steps.
+    pub(crate) fn pending_moves(&self, group_id: &str) -> Option<&PendingMoves> {
+        self.streams.get(group_id)?.steps.moves.as_ref()
+    }
 }
 
 impl StreamsGroup {
@@ -67,6 +76,12 @@ impl StreamsGroup {
     /// Returns the group epoch and the assignment epoch.
     pub(crate) fn epochs(&self) -> (i32, i32) {
         (self.epoch(), self.assignment_epoch())
+    }
+
+    /// Whether the group's topics are ready, and were so at its last assignment.
+    pub(crate) fn has_tasks(&self, image: &MetadataImage) -> bool {
+        let is_ready = |topology| configure(topology, image).is_ok_and(|configured| configured.is_ready());
+        self.state() != StreamsGroupState::NotReady && self.topology.as_ref().is_some_and(is_ready)
     }
 
     /// Returns all tasks, or `None` unless the group is stable and its topics are ready.

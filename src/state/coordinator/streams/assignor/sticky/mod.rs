@@ -3,41 +3,26 @@
 //! A task stays on its current owner, or goes to a member that has its state, as long as that member is below its
 //! quota. The remaining tasks go to the least loaded processes. Where Kafka's result depends on hash map iteration
 //! order, this assignor uses id order.
-//!
-//! A group with rack-aware assignment tags and standby replicas is assigned by [`rack_aware`].
 
 mod previous;
 mod queue;
+mod replicas;
 
-pub(super) use self::previous::{PreviousAssignment, StateHolder};
+use self::previous::PreviousAssignment;
 use self::queue::{Load, MemberQueues, Queue};
+use self::replicas::Replicas;
 use super::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
-use super::rack_aware::{self, Handover};
-use super::replicas::Replicas;
-use super::{Assignment, AssignorError, GroupSpec, TaskAssignor};
-use crate::config::STICKY;
+use super::{Assignment, AssignorError, GroupSpec};
 
 /// Balances tasks across members while moving as few as possible.
-#[derive(Debug)]
-pub(super) struct StickyAssignor;
-
-impl TaskAssignor for StickyAssignor {
-    fn name(&self) -> &'static str {
-        STICKY
-    }
-
-    fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError> {
-        if rack_aware::applies_to(group) {
-            return Ok(rack_aware::assign(group, Handover::Immediate));
-        }
-        let num_standby_replicas = group.settings.num_standby_replicas;
-        let index = GroupIndex::new(group);
-        let previous = PreviousAssignment::new(&index);
-        let mut builder = AssignmentBuilder::new(&index, num_standby_replicas);
-        builder.assign_active(&previous)?;
-        builder.assign_standbys(&previous, num_standby_replicas);
-        Ok(builder.into_assignment())
-    }
+pub(super) fn assign(group: &GroupSpec) -> Result<Assignment, AssignorError> {
+    let num_standby_replicas = group.settings.num_standby_replicas;
+    let index = GroupIndex::new(group);
+    let previous = PreviousAssignment::new(&index);
+    let mut builder = AssignmentBuilder::new(&index, num_standby_replicas);
+    builder.assign_active(&previous)?;
+    builder.assign_standbys(&previous, num_standby_replicas);
+    Ok(builder.replicas.into_assignment())
 }
 
 /// The number of tasks a member should get, updated as tasks are assigned.
@@ -65,8 +50,8 @@ impl Quota {
     }
 }
 
-/// An assignment under construction. Also used by the `highly_available` assignor.
-pub(super) struct AssignmentBuilder<'a> {
+/// An assignment under construction.
+struct AssignmentBuilder<'a> {
     index: &'a GroupIndex<'a>,
     /// The number of active and standby tasks on each member.
     member_tasks: IndexVec<MemberIdx, usize>,
@@ -78,7 +63,7 @@ pub(super) struct AssignmentBuilder<'a> {
 }
 
 impl<'a> AssignmentBuilder<'a> {
-    pub(super) fn new(index: &'a GroupIndex<'a>, num_standby_replicas: usize) -> Self {
+    fn new(index: &'a GroupIndex<'a>, num_standby_replicas: usize) -> Self {
         let task_count = index.task_count();
         let member_count = index.members.len();
         let standby_count = index.stateful_task_count().saturating_mul(num_standby_replicas);
@@ -95,7 +80,7 @@ impl<'a> AssignmentBuilder<'a> {
 
     /// Assigns each active task to its previous owner, else to a member that has its state, else to the least loaded
     /// process.
-    pub(super) fn assign_active(&mut self, previous: &PreviousAssignment) -> Result<(), AssignorError> {
+    fn assign_active(&mut self, previous: &PreviousAssignment) -> Result<(), AssignorError> {
         let mut not_kept = Vec::new();
         for task in self.index.tasks_by_partition() {
             match previous.active(task) {
@@ -129,7 +114,7 @@ impl<'a> AssignmentBuilder<'a> {
 
     /// Assigns each standby task to the task's previous owner or to a member that has its state, else to the least
     /// loaded process. A process never gets two replicas of a task.
-    pub(super) fn assign_standbys(&mut self, previous: &PreviousAssignment, num_standby_replicas: usize) {
+    fn assign_standbys(&mut self, previous: &PreviousAssignment, num_standby_replicas: usize) {
         if num_standby_replicas == 0 {
             return;
         }
@@ -226,7 +211,7 @@ impl<'a> AssignmentBuilder<'a> {
 
     /// Returns the least loaded member of `ranking`, which is ordered best first. A later member wins only if both its
     /// process load and its own task count are lower.
-    pub(super) fn least_loaded_of(&self, ranking: impl Iterator<Item = MemberIdx>) -> Option<MemberIdx> {
+    fn least_loaded_of(&self, ranking: impl Iterator<Item = MemberIdx>) -> Option<MemberIdx> {
         let load = |member: MemberIdx| self.loads[self.index.members[member].process];
         ranking.reduce(|best, other| {
             let is_less = load(other) < load(best) && self.member_tasks[other] < self.member_tasks[best];
@@ -234,15 +219,11 @@ impl<'a> AssignmentBuilder<'a> {
         })
     }
 
-    pub(super) fn add_active(&mut self, task: TaskIdx, member: MemberIdx) {
+    fn add_active(&mut self, task: TaskIdx, member: MemberIdx) {
         self.replicas.active[task] = Some(member);
         let member_tasks = self.count_task(member);
         self.active_quota.update(member_tasks);
         self.total_quota.update(member_tasks);
-    }
-
-    pub(super) fn add_warmup(&mut self, task: TaskIdx, member: MemberIdx) {
-        self.replicas.warmups[task] = Some(member);
     }
 
     fn add_standby(&mut self, task: TaskIdx, member: MemberIdx) {
@@ -251,20 +232,11 @@ impl<'a> AssignmentBuilder<'a> {
         self.total_quota.update(member_tasks);
     }
 
-    /// Returns the active tasks assigned so far, with their owners.
-    pub(super) fn actives(&self) -> impl Iterator<Item = (TaskIdx, MemberIdx)> {
-        self.replicas.active.iter().filter_map(|(task, member)| Some((task, (*member)?)))
-    }
-
     /// Counts one more task for the member and its process. Returns the member's new task count.
     fn count_task(&mut self, member: MemberIdx) -> usize {
         self.loads[self.index.members[member].process].add_task();
         self.member_tasks[member] += 1;
         self.member_tasks[member]
-    }
-
-    pub(super) fn into_assignment(self) -> Assignment {
-        self.replicas.into_assignment()
     }
 }
 

@@ -6,12 +6,13 @@ use std::fmt::Write as _;
 use proptest::prelude::*;
 
 use super::*;
+use crate::state::coordinator::streams::assignor::BuiltIn;
 use crate::state::coordinator::streams::assignor::testing::{Group, format_tasks, group};
 use crate::types::ProcessId;
 
 /// Runs one case and compares the assignment with the case's `gives` or `counts` lines.
 fn check_case(case: &str) {
-    let assignment = group(case).assign(&StickyAssignor);
+    let assignment = group(case).assign(&BuiltIn::Sticky);
     let is_exact = case.contains("\ngives ");
     let mut expected = String::new();
     for line in case.lines().filter(|line| line.starts_with("gives ") || line.starts_with("counts ")) {
@@ -50,14 +51,14 @@ fn every_task_still_has_a_standby_after_a_third_process_joins() {
     let mut group = group("standbys 1\nsubtopology 0 of 4 stateful");
     for (member, process) in [("A", "p1"), ("B", "p2"), ("C", "p3")] {
         group.join(member, process);
-        let assignment = group.assign(&StickyAssignor);
+        let assignment = group.assign(&BuiltIn::Sticky);
         group.apply(&assignment);
         let standby_count = usize::from(group.process_count() > 1);
         for (task, hosts) in group.hosts(&assignment, |tasks| &tasks.standby) {
             assert_eq!(hosts.len(), standby_count, "standbys of {task} with {} processes", group.process_count());
         }
     }
-    assert_eq!(group.assign(&StickyAssignor), group.assign(&StickyAssignor));
+    assert_eq!(group.assign(&BuiltIn::Sticky), group.assign(&BuiltIn::Sticky));
 }
 
 #[test]
@@ -88,7 +89,7 @@ gives B active 1_0
 
 #[test]
 fn assignment_fails_without_members() {
-    let error = StickyAssignor.assign(&group("standbys 1\nsubtopology a of 2 stateful").0).unwrap_err();
+    let error = assign(&group("standbys 1\nsubtopology a of 2 stateful").0).unwrap_err();
     assert_eq!(error.to_string(), "No process available to assign active task a_0.");
 }
 
@@ -96,7 +97,7 @@ fn assignment_fails_without_members() {
 fn huge_standby_count_is_limited_by_the_number_of_processes() {
     let mut group = group("subtopology 0 of 2 stateful\nmember A on p1\nmember B on p2");
     group.0.settings.num_standby_replicas = usize::MAX;
-    let assignment = group.assign(&StickyAssignor);
+    let assignment = group.assign(&BuiltIn::Sticky);
     for (_, hosts) in group.hosts(&assignment, |tasks| &tasks.standby) {
         assert_eq!(hosts.len(), 1);
     }
@@ -111,11 +112,11 @@ fn large_group_is_balanced() {
     for member in 0..100 {
         group.join(&format!("m{member:03}"), &format!("p{member:03}"));
     }
-    let first = group.assign(&StickyAssignor);
+    let first = group.assign(&BuiltIn::Sticky);
     assert!(first.values().all(|tasks| tasks.active.len() == 50));
     group.apply(&first);
     group.join("m100", "p100");
-    let second = group.assign(&StickyAssignor);
+    let second = group.assign(&BuiltIn::Sticky);
     let kept_counts =
         second.iter().filter_map(|(id, tasks)| Some(tasks.active.intersection(&first.get(id)?.active).len()));
     // The new member gets 49 or 50 tasks.
@@ -180,7 +181,7 @@ proptest! {
         let mut group = scenario.group;
         for change in &scenario.changes {
             apply_change(&mut group, change);
-            let assignment = group.assign(&StickyAssignor);
+            let assignment = group.assign(&BuiltIn::Sticky);
             prop_assert!(assignment.keys().eq(group.0.members.keys()));
 
             let actives = group.hosts(&assignment, |tasks| &tasks.active);
@@ -211,9 +212,9 @@ proptest! {
                 group.join(&format!("m{process}{member}"), &format!("p{process}"));
             }
         }
-        let assignment = group.assign(&StickyAssignor);
+        let assignment = group.assign(&BuiltIn::Sticky);
         prop_assert!(spread(assignment.values().map(|tasks| tasks.active.len())) <= 1);
         // The assignor is deterministic.
-        prop_assert_eq!(&group.assign(&StickyAssignor), &assignment);
+        prop_assert_eq!(&group.assign(&BuiltIn::Sticky), &assignment);
     }
 }

@@ -1,31 +1,26 @@
-//! The members that host each task, while an assignor builds an assignment.
+//! The members that host each task, while an assignment is built.
 
-use super::Assignment;
-use super::index::{GroupIndex, IndexVec, Member, MemberIdx, ProcessIdx, TaskIdx};
+use crate::state::coordinator::streams::assignor::Assignment;
+use crate::state::coordinator::streams::assignor::index::{
+    GroupIndex, IndexVec, Member, MemberIdx, ProcessIdx, TaskIdx,
+};
 use crate::state::coordinator::streams::tasks::Tasks;
 
-/// The active, standby and warm-up replicas of every task.
+/// The active and standby replicas of every task.
 pub(super) struct Replicas<'a> {
-    pub(super) index: &'a GroupIndex<'a>,
+    index: &'a GroupIndex<'a>,
     pub(super) active: IndexVec<TaskIdx, Option<MemberIdx>>,
     pub(super) standbys: IndexVec<TaskIdx, Vec<MemberIdx>>,
-    /// Warm-up tasks are short-lived, so they do not count as load.
-    pub(super) warmups: IndexVec<TaskIdx, Option<MemberIdx>>,
 }
 
 impl<'a> Replicas<'a> {
     pub(super) fn new(index: &'a GroupIndex<'a>) -> Self {
-        Self {
-            index,
-            active: index.per_task(|| None),
-            standbys: index.per_task(Vec::new),
-            warmups: index.per_task(|| None),
-        }
+        Self { index, active: index.per_task(|| None), standbys: index.per_task(Vec::new) }
     }
 
     /// Whether `process` has a replica of `task` in any role.
     pub(super) fn is_hosting(&self, process: ProcessIdx, task: TaskIdx) -> bool {
-        let mut replicas = self.active[task].iter().chain(&self.standbys[task]).chain(&self.warmups[task]);
+        let mut replicas = self.active[task].iter().chain(&self.standbys[task]);
         replicas.any(|member| self.index.process_of(*member) == process)
     }
 
@@ -33,7 +28,6 @@ impl<'a> Replicas<'a> {
         let per_member = || self.index.members.map(|_| Vec::new());
         let mut active = per_member();
         let mut standby = per_member();
-        let mut warmup = per_member();
         for (task, member) in self.active.iter() {
             if let Some(member) = member {
                 active[*member].push(task);
@@ -44,16 +38,11 @@ impl<'a> Replicas<'a> {
                 standby[*member].push(task);
             }
         }
-        for (task, member) in self.warmups.iter() {
-            if let Some(member) = member {
-                warmup[*member].push(task);
-            }
-        }
         let member_assignment = |(idx, member): (MemberIdx, &Member<'_>)| {
             let tasks = Tasks {
                 active: self.index.task_set(&active[idx]),
                 standby: self.index.task_set(&standby[idx]),
-                warmup: self.index.task_set(&warmup[idx]),
+                ..Tasks::default()
             };
             (member.id.clone(), tasks)
         };

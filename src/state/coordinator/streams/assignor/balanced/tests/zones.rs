@@ -1,45 +1,54 @@
-//! Small groups that show each rule, and large ones with regular zones.
+//! Small groups with zones that show each rule of both assignors, and large ones with regular zones.
 
 #![allow(clippy::needless_raw_string_hashes, reason = "expect-test generates the hashes")]
 #![allow(clippy::needless_pass_by_value, reason = "call sites pass `expect!` by value")]
 
 use expect_test::{Expect, expect};
 
-use super::ASSIGNORS;
-use super::oracle::{loads, placements};
-use crate::state::coordinator::streams::assignor::highly_available::HighlyAvailableAssignor;
-use crate::state::coordinator::streams::assignor::sticky::StickyAssignor;
+use super::oracle::placements;
 use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment, group};
 use crate::state::coordinator::streams::assignor::validate::validate;
-use crate::state::coordinator::streams::assignor::{Assignment, TaskAssignor};
+use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn};
 
 /// Assigns a group that has one standby, the tag `zone` and two warm-up tasks, unless `case` says otherwise.
-fn check_with(assignors: &[&dyn TaskAssignor], case: &str, expected: Expect) {
+fn check_with(assignors: &[BuiltIn], case: &str, expected: Expect) {
     let mut group = group(&format!("standbys 1\ntags zone\n{case}"));
     group.0.settings.num_warmup_replicas = 2;
     for assignor in assignors {
-        expected.assert_eq(&format_assignment(&group.assign(*assignor)));
+        expected.assert_eq(&format_assignment(&group.assign(assignor)));
     }
 }
 
 fn check(case: &str, expected: Expect) {
-    check_with(&ASSIGNORS, case, expected);
+    check_with(BuiltIn::ALL, case, expected);
 }
 
 #[test]
 fn only_the_standbys_in_the_zone_of_their_active_task_move() {
-    check(
-        "subtopology 0 of 4 stateful
+    let case = "subtopology 0 of 4 stateful
          member A on p1 tag zone=a active 0_0 standby 0_1
          member B on p2 tag zone=a active 0_1 standby 0_2
          member C on p3 tag zone=b active 0_2 standby 0_3
-         member D on p4 tag zone=b active 0_3 standby 0_0",
+         member D on p4 tag zone=b active 0_3 standby 0_0";
+    check_with(
+        &[BuiltIn::Sticky],
+        case,
         expect![[r#"
-            A active 0_0 standby 0_3
-            B active 0_1 standby 0_2
-            C active 0_2 standby 0_1
-            D active 0_3 standby 0_0
-        "#]],
+        A active 0_0 standby 0_3
+        B active 0_1 standby 0_2
+        C active 0_2 standby 0_1
+        D active 0_3 standby 0_0
+    "#]],
+    );
+    check_with(
+        &[BuiltIn::HighlyAvailable],
+        case,
+        expect![[r#"
+        A active 0_0 standby 0_1 warmup 0_3
+        B active 0_1 standby 0_2
+        C active 0_2 standby 0_3 warmup 0_1
+        D active 0_3 standby 0_0
+    "#]],
     );
 }
 
@@ -87,7 +96,8 @@ fn first_tag_wins_if_no_member_differs_in_both() {
 #[test]
 fn standby_that_rules_out_the_best_spread_moves() {
     // B differs from A in both tags, but then no member adds both the third zone and the third cluster.
-    check(
+    check_with(
+        &[BuiltIn::Sticky],
         "standbys 2
          tags zone cluster
          subtopology 0 of 1 stateful
@@ -119,37 +129,19 @@ fn first_member_with_the_tag_does_not_attract_all_standbys() {
     );
 }
 
-#[test]
-fn warm_up_picks_the_task_whose_standby_is_in_the_third_zone() {
-    check_with(
-        &[&HighlyAvailableAssignor],
-        "subtopology 0 of 4 stateful
-         member A on p1 tag zone=a active 0_0 0_1 standby 0_2 0_3
-         member B on p2 tag zone=b active 0_2 standby 0_1
-         member C on p3 tag zone=c active 0_3 standby 0_0
-         member D on p4 tag zone=b",
-        expect![[r#"
-            A active 0_0 0_1 standby 0_2
-            B active 0_2 standby 0_1
-            C active 0_3 standby 0_0
-            D standby 0_3 warmup 0_0
-        "#]],
-    );
-}
-
 /// The zone c has failed, and both of its tasks have their standby on A.
 const UNEVEN_FAILOVER: &str = "subtopology 0 of 6 stateful
     member A on p1 tag zone=a active 0_0 0_1 standby 0_2 0_3 0_4 0_5
     member B on p2 tag zone=b active 0_2 0_3 standby 0_0 0_1";
 
 #[test]
-fn failover_promotes_standbys_beyond_the_quota_and_a_warm_up_restores_the_balance() {
+fn failover_promotes_standbys_beyond_the_share() {
     check(
         UNEVEN_FAILOVER,
         expect![[r#"
-        A active 0_0 0_1 0_4 0_5 standby 0_2 0_3
-        B active 0_2 0_3 standby 0_0 0_1 0_4 warmup 0_5
-    "#]],
+            A active 0_0 0_1 0_4 0_5 standby 0_2 0_3
+            B active 0_2 0_3 standby 0_0 0_1 0_4 0_5
+        "#]],
     );
 }
 
@@ -161,20 +153,6 @@ fn failover_promotes_standbys_of_members_that_cannot_warm_up() {
         A active 0_0 0_1 0_4 0_5 standby 0_2 0_3
         B active 0_2 0_3 standby 0_0 0_1 0_4 0_5
     "#]],
-    );
-}
-
-#[test]
-fn stateless_tasks_make_way_for_promoted_standbys() {
-    check(
-        "subtopology 0 of 2 stateful
-         subtopology 1 of 2 stateless
-         member A on p1 tag zone=a active 1_0 standby 0_0 0_1
-         member B on p2 tag zone=b active 1_1",
-        expect![[r#"
-            A active 0_0 0_1
-            B active 1_0 1_1 standby 0_0 0_1
-        "#]],
     );
 }
 
@@ -194,7 +172,7 @@ fn failover_prefers_complete_local_state_to_a_standby_that_has_just_started() {
 #[test]
 fn task_on_its_way_to_a_member_is_no_failover() {
     check_with(
-        &[&StickyAssignor],
+        &[BuiltIn::Sticky],
         "subtopology 0 of 3 stateful
          member A on p1 tag zone=a active 0_0 0_1 standby 0_2
          member B on p2 tag zone=b pending 0_2
@@ -208,25 +186,30 @@ fn task_on_its_way_to_a_member_is_no_failover() {
 }
 
 #[test]
-fn restarted_member_gets_the_standby_whose_state_it_has() {
+fn restarted_member_warms_up_the_standby_whose_state_it_has() {
     check(
         "subtopology 0 of 3 stateful
          member A on p1 tag zone=a active 0_0 standby 0_1 0_2
          member B on p2 tag zone=b active 0_1 standby 0_0
          member C on p3 tag zone=c active 0_2 offset 0_1=7",
         expect![[r#"
-            A active 0_0 standby 0_2
+            A active 0_0 standby 0_1 0_2
             B active 0_1 standby 0_0
-            C active 0_2 standby 0_1
+            C active 0_2 warmup 0_1
         "#]],
     );
 }
 
 #[test]
 fn assignment_fails_without_members() {
-    for assignor in ASSIGNORS {
-        assert!(assignor.assign(&group("standbys 1\ntags zone\nsubtopology 0 of 1 stateful").0).is_err());
+    for assignor in BuiltIn::ALL {
+        assert!(assignor.plan(&group("standbys 1\ntags zone\nsubtopology 0 of 1 stateful").0).is_err());
     }
+}
+
+/// Returns each member's number of active and standby tasks.
+fn loads(assignment: &Assignment) -> impl Iterator<Item = usize> {
+    assignment.values().map(|tasks| tasks.active.len() + tasks.standby.len())
 }
 
 /// Adds a member in a process of its own.
@@ -243,7 +226,7 @@ fn three_zones(num_standby_replicas: usize) -> (Group, Assignment) {
     for number in 0..30 {
         join(&mut group, number, &[("zone", number / 10)]);
     }
-    let assignment = group.assign(&StickyAssignor);
+    let assignment = group.assign(&BuiltIn::Sticky);
     group.apply(&assignment);
     (group, assignment)
 }
@@ -252,9 +235,9 @@ fn three_zones(num_standby_replicas: usize) -> (Group, Assignment) {
 fn equal_zones_are_balanced_before_and_after_one_stops() {
     for num_standby_replicas in 1..=3 {
         let (mut group, before) = three_zones(num_standby_replicas);
-        assert!(loads(&before).values().all(|load| *load == 20 * (1 + num_standby_replicas)));
+        assert!(loads(&before).all(|load| load == 20 * (1 + num_standby_replicas)));
         group.0.members.retain(|_, spec| spec.client_tags["zone"] != "1");
-        for assignor in ASSIGNORS {
+        for assignor in BuiltIn::ALL {
             for (member, tasks) in group.assign(assignor) {
                 assert_eq!(tasks.active.len(), 30);
                 assert!(tasks.active.difference(&before[&member].active).is_subset(&before[&member].standby));
@@ -267,13 +250,13 @@ fn equal_zones_are_balanced_before_and_after_one_stops() {
 fn new_member_moves_few_standbys() {
     let (mut group, before) = three_zones(1);
     join(&mut group, 30, &[("zone", 0)]);
-    let after = group.assign(&StickyAssignor);
+    let after = group.assign(&BuiltIn::Sticky);
     let mut moved_between_old_members = 0;
     for (member, old) in &before {
         moved_between_old_members += after[member].standby.difference(&old.standby).difference(&old.active).len();
     }
     assert!(moved_between_old_members <= 2, "{moved_between_old_members} of 600");
-    assert!(loads(&after).values().all(|load| (38..=39).contains(load)));
+    assert!(loads(&after).all(|load| (38..=39).contains(&load)));
 }
 
 #[test]
@@ -283,7 +266,7 @@ fn huge_standby_count_is_limited_by_the_number_of_processes() {
     for number in 0..40 {
         join(&mut group, number, &[("zone", number)]);
     }
-    let placements = placements(&group.0, &group.assign(&StickyAssignor));
+    let placements = placements(&group.0, &group.assign(&BuiltIn::Sticky));
     assert!(placements.values().all(|placement| placement.standbys.len() == 39));
 }
 
@@ -296,6 +279,6 @@ fn search_that_exceeds_its_budget_spreads_by_the_first_tag() {
         join(&mut group, number, &[("zone", number), ("cluster", 0)]);
         join(&mut group, 100 + number, &[("zone", 0), ("cluster", number)]);
     }
-    let assignment = validate(&group.0, group.assign(&StickyAssignor)).unwrap();
+    let assignment = validate(&group.0, group.assign(&BuiltIn::Sticky)).unwrap();
     assert!(placements(&group.0, &assignment).values().all(|placement| placement.spread(&group.0)[0] == 21));
 }

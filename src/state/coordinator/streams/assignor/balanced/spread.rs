@@ -1,12 +1,18 @@
 //! Measures the spread of a task's replicas, and searches for the best one.
 //!
+//! The *spread* of a task is, for each tag, the number of values among its active and standby replicas. Spreads are
+//! compared tag by tag, so the first tag matters most.
+//!
 //! With one tag, any unused value is a right choice. With several, a choice can rule out the best spread, so the search
 //! backtracks. That can take exponential time, and clients choose the tag values, so dead ends have a budget.
 
 use std::cmp::Ordering;
 
+use super::Placement;
 use super::locations::Locations;
-use crate::state::coordinator::streams::assignor::index::{Idx, IndexVec, LocationIdx, TagIdx, ValueIdx};
+use crate::state::coordinator::streams::assignor::index::{
+    Idx, IndexVec, LocationIdx, ProcessIdx, TagIdx, TaskIdx, ValueIdx,
+};
 
 /// For each tag, the number of values that a task's replicas are certain to cover. A replica that lacks the tag may be
 /// anywhere, so it adds nothing, but the number is at least 1.
@@ -25,17 +31,29 @@ impl<'a> Coverage<'a> {
         Self {
             locations,
             stack: Vec::new(),
-            uses: locations.values.map(|_| 0),
+            uses: locations.tags_of_values.map(|_| 0),
             covered: locations.value_counts.map(|_| 0),
         }
     }
 
-    pub(super) fn push(&mut self, location: LocationIdx) {
+    /// Replaces the stack with the locations of `processes`.
+    pub(super) fn set(&mut self, processes: &[ProcessIdx]) {
+        self.clear();
+        for process in processes {
+            self.push_process(*process);
+        }
+    }
+
+    pub(super) fn push_process(&mut self, process: ProcessIdx) {
+        self.push(self.locations.of(process));
+    }
+
+    fn push(&mut self, location: LocationIdx) {
         self.stack.push(location);
         for value in &self.locations.all[location].values {
             self.uses[*value] += 1;
             if self.uses[*value] == 1 {
-                self.covered[self.locations.values[*value].tag] += 1;
+                self.covered[self.locations.tags_of_values[*value]] += 1;
             }
         }
     }
@@ -45,12 +63,12 @@ impl<'a> Coverage<'a> {
         for value in &self.locations.all[location].values {
             self.uses[*value] -= 1;
             if self.uses[*value] == 0 {
-                self.covered[self.locations.values[*value].tag] -= 1;
+                self.covered[self.locations.tags_of_values[*value]] -= 1;
             }
         }
     }
 
-    pub(super) fn clear(&mut self) {
+    fn clear(&mut self) {
         while !self.stack.is_empty() {
             self.pop();
         }
@@ -69,20 +87,75 @@ impl<'a> Coverage<'a> {
     }
 }
 
+/// The move of one replica.
+#[derive(Clone, Copy)]
+pub(super) struct Move {
+    pub(super) task: TaskIdx,
+    pub(super) from: ProcessIdx,
+    pub(super) to: ProcessIdx,
+}
+
+/// Checks moves. Consecutive checks of the same replica share their work.
+pub(super) struct MoveCheck<'a> {
+    /// The replica that `others` and `spread` describe.
+    selected: Option<(TaskIdx, ProcessIdx)>,
+    /// The task's other replicas.
+    others: Coverage<'a>,
+    /// The task's spread before the move.
+    spread: Spread,
+}
+
+impl<'a> MoveCheck<'a> {
+    pub(super) fn new(locations: &'a Locations) -> Self {
+        Self { selected: None, others: Coverage::new(locations), spread: Spread::new() }
+    }
+
+    /// Must be called after a replica has moved.
+    pub(super) fn invalidate(&mut self) {
+        self.selected = None;
+    }
+
+    /// Whether the receiver has no replica of the task, and the task keeps its spread.
+    pub(super) fn allows(&mut self, placement: &Placement, candidate: Move) -> bool {
+        !placement[candidate.task].contains(&candidate.to) && self.keeps_spread(placement, candidate)
+    }
+
+    pub(super) fn keeps_spread(&mut self, placement: &Placement, Move { task, from, to }: Move) -> bool {
+        if self.others.locations.of(from) == self.others.locations.of(to) {
+            return true;
+        }
+        if self.selected != Some((task, from)) {
+            self.select(placement, task, from);
+        }
+        self.others.push_process(to);
+        let is_kept = self.others.compare(&self.spread).is_ge();
+        self.others.pop();
+        is_kept
+    }
+
+    fn select(&mut self, placement: &Placement, task: TaskIdx, from: ProcessIdx) {
+        self.selected = Some((task, from));
+        self.others.clear();
+        for process in placement[task].iter().filter(|process| **process != from) {
+            self.others.push_process(*process);
+        }
+        self.others.push_process(from);
+        self.spread.clear();
+        self.spread.extend(self.others.spread());
+        self.others.pop();
+    }
+}
+
 /// Searches the locations for the standbys of one task at a time.
 pub(super) struct Search<'a> {
-    pub(super) coverage: Coverage<'a>,
-    /// A location whose only process has the task's warm-up, and so cannot take a standby.
-    blocked: Option<LocationIdx>,
-    /// The number of values of each tag, without those that only the warm-up's process has.
-    available: IndexVec<TagIdx, usize>,
+    coverage: Coverage<'a>,
     /// How many more locations the search may examine in vain.
     budget: usize,
 }
 
 impl<'a> Search<'a> {
     pub(super) fn new(locations: &'a Locations, budget: usize) -> Self {
-        Self { coverage: Coverage::new(locations), blocked: None, available: locations.value_counts.clone(), budget }
+        Self { coverage: Coverage::new(locations), budget }
     }
 
     /// Whether the budget has run out. The results of the search are then meaningless.
@@ -90,25 +163,10 @@ impl<'a> Search<'a> {
         self.budget == 0
     }
 
-    /// Starts on a task, given the locations of its active and warm-up replicas.
-    pub(super) fn start(&mut self, active: LocationIdx, warmup: Option<LocationIdx>) {
-        let locations = self.coverage.locations;
+    /// Starts on a task, given the location of its active replica.
+    pub(super) fn start(&mut self, active: LocationIdx) {
         self.coverage.clear();
         self.coverage.push(active);
-        if self.blocked.take().is_some() {
-            self.available = locations.value_counts.clone();
-        }
-        let Some(warmup) = warmup else { return };
-        if locations.all[warmup].process_count > 1 {
-            return;
-        }
-        self.blocked = Some(warmup);
-        for value in &locations.all[warmup].values {
-            let value = &locations.values[*value];
-            if value.process_count == 1 {
-                self.available[value.tag] -= 1;
-            }
-        }
     }
 
     /// Returns the best spread that `slots` more replicas can reach.
@@ -166,7 +224,7 @@ impl<'a> Search<'a> {
     /// Compares `other` with the spread that results if each of `slots` replicas adds a value to every tag. With no
     /// slots, that is the present spread.
     fn compare_upper_bound(&self, slots: usize, other: &[usize]) -> Ordering {
-        let counts = self.coverage.covered.items().iter().zip(self.available.items());
+        let counts = self.coverage.covered.items().iter().zip(self.coverage.locations.value_counts.items());
         let bound = counts.map(|(covered, available)| (covered + slots).min(*available).max(1));
         bound.cmp(other.iter().copied())
     }
@@ -178,8 +236,7 @@ impl<'a> Search<'a> {
         }
         let location_count = self.coverage.locations.all.len();
         let mut candidates = (first..location_count).map(LocationIdx::new);
-        let found =
-            candidates.find(|location| Some(*location) != self.blocked && self.coverage.is_widened_by(*location));
+        let found = candidates.find(|location| self.coverage.is_widened_by(*location));
         if found.is_none() {
             self.budget = self.budget.saturating_sub(location_count);
         }

@@ -1,0 +1,220 @@
+//! The replicas that each task has before the assignment, from the members' tasks and reported offsets.
+
+use std::cmp::Reverse;
+
+use crate::state::coordinator::streams::assignor::index::{
+    ByTask, GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx,
+};
+use crate::state::coordinator::streams::assignor::{AssignmentSettings, is_known_offset, lag};
+use crate::state::coordinator::streams::tasks::Role;
+
+/// The offset of a replica that a member holds without reporting an offset. Nothing suggests that it is incomplete.
+const PRESUMED_COMPLETE: i64 = i64::MAX;
+
+/// How far a replica is. Greater is better.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Progress {
+    /// Its lag is too high, or no member keeps it up to date.
+    Behind,
+    /// Its member has reported no lag, or has stopped sending heartbeats.
+    Unknown,
+    CaughtUp,
+}
+
+/// What one process has of one task.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Replica {
+    pub(super) process: ProcessIdx,
+    /// The member that holds the task or is about to. `None` for state that is only on disk.
+    pub(super) member: Option<MemberIdx>,
+    /// The role in the target assignment.
+    pub(super) role: Option<Role>,
+    pub(super) progress: Progress,
+    pub(super) offset: i64,
+    /// How much is lost by giving up the replica, up to [`Replica::WORTH_MAX`]. A process without a replica has 0.
+    pub(super) worth: u8,
+}
+
+impl Replica {
+    pub(super) const WORTH_MAX: u8 = 6;
+    /// The most that state is worth if it is only on disk.
+    pub(super) const UNUSED_WORTH_MAX: u8 = 2;
+
+    /// Whether the task may depend on this replica. An active or standby replica counts until it is known to be behind,
+    /// so that a missing report never costs a copy.
+    pub(super) fn is_copy(&self) -> bool {
+        match self.progress {
+            Progress::CaughtUp => true,
+            Progress::Unknown => matches!(self.role, Some(Role::Active | Role::Standby)),
+            Progress::Behind => false,
+        }
+    }
+
+    /// Whether this replica processes the task's records, as far as is known.
+    pub(super) fn is_running(&self) -> bool {
+        self.role == Some(Role::Active) && self.progress != Progress::Behind
+    }
+
+    /// Grades the replica coarsely, so that the goal does not change with every report. An assigned replica is worth more
+    /// than any unused state. Unused state can look better than it is, because nobody reports its end offset.
+    fn grade(&self, newest_offset: i64) -> u8 {
+        if self.is_running() {
+            return Self::WORTH_MAX;
+        }
+        if self.progress == Progress::CaughtUp {
+            return Self::WORTH_MAX - 1;
+        }
+        let base = if self.role.is_some() { Self::UNUSED_WORTH_MAX + 1 } else { 1 };
+        base + u8::from(self.offset >= newest_offset / 2)
+    }
+}
+
+/// The group before the assignment.
+pub(super) struct GroupState<'a> {
+    pub(super) index: &'a GroupIndex<'a>,
+    pub(super) settings: &'a AssignmentSettings,
+    replicas: ByTask<Replica>,
+}
+
+impl<'a> GroupState<'a> {
+    /// If replicas may be assigned without a warm-up, they are expected to lag, and `tolerates_lag` keeps them in place.
+    pub(super) fn new(index: &'a GroupIndex<'a>, settings: &'a AssignmentSettings, tolerates_lag: bool) -> Self {
+        let mut collector = Collector {
+            index,
+            lagging: if tolerates_lag { Progress::Unknown } else { Progress::Behind },
+            acceptable_lag: settings.acceptable_recovery_lag,
+            replicas: Vec::new(),
+            positions: index.per_task(|| usize::MAX),
+            newest_offsets: index.per_task(|| 0),
+        };
+        for members in index.processes.items() {
+            for member in members {
+                collector.add_tasks(*member);
+            }
+            for member in members {
+                collector.add_report(*member);
+            }
+        }
+        Self { index, settings, replicas: collector.finish() }
+    }
+
+    /// Returns the task's replicas, most valuable first.
+    pub(super) fn replicas(&self, task: TaskIdx) -> &[Replica] {
+        self.replicas.of(task)
+    }
+
+    pub(super) fn replica(&self, task: TaskIdx, process: ProcessIdx) -> Option<&Replica> {
+        self.replicas(task).iter().find(|replica| replica.process == process)
+    }
+
+    pub(super) fn worth(&self, task: TaskIdx, process: ProcessIdx) -> u8 {
+        self.replica(task, process).map_or(0, |replica| replica.worth)
+    }
+
+    /// Returns the replica that can process the task's records soonest. The active replica wins unless another is ahead
+    /// of it by more than the acceptable lag.
+    pub(super) fn best_replica(&self, task: TaskIdx) -> Option<&Replica> {
+        self.replicas(task).iter().min_by_key(|replica| {
+            let is_active = replica.role == Some(Role::Active);
+            let head_start = if is_active { self.settings.acceptable_recovery_lag } else { 0 };
+            let offset = replica.offset.saturating_add(head_start);
+            Reverse((replica.is_running(), replica.progress == Progress::CaughtUp, offset, is_active))
+        })
+    }
+
+    /// The number of standbys that each stateful task can have.
+    pub(super) fn standby_count(&self) -> usize {
+        self.settings.num_standby_replicas.min(self.index.processes.len() - 1)
+    }
+
+    pub(super) fn thread_count(&self, process: ProcessIdx) -> usize {
+        self.index.processes[process].len()
+    }
+}
+
+/// Merges what the members of each process have and report. It must be given one process after the other.
+struct Collector<'a> {
+    index: &'a GroupIndex<'a>,
+    /// The progress of an assigned replica whose lag is too high.
+    lagging: Progress,
+    acceptable_lag: i64,
+    replicas: Vec<(TaskIdx, Replica)>,
+    /// The position in `replicas` of each task's latest replica.
+    positions: IndexVec<TaskIdx, usize>,
+    /// The highest offset or end offset that any member reports for each task.
+    newest_offsets: IndexVec<TaskIdx, i64>,
+}
+
+impl Collector<'_> {
+    /// Adds the member's current and target tasks. The roles are those of the target, which the member may not have
+    /// reached yet.
+    fn add_tasks(&mut self, member: MemberIdx) {
+        let index = self.index;
+        let spec = index.members[member].spec;
+        let current = [(Role::Active, &spec.active), (Role::Standby, &spec.standby), (Role::Warmup, &spec.warmup)];
+        for (role, tasks) in current {
+            let runs = role == Role::Active && !spec.is_unresponsive;
+            for task in index.task_indexes(tasks) {
+                let replica = self.replica(task, member);
+                replica.member.get_or_insert(member);
+                replica.progress = replica.progress.max(if runs { Progress::CaughtUp } else { Progress::Unknown });
+                if role != Role::Warmup {
+                    replica.offset = PRESUMED_COMPLETE;
+                }
+            }
+        }
+        for (role, tasks) in spec.target.as_ref().map_or(current, |target| target.by_role()) {
+            for task in index.task_indexes(tasks) {
+                let replica = self.replica(task, member);
+                replica.member = Some(member);
+                replica.role = Some(role);
+                replica.progress = replica.progress.max(Progress::Unknown);
+            }
+        }
+    }
+
+    /// Adds the member's offsets. They cover all state of its process, but only its own replicas have a current lag.
+    fn add_report(&mut self, member: MemberIdx) {
+        let index = self.index;
+        let spec = index.members[member].spec;
+        let mut end_offsets = index.indexed_offsets(&spec.task_end_offsets).peekable();
+        for (task, offset) in index.indexed_offsets(&spec.task_offsets).filter(|(_, offset)| is_known_offset(*offset)) {
+            // Both lists are sorted by task, so skip the end offsets of the earlier tasks.
+            while end_offsets.next_if(|(other, _)| *other < task).is_some() {}
+            let end_offset = end_offsets.next_if(|(other, _)| *other == task);
+            let lag = end_offset.and_then(|(_, end_offset)| lag(offset, end_offset));
+            self.newest_offsets[task] = self.newest_offsets[task].max(offset + lag.unwrap_or(0));
+
+            let (acceptable_lag, lagging) = (self.acceptable_lag, self.lagging);
+            let replica = self.replica(task, member);
+            replica.offset = if replica.offset == PRESUMED_COMPLETE { offset } else { replica.offset.max(offset) };
+            match lag.filter(|_| replica.member == Some(member)) {
+                Some(lag) if lag > acceptable_lag => replica.progress = lagging,
+                Some(_) if !spec.is_unresponsive => replica.progress = Progress::CaughtUp,
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the replica of `task` in the process of `member`, and adds it if there is none.
+    fn replica(&mut self, task: TaskIdx, member: MemberIdx) -> &mut Replica {
+        let process = self.index.process_of(member);
+        if self.replicas.get(self.positions[task]).is_none_or(|(_, latest)| latest.process != process) {
+            self.positions[task] = self.replicas.len();
+            let replica =
+                Replica { process, member: None, role: None, progress: Progress::Behind, offset: 0, worth: 0 };
+            self.replicas.push((task, replica));
+        }
+        &mut self.replicas.get_mut(self.positions[task]).expect("the replica exists or has just been added").1
+    }
+
+    fn finish(mut self) -> ByTask<Replica> {
+        self.replicas.retain(|(_, replica)| replica.member.is_some() || replica.offset > 0);
+        for (task, replica) in &mut self.replicas {
+            replica.worth = replica.grade(self.newest_offsets[*task]);
+        }
+        let mut replicas = ByTask::new(&self.replicas, self.index);
+        replicas.sort_each_by_key(|replica| Reverse(replica.worth));
+        replicas
+    }
+}

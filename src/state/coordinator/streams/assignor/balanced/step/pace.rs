@@ -1,0 +1,54 @@
+//! The cases in which a replica moves without a warm-up: with `sticky`, and if no warm-up is possible.
+
+use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::state::coordinator::streams::tasks::Role;
+
+/// When a replica moves to a process that lacks its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::state::coordinator::streams::assignor) enum Pace {
+    /// At once if a member has joined or the spread improves. Only the moves after a failure wait for a warm-up.
+    Sticky,
+    /// After a warm-up.
+    HighlyAvailable,
+}
+
+pub(super) struct Shortcuts {
+    /// False for a process that cannot report its progress, and for all if warm-ups are turned off.
+    pub(super) can_warm_up: IndexVec<ProcessIdx, bool>,
+    /// Whether a process gets its replicas of the goal at once.
+    pub(super) skips_warmup: IndexVec<ProcessIdx, bool>,
+    /// Whether a wider spread is reached by warm-ups.
+    widens_by_warmups: bool,
+}
+
+impl Shortcuts {
+    pub(super) fn new(state: &GroupState<'_>, pace: Pace) -> Self {
+        let index = state.index;
+        let can_warm_up = |process: ProcessIdx| state.settings.num_warmup_replicas > 0 && !index.is_silent(process);
+        let can_warm_up = IndexVec::new(index.processes.iter().map(|(process, _)| can_warm_up(process)).collect());
+        let has_join = index.members.items().iter().any(|member| member.spec.target.is_none());
+        let is_sticky_join = pace == Pace::Sticky && has_join && !is_failover(state);
+        // The members of a failed zone time out one by one. Balancing in between could give up a task's last live copy.
+        let is_safe_to_balance = has_join || !state.settings.spreads_standbys();
+        let skips_warmup =
+            can_warm_up.map(|can_warm_up| if *can_warm_up { is_sticky_join } else { is_safe_to_balance });
+        let widens_by_warmups = pace == Pace::HighlyAvailable && can_warm_up.items().contains(&true);
+        Self { can_warm_up, skips_warmup, widens_by_warmups }
+    }
+
+    /// Whether the standbys of `task` go to their `goal` at once if that gives the task a wider spread. A task that has
+    /// lost a replica keeps the others.
+    pub(super) fn may_widen_at_once(&self, state: &GroupState<'_>, task: TaskIdx, goal: &[ProcessIdx]) -> bool {
+        let assigned_count = state.replicas(task).iter().filter(|replica| replica.role.is_some()).count();
+        !self.widens_by_warmups && assigned_count >= goal.len()
+    }
+}
+
+/// Whether a task that has a standby has lost its active replica.
+fn is_failover(state: &GroupState<'_>) -> bool {
+    state.index.tasks(true).any(|task| {
+        let has_role = |role: Role| state.replicas(task).iter().any(|replica| replica.role == Some(role));
+        has_role(Role::Standby) && !has_role(Role::Active)
+    })
+}

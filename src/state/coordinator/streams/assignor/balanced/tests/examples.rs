@@ -1,0 +1,205 @@
+//! Small groups without zones that show each rule of `highly_available`.
+
+#![allow(clippy::needless_raw_string_hashes, reason = "expect-test generates the hashes")]
+#![allow(clippy::needless_pass_by_value, reason = "call sites pass `expect!` by value")]
+
+use expect_test::{Expect, expect};
+
+use crate::state::coordinator::streams::assignor::BuiltIn;
+use crate::state::coordinator::streams::assignor::testing::{format_assignment, group};
+
+/// Assigns a group written in the notation of `testdata/sticky.txt` and checks the result. Allows two warm-up tasks and
+/// a recovery lag of 10.
+fn check(case: &str, expected: Expect) {
+    let mut group = group(case);
+    group.0.settings.num_warmup_replicas = 2;
+    group.0.settings.acceptable_recovery_lag = 10;
+    expected.assert_eq(&format_assignment(&group.assign(&BuiltIn::HighlyAvailable)));
+}
+
+#[test]
+fn new_member_warms_up_two_tasks_at_a_time() {
+    check(
+        "subtopology 0 of 6 stateful
+         member A on p1 active 0_0 0_1 0_2 0_3 0_4 0_5
+         member B on p2",
+        expect![[r#"
+            A active 0_0 0_1 0_2 0_3 0_4 0_5
+            B warmup 0_3 0_4
+        "#]],
+    );
+}
+
+#[test]
+fn task_moves_once_caught_up_and_the_next_task_warms_up() {
+    check(
+        "subtopology 0 of 6 stateful
+         member A on p1 active 0_0 0_1 0_2 0_3 0_4 0_5
+         member B on p2 warmup 0_3 0_4 offset 0_3=90/100 0_4=89/100",
+        expect![[r#"
+            A active 0_0 0_1 0_2 0_4 0_5
+            B active 0_3 warmup 0_4 0_5
+        "#]],
+    );
+}
+
+#[test]
+fn stateless_tasks_move_immediately() {
+    check(
+        "subtopology 0 of 4 stateless
+         member A on p1 active 0_0 0_1 0_2 0_3
+         member B on p2",
+        expect![[r#"
+            A active 0_0 0_1
+            B active 0_2 0_3
+        "#]],
+    );
+}
+
+#[test]
+fn task_moves_within_a_process_without_warm_up() {
+    check(
+        "subtopology 0 of 4 stateful
+         member A on p1 active 0_0 0_1 0_2 0_3
+         member B on p1",
+        expect![[r#"
+            A active 0_0 0_1
+            B active 0_2 0_3
+        "#]],
+    );
+}
+
+#[test]
+fn unowned_task_goes_to_the_process_with_its_local_state() {
+    check(
+        "subtopology 0 of 2 stateful
+         member A on p1
+         member B on p2 offset 0_0=100/100",
+        expect![[r#"
+            A active 0_1
+            B active 0_0
+        "#]],
+    );
+}
+
+#[test]
+fn standby_takes_over_when_the_owner_has_left() {
+    // B has caught-up standbys of all tasks and C has no state, so B runs every task while C warms up.
+    check(
+        "subtopology 0 of 4 stateful
+         member B on p2 standby 0_0 0_1 0_2 0_3 offset 0_0=100/100 0_1=100/100 0_2=95/100 0_3=99/100
+         member C on p3",
+        expect![[r#"
+            B active 0_0 0_1 0_2 0_3
+            C warmup 0_2 0_3
+        "#]],
+    );
+}
+
+#[test]
+fn unknown_offset_does_not_count_as_caught_up() {
+    check(
+        "subtopology 0 of 2 stateful
+         member A on p1 active 0_0 0_1
+         member B on p2 warmup 0_1 offset 0_1=-2/5",
+        expect![[r#"
+            A active 0_0 0_1
+            B warmup 0_1
+        "#]],
+    );
+}
+
+#[test]
+fn lagging_standby_catches_up_before_it_becomes_active() {
+    check(
+        "standbys 1
+         subtopology 0 of 2 stateful
+         member A on p1 active 0_0 0_1
+         member B on p2 standby 0_0 0_1 offset 0_0=50/100 0_1=50/100",
+        expect![[r#"
+            A active 0_0 0_1
+            B standby 0_0 0_1
+        "#]],
+    );
+}
+
+#[test]
+fn second_instance_gets_its_share_although_the_first_has_a_thread_for_each_task() {
+    check(
+        "subtopology 0 of 2 stateful
+         member A on p1 active 0_0
+         member B on p1 active 0_1
+         member C on p2
+         member D on p2",
+        expect![[r#"
+            A active 0_0
+            B active 0_1
+            C warmup 0_1
+            D
+        "#]],
+    );
+}
+
+#[test]
+fn standby_stays_until_its_replacement_has_caught_up() {
+    let case = |offset: i64| {
+        format!(
+            "standbys 1
+             subtopology 0 of 3 stateful
+             member A on p1 active 0_0 standby 0_1 0_2 offset 0_1=100/100 0_2=100/100
+             member B on p2 active 0_1 standby 0_0 offset 0_0=100/100
+             member C on p3 active 0_2 warmup 0_1 offset 0_1={offset}/100"
+        )
+    };
+    check(
+        &case(89),
+        expect![[r#"
+        A active 0_0 standby 0_1 0_2
+        B active 0_1 standby 0_0
+        C active 0_2 warmup 0_1
+    "#]],
+    );
+    check(
+        &case(90),
+        expect![[r#"
+        A active 0_0 standby 0_2
+        B active 0_1 standby 0_0
+        C active 0_2 standby 0_1
+    "#]],
+    );
+}
+
+#[test]
+fn restoring_task_returns_to_the_process_that_has_its_state() {
+    check(
+        "subtopology 0 of 2 stateful
+         member A on p1 active 0_0 0_1 offset 0_0=20/100
+         member B on p2 offset 0_0=80",
+        expect![[r#"
+            A active 0_1
+            B active 0_0
+        "#]],
+    );
+}
+
+#[test]
+fn lost_standbys_are_restored_on_all_processes_rather_than_on_the_new_one() {
+    check(
+        "standbys 1
+         subtopology 0 of 6 stateful
+         member A on p1 active 0_0 0_1 0_2
+         member B on p2 active 0_3 0_4 0_5
+         member C on p3",
+        expect![[r#"
+            A active 0_0 0_1 0_2 standby 0_3 0_4
+            B active 0_3 0_4 0_5 standby 0_0 0_1
+            C standby 0_2 0_5
+        "#]],
+    );
+}
+
+#[test]
+fn behaves_like_sticky_without_warm_up_replicas() {
+    let group = group("subtopology 0 of 4 stateful\nmember A on p1 active 0_0 0_1 0_2 0_3\nmember B on p2");
+    assert_eq!(group.assign(&BuiltIn::HighlyAvailable), group.assign(&BuiltIn::Sticky));
+}

@@ -1,0 +1,7 @@
+//! Tests of the goal and of the steps toward it.
+
+mod examples;
+mod oracle;
+mod properties;
+mod world;
+mod zones;

@@ -1,0 +1,53 @@
+//! The two built-in assignors, and the algorithm that each uses.
+
+use super::balanced::{self, Pace};
+use super::{Assignment, AssignorError, GroupSpec, Plan, TaskAssignor, sticky};
+use crate::config::{BALANCED, HIGHLY_AVAILABLE, STICKY};
+
+/// A built-in assignor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::state::coordinator::streams) enum BuiltIn {
+    HighlyAvailable,
+    Sticky,
+}
+
+/// Returns the built-in assignor with the given name: `sticky`, or `highly_available` or its alias `balanced`.
+pub fn built_in(name: &str) -> Option<&'static dyn TaskAssignor> {
+    let assignor = BuiltIn::named(if name == BALANCED { HIGHLY_AVAILABLE } else { name })?;
+    Some(assignor)
+}
+
+impl BuiltIn {
+    pub(super) const ALL: &[Self] = &[Self::HighlyAvailable, Self::Sticky];
+
+    /// Like [`built_in`], but without the alias, which may be the name of a custom assignor. The effective config of a
+    /// group has the alias resolved.
+    pub(in crate::state::coordinator::streams) fn named(name: &str) -> Option<&'static Self> {
+        Self::ALL.iter().find(|assignor| assignor.name() == name)
+    }
+
+    /// Whether the assignor works in steps, as replicas catch up. Otherwise it gives Kafka's assignments.
+    pub(in crate::state::coordinator::streams) fn works_in_steps(self, spreads_standbys: bool) -> bool {
+        self == Self::HighlyAvailable || spreads_standbys
+    }
+
+    pub(in crate::state::coordinator::streams) fn plan(self, group: &GroupSpec) -> Result<Plan, AssignorError> {
+        if !self.works_in_steps(group.settings.spreads_standbys()) {
+            return sticky::assign(group).map(Plan::from);
+        }
+        balanced::plan(group, if self == Self::Sticky { Pace::Sticky } else { Pace::HighlyAvailable })
+    }
+}
+
+impl TaskAssignor for BuiltIn {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::HighlyAvailable => HIGHLY_AVAILABLE,
+            Self::Sticky => STICKY,
+        }
+    }
+
+    fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError> {
+        Ok(self.plan(group)?.assignment)
+    }
+}

@@ -1,0 +1,139 @@
+//! Runs the assignor during a heartbeat: because the group has changed, or as a probe (see `soft::steps`).
+
+use std::collections::BTreeMap;
+
+use super::HeartbeatView;
+use super::plan::HeartbeatPlan;
+use crate::state::coordinator::GroupError;
+use crate::state::coordinator::members::schedule::is_interval_over;
+use crate::state::coordinator::streams::config::{self, AssignorKind};
+use crate::state::coordinator::streams::offload::AssignmentTask;
+use crate::state::coordinator::streams::records::StreamsGroupMetadataValue;
+use crate::state::coordinator::streams::soft::steps::Steps;
+use crate::state::coordinator::streams::target::{self, Candidate, Delay, Target};
+use crate::types::MemberId;
+
+/// The heartbeat's effect on the target assignment.
+#[derive(Default)]
+pub(super) struct TargetUpdate {
+    /// The new target assignment, if this heartbeat computed one.
+    pub(super) computed: Option<Target>,
+    /// The group metadata with the new epoch, if a probe changed the assignment.
+    pub(super) bumped_metadata: Option<StreamsGroupMetadataValue>,
+    /// The record of the assignor's run, if it ran inline.
+    pub(super) steps: Option<Steps>,
+    /// The reason a due assignment was delayed.
+    pub(super) delay: Option<Delay>,
+    /// The assignment to compute on a background thread.
+    pub(super) offloaded: Option<Box<AssignmentTask>>,
+}
+
+impl TargetUpdate {
+    fn delayed(delay: Delay) -> Self {
+        Self { delay: Some(delay), ..Self::default() }
+    }
+}
+
+pub(super) fn update_target(
+    view: &HeartbeatView<'_, '_>,
+    plan: &HeartbeatPlan<'_>,
+) -> Result<TargetUpdate, GroupError> {
+    let group = view.group;
+    let Some(metadata) = plan.next_group_metadata.as_ref().or(group.metadata.as_ref()) else {
+        return Ok(TargetUpdate::default());
+    };
+    let interval_ms = view.config.streams_assignment_interval_ms;
+    let is_interval_over = is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall());
+    let is_probe = metadata.epoch <= group.assignment_epoch();
+    if is_probe {
+        if let Some(delay) = offload_delay(view, metadata.epoch).filter(|_| is_computing(view, metadata.epoch)) {
+            return Ok(TargetUpdate::delayed(delay));
+        }
+        if !is_interval_over || !should_probe(view, plan) {
+            return Ok(TargetUpdate::default());
+        }
+    } else if view.initial_delay_is_running || plan.starts_initial_delay {
+        return Ok(TargetUpdate::delayed(Delay::Initial));
+    } else if !is_interval_over {
+        return Ok(TargetUpdate::delayed(Delay::Interval));
+    }
+
+    let candidates = candidates(view, plan);
+    let Some(result) = target::compute(&candidates, &plan.configured, metadata, &view.config)? else {
+        return Ok(offload(view, plan, &candidates, metadata));
+    };
+    let steps = Some(Steps { moves: result.moves, ran_at: Some(view.env.now), has_news: false });
+    let stored = |member_id: &MemberId| candidates.get(member_id)?.target;
+    if is_probe && target::is_unchanged(&result.assignment, stored) {
+        return Ok(TargetUpdate { steps, ..TargetUpdate::default() });
+    }
+    let bumped_metadata = is_probe.then(|| target::with_next_epoch(metadata));
+    let epoch = bumped_metadata.as_ref().unwrap_or(metadata).epoch;
+    let computed = Some(target::with_epoch(result.assignment, epoch, view.env.wall()));
+    Ok(TargetUpdate { computed, bumped_metadata, steps, ..TargetUpdate::default() })
+}
+
+/// Whether this heartbeat runs the assignor although the group has not changed.
+fn should_probe(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> bool {
+    let no_steps = Steps::default();
+    let steps = view.soft.map_or(&no_steps, |soft| &soft.steps);
+    let works_in_steps = AssignorKind::of(&view.config) == AssignorKind::Stepwise;
+    let is_due = plan.offsets.has_news || steps.is_probe_due(works_in_steps, &view.config, view.env.now);
+    let is_allowed = steps.is_older_than(view.config.streams_assignment_interval_ms, view.env.now);
+    is_due && is_allowed && plan.configured.is_ready()
+}
+
+fn is_computing(view: &HeartbeatView<'_, '_>, epoch: i32) -> bool {
+    view.soft.is_some_and(|soft| soft.offload.is_in_flight(epoch))
+}
+
+/// Returns the delay if an offloaded assignment is being computed or has just failed.
+fn offload_delay(view: &HeartbeatView<'_, '_>, epoch: i32) -> Option<Delay> {
+    let reason = view.soft?.offload.delay_reason(epoch, view.env.now)?;
+    Some(Delay::Offload { assignor: config::assignor_name(&view.config).to_owned(), reason })
+}
+
+/// Offloads the assignment to a background thread, unless an assignment is already being computed or has just failed.
+/// The old target assignment stays in effect until the result arrives.
+fn offload(
+    view: &HeartbeatView<'_, '_>,
+    plan: &HeartbeatPlan<'_>,
+    candidates: &BTreeMap<MemberId, Candidate<'_>>,
+    metadata: &StreamsGroupMetadataValue,
+) -> TargetUpdate {
+    if let Some(delay) = offload_delay(view, metadata.epoch) {
+        return TargetUpdate::delayed(delay);
+    }
+    let assignor = config::assignor_name(&view.config).to_owned();
+    let task = AssignmentTask {
+        group: view.group_id.clone(),
+        epoch: metadata.epoch,
+        assignor: assignor.clone(),
+        input: target::input(candidates, &plan.configured, metadata, &view.config),
+    };
+    let delay = Delay::Offload { assignor, reason: "the computation is in progress".to_owned() };
+    TargetUpdate { offloaded: Some(Box::new(task)), ..TargetUpdate::delayed(delay) }
+}
+
+/// Returns the members to assign tasks to, with this heartbeat's changes applied.
+fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> BTreeMap<MemberId, Candidate<'p>> {
+    let mut candidates = target::candidates(view.group, view.soft, |member_id| view.is_unresponsive(member_id));
+    if let Some(replaced) = &plan.member.replaces {
+        candidates.remove(replaced);
+    }
+    let soft_member = view.soft_state_of(&plan.member);
+    let stored_offsets = soft_member.map(|soft_member| &soft_member.task_offsets);
+    let stored_end_offsets = soft_member.map(|soft_member| &soft_member.task_end_offsets);
+    let candidate = Candidate {
+        metadata: plan.metadata(),
+        current: Some(&plan.member.current),
+        target: plan.member.target,
+        task_offsets: plan.offsets.offsets.as_ref().or(stored_offsets),
+        task_end_offsets: plan.offsets.end_offsets.as_ref().or(stored_end_offsets),
+        restores: Some(&plan.offsets.restores),
+        omits_offsets: plan.offsets.omits_offsets,
+        is_unresponsive: false,
+    };
+    candidates.insert(plan.member.member_id.clone(), candidate);
+    candidates
+}

@@ -1,0 +1,100 @@
+//! Collects the task moves of a streams group that are under way, and what each waits for (see [`super::explain`]).
+
+use super::StreamsGroup;
+use super::assignor::lag;
+use super::soft::{SoftGroup, SoftMember};
+use super::tasks::{Role, SubtopologyId};
+use crate::config::GroupConfig;
+use crate::types::{MemberId, TimestampMs};
+
+/// The most moves that are listed. The rest are only counted.
+const LISTED_MAX: usize = 20;
+
+/// The moves that the group will make although nothing about it changes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ExplainedMoves {
+    /// The first moves that wait for a replica to catch up.
+    pub(crate) under_way: Vec<Move>,
+    /// The number of further such moves.
+    pub(crate) unlisted_count: usize,
+    /// The number of moves whose warm-up has not started.
+    pub(crate) queued_count: usize,
+    /// The number of moves to processes that cannot warm up.
+    pub(crate) blocked_count: usize,
+    /// The value of `streams.num.warmup.replicas`.
+    pub(crate) warmup_limit: i32,
+}
+
+/// A move that waits for a standby or warm-up task.
+#[derive(Clone, Debug)]
+pub(crate) struct Move {
+    pub(crate) member_id: MemberId,
+    pub(crate) task: (SubtopologyId, i32),
+    pub(crate) role: Role,
+    /// The role that the replica gets when it has caught up, if the assignor tells.
+    pub(crate) next_role: Option<Role>,
+    pub(crate) lag: Lag,
+}
+
+/// What a member has reported about a replica.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Lag {
+    Records(i64),
+    /// The member has reported no lag. The replica counts as caught up at `assumed_at`, unless its offset changes.
+    Unknown {
+        assumed_at: Option<TimestampMs>,
+    },
+}
+
+impl ExplainedMoves {
+    pub(crate) fn count(&self) -> usize {
+        self.under_way.len() + self.unlisted_count + self.queued_count + self.blocked_count
+    }
+}
+
+pub(super) fn explain(group: &StreamsGroup, soft: Option<&SoftGroup>, config: &GroupConfig) -> ExplainedMoves {
+    let pending = soft.and_then(|soft| soft.steps.moves.as_ref());
+    let mut moves = ExplainedMoves {
+        queued_count: pending.map_or(0, |pending| pending.queued_count),
+        blocked_count: pending.map_or(0, |pending| pending.blocked_count),
+        warmup_limit: config.streams_num_warmup_replicas,
+        ..ExplainedMoves::default()
+    };
+    // Warm-ups are in the target assignment, so they are known even if the assignor's moves are not.
+    for role in [Role::Warmup, Role::Standby] {
+        for (member_id, metadata) in &group.members {
+            let Some(target) = group.target_of(member_id) else { continue };
+            let soft_member = soft.and_then(|soft| soft.members.get(member_id));
+            let tasks = if role == Role::Warmup { &target.warmup } else { &target.standby };
+            for (id, partition) in tasks.iter() {
+                let next_role = pending.map(|pending| {
+                    let promotions = pending.promotions.get(&metadata.process_id);
+                    if promotions.is_some_and(|tasks| tasks.contains(id, partition)) {
+                        Role::Active
+                    } else {
+                        Role::Standby
+                    }
+                });
+                if role == Role::Standby && next_role != Some(Role::Active) {
+                    continue;
+                }
+                if moves.under_way.len() == LISTED_MAX {
+                    moves.unlisted_count += 1;
+                    continue;
+                }
+                let task = (SubtopologyId::clone(id), partition);
+                let lag = reported_lag(soft_member, &task, config);
+                moves.under_way.push(Move { member_id: member_id.clone(), task, role, next_role, lag });
+            }
+        }
+    }
+    moves
+}
+
+fn reported_lag(member: Option<&SoftMember>, task: &(SubtopologyId, i32), config: &GroupConfig) -> Lag {
+    let records = member.and_then(|member| lag(*member.task_offsets.get(task)?, *member.task_end_offsets.get(task)?));
+    match records {
+        Some(records) => Lag::Records(records),
+        None => Lag::Unknown { assumed_at: member.and_then(|member| member.restores.assumed_at(task, config)) },
+    }
+}

@@ -1,0 +1,42 @@
+//! Decides when the assignor of an unchanged group runs again, to take its next step.
+//!
+//! Such a run is a *probe*. It bumps the group epoch only if the assignment changes, so a probe that was not needed
+//! costs no rebalance. Nothing here has to survive a restart: a group without this state is probed at once.
+
+use crate::config::GroupConfig;
+use crate::state::coordinator::streams::assignor::PendingMoves;
+use crate::types::TimestampMs;
+
+/// The last run of a group's assignor.
+#[derive(Debug, Default)]
+pub(in crate::state::coordinator::streams) struct Steps {
+    /// The moves that remained after it, if the assignor works in steps.
+    pub(in crate::state::coordinator::streams) moves: Option<PendingMoves>,
+    /// When it started.
+    pub(in crate::state::coordinator::streams) ran_at: Option<TimestampMs>,
+    /// Whether a member has since reported something that the assignor may act on.
+    pub(in crate::state::coordinator::streams) has_news: bool,
+}
+
+impl Steps {
+    pub(in crate::state::coordinator::streams) fn has_pending_moves(&self) -> bool {
+        self.moves.as_ref().is_some_and(|moves| *moves != PendingMoves::default())
+    }
+
+    /// Whether a probe is due. While moves are pending, one runs every task offset interval even without news, so that
+    /// it sees changed settings.
+    pub(in crate::state::coordinator::streams) fn is_probe_due(
+        &self,
+        works_in_steps: bool,
+        config: &GroupConfig,
+        now: TimestampMs,
+    ) -> bool {
+        let is_outdated = self.moves.is_some() != works_in_steps;
+        let is_overdue = self.has_pending_moves() && self.is_older_than(config.streams_task_offset_interval_ms, now);
+        self.has_news || is_outdated || is_overdue
+    }
+
+    pub(in crate::state::coordinator::streams) fn is_older_than(&self, ms: i32, now: TimestampMs) -> bool {
+        self.ran_at.is_none_or(|ran_at| ran_at.plus_ms(i64::from(ms)) <= now)
+    }
+}

@@ -1,0 +1,147 @@
+//! Tests when the assignor takes its next step, and what `explain` says in between.
+
+use super::Script;
+use crate::protocol::Response;
+use crate::protocol::messages::StreamsGroupHeartbeatResponse;
+use crate::state::coordinator::Input;
+use crate::state::coordinator::harness::config;
+use crate::state::coordinator::streams::config::group_config;
+use crate::state::coordinator::streams::moves::{self, ExplainedMoves, Lag};
+use crate::state::coordinator::streams::tasks::Role;
+use crate::types::ErrorCode;
+
+/// Starts a group in which A runs all tasks and B has just joined. The group epoch is 3.
+fn start(task_count: i32, settings: &[&str]) -> Script {
+    let mut script = Script::with_config(config(&[
+        ("group.streams.assignors", "highly_available,sticky,mine"),
+        ("group.streams.initial.rebalance.delay.ms", "0"),
+        ("group.streams.assignment.interval.ms", "0"),
+        ("group.streams.acceptable.recovery.lag", "10"),
+    ]));
+    for setting in settings {
+        script.command(&format!("config {setting}"));
+    }
+    run(&mut script, &format!("topology 0: source=in changelog=log; topic in {task_count}; topic log {task_count}"));
+    run(&mut script, "J A pA offsets= ends=; assign; H A 2; J B pB offsets= ends=; assign; H A 2; H B 3");
+    script
+}
+
+fn run(script: &mut Script, commands: &str) {
+    for command in commands.split("; ") {
+        script.command(command);
+    }
+}
+
+/// Sends a heartbeat at the member's epoch.
+fn heartbeat(script: &mut Script, member: &str, options: &[&str]) -> StreamsGroupHeartbeatResponse {
+    let epoch = script.streams_group().epoch_of(member);
+    let (version, request) = script.request(member, epoch, options);
+    let (response, _) = script.harness.call(version, request, Input::StreamsGroupHeartbeat);
+    let Response::StreamsGroupHeartbeat(response) = response else { panic!("{response:?}") };
+    *response
+}
+
+fn active_count(script: &Script, member: &str) -> usize {
+    script.streams_group().target_of(member).unwrap().active.len()
+}
+
+fn moves(script: &Script) -> ExplainedMoves {
+    let harness = &script.harness;
+    moves::explain(script.streams_group(), harness.soft.streams.get("g"), &group_config(&harness.env, "g"))
+}
+
+#[test]
+fn task_moves_to_its_standby_when_that_has_caught_up() {
+    let mut script = start(2, &["streams.num.standby.replicas=1"]);
+    let response = heartbeat(&mut script, "B", &["offsets=0:0:5;0:1:5", "ends=0:0:100;0:1:100"]);
+    assert_eq!(response.task_offset_interval_ms, response.heartbeat_interval_ms);
+    assert_eq!(script.streams_group().epoch(), 3, "a probe that changes nothing keeps the epoch");
+    let [pending] = &moves(&script).under_way[..] else { panic!("{:?}", moves(&script)) };
+    assert_eq!((&*pending.member_id, pending.role, pending.next_role), ("B", Role::Standby, Some(Role::Active)));
+    assert!(matches!(pending.lag, Lag::Records(95)));
+
+    heartbeat(&mut script, "B", &["offsets=0:0:95;0:1:95"]);
+    assert_eq!((script.streams_group().epoch(), active_count(&script, "B"), moves(&script).count()), (4, 1, 0));
+}
+
+#[test]
+fn standby_that_falls_behind_in_a_balanced_group_changes_nothing() {
+    let mut script = start(1, &["streams.num.standby.replicas=1"]);
+    for (offset, interval_ms) in [(100, 60_000), (5, 5_000), (100, 60_000)] {
+        let response = heartbeat(&mut script, "B", &[&format!("offsets=0:0:{offset}"), "ends=0:0:100"]);
+        assert_eq!((response.member_epoch, response.task_offset_interval_ms), (3, interval_ms));
+    }
+}
+
+#[test]
+fn member_is_asked_once_for_the_offsets_that_a_restart_has_lost() {
+    let mut script = start(2, &[]);
+    heartbeat(&mut script, "B", &["offsets=0:1:5", "ends=0:1:100"]);
+    script.command("restart");
+    assert_eq!(heartbeat(&mut script, "A", &[]).error_code, 0, "A has no replica to report on");
+    assert_eq!(
+        heartbeat(&mut script, "B", &["offsets=0:1:95"]).error_code,
+        ErrorCode::CoordinatorLoadInProgress.code()
+    );
+    assert_eq!((script.streams_group().epoch(), moves(&script).count()), (3, 1));
+    heartbeat(&mut script, "B", &["offsets=0:1:95", "ends=0:1:100"]);
+    assert_eq!(active_count(&script, "B"), 1);
+}
+
+#[test]
+fn warmup_ends_even_if_the_member_never_repeats_its_offsets() {
+    let mut script = start(2, &[]);
+    script.command("restart");
+    assert_ne!(heartbeat(&mut script, "B", &[]).error_code, 0);
+    for _ in 0..4 {
+        assert_eq!(active_count(&script, "B"), 0);
+        assert_eq!(heartbeat(&mut script, "B", &[]).error_code, 0);
+        heartbeat(&mut script, "A", &[]);
+        script.command("wait 40000");
+    }
+    assert_eq!(active_count(&script, "B"), 1);
+}
+
+#[test]
+fn sticky_group_is_not_asked_for_offsets() {
+    let mut script = start(1, &["streams.num.standby.replicas=1", "streams.assignor.name=sticky"]);
+    script.command("restart");
+    assert_eq!(heartbeat(&mut script, "B", &[]).error_code, 0);
+}
+
+#[test]
+fn task_does_not_move_to_a_member_that_has_missed_heartbeats_until_it_is_back() {
+    let mut script = start(2, &["streams.assignment.interval.ms=1000"]);
+    run(&mut script, "wait 1000; H A 2; H B 2");
+    heartbeat(&mut script, "B", &["offsets=0:1:95", "ends=0:1:100"]);
+    script.command("wait 20000");
+    heartbeat(&mut script, "A", &[]);
+    assert_eq!(active_count(&script, "B"), 0);
+    script.command("wait 1000");
+    heartbeat(&mut script, "B", &[]);
+    assert_eq!(active_count(&script, "B"), 1);
+}
+
+#[test]
+fn changing_the_assignor_takes_effect_without_a_join() {
+    let mut script = start(2, &[]);
+    script.command("config streams.assignor.name=sticky");
+    heartbeat(&mut script, "A", &[]);
+    assert_eq!((active_count(&script, "B"), moves(&script).count()), (1, 0));
+}
+
+#[test]
+fn large_group_is_assigned_and_probed_off_the_sequencer() {
+    let mut script = start(2_400, &[]);
+    assert_eq!((moves(&script).under_way.len(), moves(&script).queued_count), (2, 1_198));
+    let (_, partition) = moves(&script).under_way[0].task;
+    let report = |offset: i64| [format!("offsets=0:{partition}:{offset}"), format!("ends=0:{partition}:100")];
+    for (offset, epoch, task_count) in [(5, 3, 0), (100, 4, 1)] {
+        let [offsets, ends] = report(offset);
+        let response = heartbeat(&mut script, "B", &[&offsets, &ends]);
+        assert!(response.status.unwrap()[0].status_detail.contains("the computation is in progress"));
+        assert_eq!(active_count(&script, "B"), 0);
+        script.command("assign");
+        assert_eq!((script.streams_group().epochs(), active_count(&script, "B")), ((epoch, epoch), task_count));
+    }
+}
