@@ -103,7 +103,7 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);
     let may_act = kind == AssignorKind::Custom || has_pending_moves || has_stalled_task;
     let has_returned = has_pending_moves && view.is_unresponsive(&member.member_id);
-    reported.has_news = has_returned || (may_act && restores.differs_from(&before.restores));
+    reported.has_news = has_returned || (may_act && restores.has_news(&before.restores, target));
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = restores;
 }

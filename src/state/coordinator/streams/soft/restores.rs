@@ -89,9 +89,12 @@ impl Restores {
         next
     }
 
-    /// Whether a replica has caught up or has fallen behind since `before`.
-    pub(in crate::state::coordinator::streams) fn differs_from(&self, before: &Self) -> bool {
-        !self.caught_up.is_subset(&before.caught_up) || self.behind != before.behind
+    /// Whether the assignor has learned something since `before`. That a warm-up lags is what it assumes anyway, and that
+    /// a replica is gone is its own doing.
+    pub(in crate::state::coordinator::streams) fn has_news(&self, before: &Self, target: &Tasks) -> bool {
+        let has_restored_active = !before.behind.difference(&self.behind).is_disjoint(&target.active);
+        let lags_unexpectedly = !self.behind.difference(&before.behind).is_subset(&target.warmup);
+        has_restored_active || lags_unexpectedly || !self.caught_up.is_subset(&before.caught_up)
     }
 
     /// Returns the offsets of the tasks that count as caught up although their lag is unknown.

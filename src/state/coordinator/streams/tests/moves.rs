@@ -137,6 +137,8 @@ fn large_group_is_assigned_and_probed_off_the_sequencer() {
     let (_, partition) = moves(&script).under_way[0].task;
     let report = |offset: i64| [format!("offsets=0:{partition}:{offset}"), format!("ends=0:{partition}:100")];
     for (offset, epoch, task_count) in [(5, 3, 0), (100, 4, 1)] {
+        // The first probe runs only because of the time that has passed.
+        run(&mut script, "wait 30000; H A 3; H B 3; wait 30000");
         let [offsets, ends] = report(offset);
         let response = heartbeat(&mut script, "B", &[&offsets, &ends]);
         assert!(response.status.unwrap()[0].status_detail.contains("the computation is in progress"));

@@ -8,7 +8,8 @@ use crate::state::coordinator::streams::assignor::index::{
 use crate::state::coordinator::streams::assignor::{AssignmentSettings, is_known_offset, lag};
 use crate::state::coordinator::streams::tasks::Role;
 
-/// The offset of a replica that a member holds without reporting an offset. Nothing suggests that it is incomplete.
+/// The offset of a replica that a member holds without reporting an offset, if the task has lost its active replica.
+/// Otherwise such a replica has offset 0, because it may just have been assigned.
 const PRESUMED_COMPLETE: i64 = i64::MAX;
 
 /// How far a replica is. Greater is better.
@@ -210,7 +211,14 @@ impl Collector<'_> {
 
     fn finish(mut self) -> ByTask<Replica> {
         self.replicas.retain(|(_, replica)| replica.member.is_some() || replica.offset > 0);
+        let mut has_active = self.index.per_task(|| false);
+        for (task, replica) in &self.replicas {
+            has_active[*task] |= replica.role == Some(Role::Active);
+        }
         for (task, replica) in &mut self.replicas {
+            if has_active[*task] && replica.offset == PRESUMED_COMPLETE {
+                replica.offset = 0;
+            }
             replica.worth = replica.grade(self.newest_offsets[*task]);
         }
         let mut replicas = ByTask::new(&self.replicas, self.index);

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use crate::state::coordinator::streams::assignor::balanced::Placement;
 use crate::state::coordinator::streams::assignor::balanced::locations::Locations;
 use crate::state::coordinator::streams::assignor::balanced::spread::Move;
-use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::state::coordinator::streams::assignor::balanced::state::{GroupState, Replica};
 use crate::state::coordinator::streams::assignor::index::{Idx, IndexVec, ProcessIdx, TaskIdx, ZoneIdx};
 use crate::state::coordinator::streams::tasks::Role;
 
@@ -48,6 +48,12 @@ pub(super) fn zone_bit(zone: ZoneIdx) -> ZoneSet {
     1 << zone.position()
 }
 
+/// A replica that is placed on its warm-up stays there. Otherwise successive goals could keep abandoning each other's
+/// warm-ups.
+fn is_warmup(replica: Option<&Replica>) -> bool {
+    replica.is_some_and(|replica| replica.role == Some(Role::Warmup))
+}
+
 impl<'a> Movable<'a> {
     /// Lists the replicas of `tasks` from position `first` of their placement on. A process gives up those of its
     /// busiest thread first, and draws evenly on its subtopologies.
@@ -76,8 +82,7 @@ impl<'a> Movable<'a> {
             movable.summarize(*task, placement);
             for process in placement[*task].iter().skip(first) {
                 let replica = state.replica(*task, *process);
-                // A standby's warm-up may be the first move of a chain. Moving it back would look like the best next move.
-                if first > 0 && replica.is_some_and(|replica| replica.role == Some(Role::Warmup)) {
+                if first > 0 && is_warmup(replica) {
                     continue;
                 }
                 let rank = replica.and_then(|replica| replica.member).map_or(u32::MAX, |member| {
@@ -118,7 +123,9 @@ impl<'a> Movable<'a> {
     pub(super) fn record(&mut self, Move { task, from, to }: Move, placement: &Placement) {
         let position = self.entries[from].iter().position(|entry| entry.task == task);
         self.entries[from].remove(position.expect("only movable replicas move"));
-        self.entries[to].push_back(Entry { task, worth: self.state.worth(task, to) });
+        if !is_warmup(self.state.replica(task, to)) {
+            self.entries[to].push_back(Entry { task, worth: self.state.worth(task, to) });
+        }
         self.summarize(task, placement);
     }
 

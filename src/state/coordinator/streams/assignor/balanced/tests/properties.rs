@@ -22,6 +22,8 @@ enum Change {
         process: usize,
         thread: usize,
     },
+    /// Processes start with these numbers of members, or stop if the number is 0.
+    Deploy(Vec<(usize, usize)>),
     Retag {
         process: usize,
         values: TagValues,
@@ -51,10 +53,11 @@ fn tag_values() -> impl Strategy<Value = TagValues> {
 
 fn changes() -> impl Strategy<Value = Change> {
     prop_oneof![
-        12 => (0..PROCESS_COUNT, 0..3_usize).prop_map(|(process, thread)| Change::Toggle { process, thread }),
+        8 => (0..PROCESS_COUNT, 0..3_usize).prop_map(|(process, thread)| Change::Toggle { process, thread }),
         2 => (0..PROCESS_COUNT, tag_values()).prop_map(|(process, values)| Change::Retag { process, values }),
         1 => (0..=TAGS.len()).prop_map(Change::UseTags),
         1 => (0..=3_usize).prop_map(Change::UseStandbys),
+        6 => prop::collection::vec((0..PROCESS_COUNT, prop::sample::select(&[0, 0, 1, 2, 4, 8][..])), 1..=3).prop_map(Change::Deploy),
         2 => Just(Change::CleanDisks),
     ]
 }
@@ -110,7 +113,7 @@ impl Run {
         }
         let mut run = Self { world: World::new(group, scenario.assignor), scenario: scenario.clone() };
         run.change(&Change::UseTags(scenario.tag_count));
-        run.change(&Change::Toggle { process: 0, thread: 0 });
+        run.change(&Change::Deploy(vec![(0, 1)]));
         run
     }
 
@@ -139,6 +142,15 @@ impl Run {
                 let id = format!("m{process}{thread}");
                 if group.0.members.remove(id.as_str()).is_none() || group.0.members.is_empty() {
                     group.join(&id, &process.to_string());
+                }
+            }
+            Change::Deploy(ref processes) => {
+                for (process, thread_count) in processes {
+                    group.0.members.retain(|_, spec| *spec.process_id != process.to_string());
+                    let thread_count = if group.0.members.is_empty() { *thread_count.max(&1) } else { *thread_count };
+                    for thread in 0..thread_count {
+                        group.join(&format!("m{process}-{thread}"), &process.to_string());
+                    }
                 }
             }
             Change::Retag { process, values } => self.scenario.processes[process] = values,
@@ -258,13 +270,16 @@ proptest! {
     fn assignment_comes_to_rest_while_no_replica_makes_progress(scenario in scenarios(24, 30).prop_map(Scenario::in_steps), is_mixed in prop::bool::weighted(0.2)) {
         let mut run = Run::new(&Scenario { silent_count: if is_mixed { 2 } else { scenario.silent_count }, ..scenario.clone() });
         // Processes that cannot warm up get their replicas at once, and the goal adapts to each.
-        let steps_max = if is_mixed { 60 } else { 10 };
-        for (records, change) in [0, 30, 100].into_iter().cycle().zip(&scenario.changes) {
+        let steps_max = if is_mixed { 100 } else { 30 };
+        for (records, change) in [0, 0, 30, 100, 0].into_iter().cycle().zip(&scenario.changes) {
             run.change(change);
             let mut history: Vec<Assignment> = Vec::new();
-            while !matches!(&history[..], [.., before, last] if before == last) {
+            while !matches!(&history[..], [.., first, second, third] if first == second && second == third) {
                 prop_assert!(history.len() < steps_max, "{}", history.iter().map(format_assignment).collect::<Vec<_>>().join("\n"));
-                run.world.report(|| false);
+                // Every other assignment is computed before the members have reported on the one before.
+                if history.len().is_multiple_of(2) {
+                    run.world.report(|| false);
+                }
                 let (assignment, _) = run.world.plan();
                 run.world.apply(&assignment);
                 history.push(assignment);
