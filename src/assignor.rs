@@ -7,6 +7,9 @@
 //! The built-in assignors spread the replicas of a task by `streams.rack.aware.assignment.tags`. A custom assignor finds
 //! that setting in [`AssignmentSettings`] and each member's tags in [`MemberSpec`], or it can call [`built_in`].
 //!
+//! An assignor is called when the group changes, and when one of its replicas catches up or falls behind. If it then
+//! returns the same assignment, nothing happens.
+//!
 //! A custom assignor runs on its own thread. Until it returns, members keep their current tasks and see the status
 //! `ASSIGNMENT_DELAYED`. An assignor fails if it panics, exceeds `group.streams.assignor.timeout.ms` or returns an
 //! invalid assignment. The broker then logs the reason, reports it in the status, and calls the assignor again later.

@@ -22,6 +22,7 @@ const PAGES: &[&str] = &[
     "docs/durability.md",
     "docs/schema-registry.md",
     "docs/settings.md",
+    "docs/task-assignment.md",
     "docs/testing.md",
     "docs/tools.md",
     // This page must be last because its examples reset the broker.
