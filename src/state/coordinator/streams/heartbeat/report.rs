@@ -108,7 +108,7 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
     reported.restores = restores;
 }
 
-/// Returns the error that makes a member send its task offsets again, if the assignor needs them and the broker has
+/// Returns the error that makes a member send its task offsets again, if a move may wait for them and the broker has
 /// forgotten them. A client sends a list only when it changes or after an error, and the protocol has no other way to
 /// ask. A member is asked once, so that one which ignores this stays in the group.
 pub(super) fn request_forgotten_offsets(
@@ -123,10 +123,12 @@ pub(super) fn request_forgotten_offsets(
     }
     let group = coordinator.streams_group(&request.group_id)?;
     let (member_id, stored) = group.member_targets.get_key_value(&*request.member_id)?;
-    let soft_member = soft.streams.get(&*request.group_id).and_then(|group| group.members.get(member_id));
-    let has_replicas = !stored.tasks.standby.is_empty() || !stored.tasks.warmup.is_empty();
+    let soft_group = soft.streams.get(&*request.group_id);
+    let soft_member = soft_group.and_then(|group| group.members.get(member_id));
+    let has_pending_moves = soft_group.is_some_and(|group| group.steps.has_pending_moves());
+    let is_awaited = !stored.tasks.warmup.is_empty() || (has_pending_moves && !stored.tasks.standby.is_empty());
     let knows_offsets = soft_member.is_some_and(|member| member.knows_offsets);
-    if !has_replicas || knows_offsets || lacks_offset_support(context, soft_member) {
+    if !is_awaited || knows_offsets || lacks_offset_support(context, soft_member) {
         return None;
     }
     if AssignorKind::of(&config::effective(env, &request.group_id, group)) == AssignorKind::Immediate {

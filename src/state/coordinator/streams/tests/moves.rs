@@ -103,10 +103,14 @@ fn warmup_ends_even_if_the_member_never_repeats_its_offsets() {
 }
 
 #[test]
-fn sticky_group_is_not_asked_for_offsets() {
-    let mut script = start(1, &["streams.num.standby.replicas=1", "streams.assignor.name=sticky"]);
-    script.command("restart");
-    assert_eq!(heartbeat(&mut script, "B", &[]).error_code, 0);
+fn member_with_a_standby_is_asked_only_if_a_move_is_pending() {
+    for (task_count, error) in [(1, ErrorCode::None), (2, ErrorCode::CoordinatorLoadInProgress)] {
+        let mut script = start(task_count, &["streams.num.standby.replicas=1"]);
+        script.command("restart");
+        assert_eq!(heartbeat(&mut script, "B", &[]).error_code, 0);
+        assert_eq!(heartbeat(&mut script, "B", &[]).error_code, error.code());
+        assert_eq!(script.streams_group().epoch(), 3);
+    }
 }
 
 #[test]
@@ -136,9 +140,9 @@ fn large_group_is_assigned_and_probed_off_the_sequencer() {
     assert_eq!((moves(&script).under_way.len(), moves(&script).queued_count), (2, 1_198));
     let (_, partition) = moves(&script).under_way[0].task;
     let report = |offset: i64| [format!("offsets=0:{partition}:{offset}"), format!("ends=0:{partition}:100")];
+    // The first probe runs only because a task offset interval has passed.
+    run(&mut script, "wait 30000; H A 3; H B 3; wait 30000");
     for (offset, epoch, task_count) in [(5, 3, 0), (100, 4, 1)] {
-        // The first probe runs only because of the time that has passed.
-        run(&mut script, "wait 30000; H A 3; H B 3; wait 30000");
         let [offsets, ends] = report(offset);
         let response = heartbeat(&mut script, "B", &[&offsets, &ends]);
         assert!(response.status.unwrap()[0].status_detail.contains("the computation is in progress"));

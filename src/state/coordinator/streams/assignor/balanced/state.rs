@@ -6,7 +6,7 @@ use crate::state::coordinator::streams::assignor::index::{
     ByTask, GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx,
 };
 use crate::state::coordinator::streams::assignor::{AssignmentSettings, is_known_offset, lag};
-use crate::state::coordinator::streams::tasks::Role;
+use crate::state::coordinator::streams::tasks::{Role, Tasks};
 
 /// The offset of a replica that a member holds without reporting an offset, if the task has lost its active replica.
 /// Otherwise such a replica has offset 0, because it may just have been assigned.
@@ -164,7 +164,7 @@ impl Collector<'_> {
                 }
             }
         }
-        for (role, tasks) in spec.target.as_ref().map_or(current, |target| target.by_role()) {
+        for (role, tasks) in spec.target.as_ref().map_or(current, Tasks::by_role) {
             for task in index.task_indexes(tasks) {
                 let replica = self.replica(task, member);
                 replica.member = Some(member);
@@ -174,7 +174,8 @@ impl Collector<'_> {
         }
     }
 
-    /// Adds the member's offsets. They cover all state of its process, but only its own replicas have a current lag.
+    /// Adds the member's offsets. They cover all state of its process. A lag counts only for its own replicas, or if it
+    /// has just joined, because any other may be left over from a revoked task.
     fn add_report(&mut self, member: MemberIdx) {
         let index = self.index;
         let spec = index.members[member].spec;
@@ -189,7 +190,8 @@ impl Collector<'_> {
             let (acceptable_lag, lagging) = (self.acceptable_lag, self.lagging);
             let replica = self.replica(task, member);
             replica.offset = if replica.offset == PRESUMED_COMPLETE { offset } else { replica.offset.max(offset) };
-            match lag.filter(|_| replica.member == Some(member)) {
+            let is_current = replica.member.map_or(spec.target.is_none(), |holder| holder == member);
+            match lag.filter(|_| is_current) {
                 Some(lag) if lag > acceptable_lag => replica.progress = lagging,
                 Some(_) if !spec.is_unresponsive => replica.progress = Progress::CaughtUp,
                 _ => {}

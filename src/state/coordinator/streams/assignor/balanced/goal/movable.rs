@@ -138,7 +138,7 @@ impl<'a> Movable<'a> {
             summary.covered |= zone;
         }
         // One zone is no better than none.
-        if (summary.covered & !no_zone).count_ones() == 1 {
+        if (summary.covered & !no_zone).is_power_of_two() {
             summary.redundant = ZoneSet::MAX;
         }
         summary.covered |= no_zone;

@@ -89,6 +89,7 @@ struct Chooser<'a> {
 
 /// How suitable a process is for the next standby of a task. Greater is better, and earlier fields matter more.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[allow(clippy::struct_excessive_bools, reason = "the fields form a sort key")]
 struct Suitability {
     is_copy: bool,
     /// The number of values of the first tag, with this process.

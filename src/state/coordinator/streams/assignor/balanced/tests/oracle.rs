@@ -36,10 +36,10 @@ pub(super) fn placements(group: &GroupSpec, assignment: &Assignment) -> BTreeMap
 }
 
 /// Returns the number of values of each tag among `processes`, but at least 1.
-pub(super) fn spread<'a>(group: &GroupSpec, processes: impl Iterator<Item = &'a ProcessId> + Clone) -> Vec<usize> {
+pub(super) fn spread<'a>(group: &GroupSpec, processes: impl Iterator<Item = &'a ProcessId>) -> Vec<usize> {
+    let processes: BTreeSet<&ProcessId> = processes.collect();
     let value_count = |tag: &String| {
-        let members =
-            group.members.values().filter(|spec| processes.clone().any(|process| *process == spec.process_id));
+        let members = group.members.values().filter(|spec| processes.contains(&spec.process_id));
         members.filter_map(|spec| spec.client_tags.get(tag)).collect::<BTreeSet<_>>().len().max(1)
     };
     group.settings.rack_aware_assignment_tags.iter().map(value_count).collect()
