@@ -59,6 +59,7 @@ impl RemoteRuntime {
         config.offsets_retention_check_interval_ms = i64::MAX;
 
         let mut engine = Engine::new(Env::new(Arc::new(config), Rng::from_seed(seed), clock.now()));
+        engine.has_logs = false;
 
         for (key, value) in records {
             let (lsn, record) = persist::read(key, Some(value))?;

@@ -66,6 +66,8 @@ pub(crate) struct Engine {
     /// Whether this runtime replaced another after a test reset, so that clients may remember state that no longer
     /// exists.
     pub(super) is_successor: bool,
+    /// False in a gateway, whose partitions are on another cluster.
+    pub(super) has_logs: bool,
     pub(super) last_lsn: Lsn,
     offsets_subscription: Option<offsets_topic::Subscription>,
     /// The static configuration the broker was started with.
@@ -154,6 +156,7 @@ impl Engine {
             share_partitions: MachineState::default(),
             low_disk_space: None,
             is_successor: false,
+            has_logs: true,
             last_lsn: Lsn(0),
             offsets_subscription: None,
             base_config: Arc::clone(&env.config),
@@ -429,6 +432,11 @@ impl Engine {
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
+                coordinator::Effect::MeasureLags(query) if self.has_logs => {
+                    let log_end_offset = |partition| self.partitions.hard.partition_state(partition).log_end_offset.0;
+                    self.coordinator.soft.measure_lags(&query, log_end_offset);
+                }
+                coordinator::Effect::MeasureLags(_) => {}
                 coordinator::Effect::ContinueTopicsDeleted { topics, after } => {
                     step.later.push(Input::Coordinator(coordinator::Input::TopicsDeleted { topics, after }));
                 }

@@ -152,7 +152,7 @@ fn group_stats(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progre
         GroupKind::Share(group) => share::explain::findings(group, env),
         GroupKind::Classic(_) => classic::explain::findings(id, soft, env),
         GroupKind::Consumer(group) => consumer::explain::findings(group, env),
-        GroupKind::Streams(group) => streams::stats::findings(group, env),
+        GroupKind::Streams(group) => streams::stats::findings(id, group, soft, env),
     };
     let health = match group.kind.as_streams() {
         Some(group) => streams::stats::health(id, group, soft, env),

@@ -29,6 +29,7 @@ impl GroupProtocol for Consumers {
     type Describe = ConsumerGroupDescribeRequest;
     type Described = DescribedGroup;
     const GROUP_TYPE: &'static str = "consumer group";
+    const HEARTBEAT_VERSION: i16 = 1;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> ConsumerGroupHeartbeatRequest {
         let mut request = message!(ConsumerGroupHeartbeatRequest {

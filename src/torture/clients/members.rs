@@ -60,6 +60,7 @@ pub(super) trait GroupProtocol: Send + Sync {
     type Described: Clone + Debug + PartialEq + Send + Sync;
     /// The group type's name in violation messages.
     const GROUP_TYPE: &'static str;
+    const HEARTBEAT_VERSION: i16;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> Self::Heartbeat;
 
@@ -221,7 +222,7 @@ impl<D: GroupProtocol> Group<D> {
         id: &str,
         member: &Member,
     ) -> Result<HeartbeatResult, WorkerError> {
-        let response = broker.call(&self.protocol.heartbeat(&self.id, id, member), 1).await?;
+        let response = broker.call(&self.protocol.heartbeat(&self.id, id, member), D::HEARTBEAT_VERSION).await?;
         Ok(self.protocol.read_heartbeat(response))
     }
 

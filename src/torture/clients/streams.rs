@@ -33,6 +33,8 @@ impl GroupProtocol for Streams {
     type Describe = StreamsGroupDescribeRequest;
     type Described = DescribedStreamsGroup;
     const GROUP_TYPE: &'static str = "streams group";
+    /// The members report no task offsets. This version tells a restarted broker so, which then waits for none.
+    const HEARTBEAT_VERSION: i16 = 0;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> StreamsGroupHeartbeatRequest {
         let tasks = message!(TaskIds { subtopology_id: SUBTOPOLOGY.into(), partitions: member.partitions.clone() });

@@ -15,7 +15,7 @@ use streamkeeper::protocol::messages::{
 use streamkeeper::types::ErrorCode;
 
 use super::harness::{Broker, GROUP, TOPIC, assert_effect, config};
-use crate::support::kafka::{Member, commit_offsets, create_topic};
+use crate::support::kafka::{Member, commit_offsets, create_topic, produce};
 
 const NO_DELAY: &str = "group.streams.initial.rebalance.delay.ms=0";
 const NO_INTERVAL: &str = "group.streams.assignment.interval.ms=0";
@@ -196,6 +196,31 @@ async fn warmups_are_limited_and_skipped_for_an_acceptable_lag() {
     let base = [NO_DELAY, NO_INTERVAL, "group.streams.assignors=highly_available"];
     assert_effect(&base, "streams.num.warmup.replicas=1", warmup_count, [2, 1]).await;
     assert_effect(&base, "streams.acceptable.recovery.lag=20000", warmup_count, [2, 0]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lag_that_a_member_does_not_know_is_measured_against_the_changelog() {
+    let has_moved = async |broker: &mut Broker| {
+        let joined = join_second_stateful_member(broker).await;
+        let partition = joined.warmup_tasks.iter().flatten().next().expect("a warm-up").partitions[0];
+        assert_eq!(produce(&mut broker.client, "changelog", partition, 30).await, (0, 0));
+        let list = |offset| {
+            Some(vec![message!(TaskOffset { subtopology_id: "0".into(), partition: partition, offset: offset })])
+        };
+        let mut request = stateful_join("b");
+        (request.member_epoch, request.topology) = (joined.member_epoch, None);
+        (request.task_offsets, request.task_end_offsets) = (list(10), list(i64::MAX));
+        assert_eq!(broker.call(request.clone(), 1).await.error_message, None);
+        broker.call(request, 1).await.member_epoch > joined.member_epoch
+    };
+    let base = [
+        NO_DELAY,
+        NO_INTERVAL,
+        "group.streams.assignors=highly_available",
+        "group.streams.acceptable.recovery.lag=19",
+        "log.message.timestamp.after.max.ms=9223372036854775807",
+    ];
+    assert_effect(&base, "streams.acceptable.recovery.lag=20", has_moved, [false, true]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

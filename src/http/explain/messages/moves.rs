@@ -42,6 +42,11 @@ fn catch_up(under_way: &Move, now: TimestampMs) -> String {
     };
     let lag = match *lag {
         Lag::Records(records) => format!("it was {} behind at its last report", pluralize(records, "record")),
+        Lag::Acceptable => {
+            return format!(
+                "the next assignment, and a heartbeat from {member_id}: its {role} task {id}_{partition} has caught up"
+            );
+        }
         Lag::Unknown { assumed_at: None } => "it has not reported its lag".to_owned(),
         Lag::Unknown { assumed_at: Some(at) } => {
             format!("its lag is unknown, and it counts as caught up in {} if it stands still", format_span(now, at))

@@ -110,7 +110,7 @@ pub(in crate::state::coordinator) fn group(
         epoch: group.epoch(),
         assignment_epoch: group.assignment_epoch(),
         waits: explainer.waits(),
-        moves: moves::explain(group, soft_group, &config),
+        moves: moves::explain(group, soft_group, &config, env.now),
         members: explainer.members(),
         sources: explainer.sources(),
         history: soft_group.map(|soft| soft.history.clone()).unwrap_or_default(),
@@ -128,8 +128,8 @@ struct Explainer<'a> {
     config: &'a GroupConfig,
 }
 
-/// The members that hold each task in any role, including tasks pending revocation.
-type Holders<'a> = BTreeMap<(&'a SubtopologyId, i32), BTreeSet<&'a MemberId>>;
+/// The members that hold each task in any role, including tasks pending revocation, and whether that role is active.
+type Holders<'a> = BTreeMap<(&'a SubtopologyId, i32), Vec<(&'a MemberId, bool)>>;
 
 impl Explainer<'_> {
     fn waits(&self) -> Vec<StreamsGroupWait> {
@@ -247,8 +247,17 @@ impl Explainer<'_> {
         }
         let target = self.group.target_of(member_id)?;
         let tasks = unassigned_tasks(target, &current.assigned);
-        let all_holders = tasks.iter().filter_map(|task| holders.get(&task)).flatten();
-        let others = all_holders.filter(|holder| **holder != member_id).map(|holder| (*holder).clone()).collect();
+        let process_of = |member_id: &MemberId| self.group.members.get(member_id).map(|metadata| &metadata.process_id);
+        let mut others = BTreeSet::new();
+        for (id, partition) in tasks.iter() {
+            // A process has one replica of a task, and the group has one active replica.
+            for (holder, is_active) in holders.get(&(id, partition)).into_iter().flatten() {
+                let is_rival = *is_active && target.active.contains(id, partition);
+                if *holder != member_id && (is_rival || process_of(holder) == process_of(member_id)) {
+                    others.insert(MemberId::clone(holder));
+                }
+            }
+        }
         Some(MemberWait::Release { tasks, holders: others })
     }
 
@@ -264,8 +273,11 @@ impl Explainer<'_> {
                 &current.warmup_pending_revocation,
             ];
             let other_tasks = standbys_and_warmups.into_iter().flat_map(TaskSet::iter);
-            for task in actives.map(|(id, partition, _)| (id, partition)).chain(other_tasks) {
-                holders.entry(task).or_default().insert(member_id);
+            for (id, partition, _) in actives {
+                holders.entry((id, partition)).or_default().push((member_id, true));
+            }
+            for task in other_tasks {
+                holders.entry(task).or_default().push((member_id, false));
             }
         }
         holders

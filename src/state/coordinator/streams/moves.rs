@@ -40,6 +40,8 @@ pub(crate) struct Move {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Lag {
     Records(i64),
+    /// The replica has caught up, or counts as such.
+    Acceptable,
     /// The member has reported no lag. The replica counts as caught up at `assumed_at`, unless its offset changes.
     Unknown {
         assumed_at: Option<TimestampMs>,
@@ -52,7 +54,12 @@ impl ExplainedMoves {
     }
 }
 
-pub(super) fn explain(group: &StreamsGroup, soft: Option<&SoftGroup>, config: &GroupConfig) -> ExplainedMoves {
+pub(super) fn explain(
+    group: &StreamsGroup,
+    soft: Option<&SoftGroup>,
+    config: &GroupConfig,
+    now: TimestampMs,
+) -> ExplainedMoves {
     let pending = soft.and_then(|soft| soft.steps.moves.as_ref());
     let mut moves = ExplainedMoves {
         queued_count: pending.map_or(0, |pending| pending.queued_count),
@@ -83,7 +90,7 @@ pub(super) fn explain(group: &StreamsGroup, soft: Option<&SoftGroup>, config: &G
                     continue;
                 }
                 let task = (SubtopologyId::clone(id), partition);
-                let lag = reported_lag(soft_member, &task, config);
+                let lag = reported_lag(soft_member, &task, config, now);
                 moves.under_way.push(Move { member_id: member_id.clone(), task, role, next_role, lag });
             }
         }
@@ -91,10 +98,18 @@ pub(super) fn explain(group: &StreamsGroup, soft: Option<&SoftGroup>, config: &G
     moves
 }
 
-fn reported_lag(member: Option<&SoftMember>, task: &(SubtopologyId, i32), config: &GroupConfig) -> Lag {
+fn reported_lag(
+    member: Option<&SoftMember>,
+    task: &(SubtopologyId, i32),
+    config: &GroupConfig,
+    now: TimestampMs,
+) -> Lag {
     let records = member.and_then(|member| lag(*member.task_offsets.get(task)?, *member.task_end_offsets.get(task)?));
+    let assumed_at = member.and_then(|member| member.restores.assumed_at(task, config));
+    let is_counted = member.is_some_and(|member| member.restores.caught_up.contains(&task.0, task.1));
     match records {
-        Some(records) => Lag::Records(records),
-        None => Lag::Unknown { assumed_at: member.and_then(|member| member.restores.assumed_at(task, config)) },
+        Some(records) if records > config.streams_acceptable_recovery_lag => Lag::Records(records),
+        None if !is_counted && assumed_at.is_none_or(|at| at > now) => Lag::Unknown { assumed_at },
+        _ => Lag::Acceptable,
     }
 }

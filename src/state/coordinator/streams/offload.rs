@@ -27,11 +27,8 @@ pub(crate) struct AssignmentTask {
 }
 
 /// Marks the assignment as in flight and returns the effect that computes it.
-pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>, now: TimestampMs) -> Effect {
-    let soft_group = soft.streams.entry(task.group.clone()).or_default();
-    soft_group.offload.begin(task.epoch);
-    soft_group.steps.ran_at = Some(now);
-    soft_group.steps.has_news = false;
+pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>) -> Effect {
+    soft.streams.entry(task.group.clone()).or_default().offload.begin(task.epoch);
     Effect::ComputeAssignment(task)
 }
 

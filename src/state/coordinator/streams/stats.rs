@@ -74,14 +74,21 @@ pub(in crate::state::coordinator) fn membership(group: &StreamsGroup) -> Members
 }
 
 /// Finds missing source topics and members that have no tasks in any role.
-pub(in crate::state::coordinator) fn findings(group: &StreamsGroup, env: &Env) -> Findings {
+pub(in crate::state::coordinator) fn findings(
+    group_id: &GroupId,
+    group: &StreamsGroup,
+    soft: &Soft,
+    env: &Env,
+) -> Findings {
     let mut findings = Findings::default();
     if group.state() == StreamsGroupState::NotReady {
         let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
         let sources: BTreeSet<&str> = subtopologies.flat_map(Subtopology::sources).map(TopicName::as_str).collect();
         findings.missing_topics = NameSample::missing(sources.into_iter(), &env.image);
     }
-    if group.state() == StreamsGroupState::Stable {
+    // A member that waits for its turn to warm up is not idle for good.
+    let has_pending_moves = soft.streams.get(group_id).is_some_and(|soft| soft.steps.has_pending_moves());
+    if group.state() == StreamsGroupState::Stable && !has_pending_moves {
         let idle = group.current.iter().filter(|(_, current)| current.assigned.is_empty());
         findings.idle_members = idle.map(|(member_id, _)| member_id.as_str()).collect();
     }

@@ -7,6 +7,7 @@ use super::plan::HeartbeatPlan;
 use super::report;
 use crate::config::GroupConfig;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::state::coordinator::streams::lags;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::restores::Restores;
 use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
@@ -20,10 +21,9 @@ pub(super) fn update_soft_state(
     env: &Env,
     config: &GroupConfig,
     group_id: &GroupId,
-    plan: &mut HeartbeatPlan<'_>,
+    plan: &HeartbeatPlan<'_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Vec<Effect> {
-    let steps = plan.target.steps.take();
     let member_id = &plan.member.member_id;
     if plan.is_new_group || !soft.streams.contains_key(group_id) {
         soft.streams.insert(group_id.clone(), SoftGroup::default());
@@ -35,9 +35,12 @@ pub(super) fn update_soft_state(
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     soft.meters.streams_warmups += newly_warmed_up_count(group, plan);
     store_report(group, plan, &context.request);
-    match steps {
-        Some(steps) => group.steps = steps,
-        None => group.steps.has_news |= plan.offsets.has_news,
+    group.steps.has_news |= plan.offsets.has_news;
+    if plan.target.has_run || plan.target.offloaded.is_some() {
+        group.steps.begin(config, env.now);
+    }
+    if plan.target.has_run {
+        group.steps.moves.clone_from(&plan.target.moves);
     }
     if plan.is_join && group.shutdown_requested_by.is_some() {
         group.joins_since_shutdown = group.joins_since_shutdown.saturating_add(1);
@@ -62,7 +65,8 @@ pub(super) fn update_soft_state(
     if plan.offsets.offsets.is_some() || plan.offsets.end_offsets.is_some() {
         account_task_offsets(soft, env, group_id, member_id);
     }
-    effect.into_iter().collect()
+    let measurement = lags::request((group_id, member_id), &plan.offsets.restores, &plan.configured, &env.image);
+    effect.into_iter().chain(measurement).collect()
 }
 
 /// When a static member rejoins, moves the replaced member's soft state to the new member id and cancels its timers.

@@ -6,6 +6,7 @@ use super::HeartbeatView;
 use super::plan::HeartbeatPlan;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::schedule::is_interval_over;
+use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::state::coordinator::streams::config::{self, AssignorKind};
 use crate::state::coordinator::streams::offload::AssignmentTask;
 use crate::state::coordinator::streams::records::StreamsGroupMetadataValue;
@@ -20,8 +21,10 @@ pub(super) struct TargetUpdate {
     pub(super) computed: Option<Target>,
     /// The group metadata with the new epoch, if a probe changed the assignment.
     pub(super) bumped_metadata: Option<StreamsGroupMetadataValue>,
-    /// The record of the assignor's run, if it ran inline.
-    pub(super) steps: Option<Steps>,
+    /// Whether the assignor ran inline.
+    pub(super) has_run: bool,
+    /// The moves that remain after that run.
+    pub(super) moves: Option<PendingMoves>,
     /// The reason a due assignment was delayed.
     pub(super) delay: Option<Delay>,
     /// The assignment to compute on a background thread.
@@ -62,15 +65,15 @@ pub(super) fn update_target(
     let Some(result) = target::compute(&candidates, &plan.configured, metadata, &view.config)? else {
         return Ok(offload(view, plan, &candidates, metadata));
     };
-    let steps = Some(Steps { moves: result.moves, ran_at: Some(view.env.now), has_news: false });
+    let update = TargetUpdate { has_run: true, moves: result.moves, ..TargetUpdate::default() };
     let stored = |member_id: &MemberId| candidates.get(member_id)?.target;
     if is_probe && target::is_unchanged(&result.assignment, stored) {
-        return Ok(TargetUpdate { steps, ..TargetUpdate::default() });
+        return Ok(update);
     }
     let bumped_metadata = is_probe.then(|| target::with_next_epoch(metadata));
     let epoch = bumped_metadata.as_ref().unwrap_or(metadata).epoch;
     let computed = Some(target::with_epoch(result.assignment, epoch, view.env.wall()));
-    Ok(TargetUpdate { computed, bumped_metadata, steps, ..TargetUpdate::default() })
+    Ok(TargetUpdate { computed, bumped_metadata, ..update })
 }
 
 /// Whether this heartbeat runs the assignor although the group has not changed.

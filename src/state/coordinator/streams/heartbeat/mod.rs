@@ -193,9 +193,9 @@ fn update_member(
         Some(update) => update.apply(stored, soft, &group_id),
         None => Vec::new(),
     };
-    let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &mut plan, context);
+    let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
     if let Some(task) = plan.target.offloaded.take() {
-        effects.push(offload::begin(soft, task, env.now));
+        effects.push(offload::begin(soft, task));
     }
 
     let soft_group = soft.streams.get_mut(&group_id).expect("applying a plan creates the group's soft state");

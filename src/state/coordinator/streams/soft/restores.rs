@@ -1,8 +1,9 @@
 //! Tracks which of a member's replicas have caught up. A change lets the assignor take its next step.
 //!
-//! A Kafka 4.4 client learns a changelog's end offset from the records that it fetches. If one of a task's changelogs
-//! is empty, the client therefore reports an unknown end offset for as long as it stays empty. Waiting for that lag
-//! would keep the task from ever moving, so a replica whose lag stays unknown counts as caught up after a while.
+//! A Kafka 4.4 client learns a changelog's end offset from the records that it fetches. It therefore reports an unknown
+//! end offset while one of the task's changelogs is empty, or has had no new record since the replica was opened. The
+//! broker then compares the offset with its own logs. Where that does not help, as in a gateway, a replica counts as
+//! caught up after a while. Otherwise the task would never move.
 
 use std::collections::BTreeMap;
 
@@ -40,6 +41,10 @@ pub(in crate::state::coordinator::streams) struct Restores {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct UnknownLag {
     offset: i64,
+    /// Whether the member has reported the offset, and that it does not know the end offset.
+    is_reported: bool,
+    /// The lag behind the broker's logs, as of an earlier heartbeat.
+    measured: Option<i64>,
     first_seen_at: TimestampMs,
     advanced_at: TimestampMs,
 }
@@ -75,13 +80,16 @@ impl Restores {
             if seen.assigned.role_of(id, partition).is_none() || (is_paused && !counted_before) {
                 continue;
             }
-            let offset = seen.offsets.get(&task).copied().filter(|offset| is_known_offset(*offset)).unwrap_or(0);
+            let reported = seen.offsets.get(&task).copied().filter(|offset| is_known_offset(*offset));
+            let is_reported = reported.is_some() && seen.end_offsets.contains_key(&task);
+            let offset = reported.unwrap_or(0);
             let unknown = match self.unknown_lags.get(&task) {
-                Some(before) if before.offset == offset => *before,
-                Some(before) => UnknownLag { offset, advanced_at: now, ..*before },
-                None => UnknownLag { offset, first_seen_at: now, advanced_at: now },
+                Some(before) if before.offset == offset => UnknownLag { is_reported, ..*before },
+                Some(before) => UnknownLag { offset, is_reported, advanced_at: now, ..*before },
+                None => UnknownLag { offset, is_reported, measured: None, first_seen_at: now, advanced_at: now },
             };
-            if counted_before || unknown.ends_at(config) <= now {
+            let is_near_end = unknown.measured.is_some_and(|lag| lag <= config.streams_acceptable_recovery_lag);
+            if counted_before || is_near_end || unknown.ends_at(config) <= now {
                 next.caught_up.insert(id, partition);
             }
             next.unknown_lags.insert(task, unknown);
@@ -95,6 +103,19 @@ impl Restores {
         let has_restored_active = !before.behind.difference(&self.behind).is_disjoint(&target.active);
         let lags_unexpectedly = !self.behind.difference(&before.behind).is_subset(&target.warmup);
         has_restored_active || lags_unexpectedly || !self.caught_up.is_subset(&before.caught_up)
+    }
+
+    /// Returns the tasks for which [`Self::measure`] can tell whether they have caught up.
+    pub(in crate::state::coordinator::streams) fn measurable(&self) -> impl Iterator<Item = &Task> {
+        let reported = self.unknown_lags.iter().filter(|(_, unknown)| unknown.is_reported).map(|(task, _)| task);
+        reported.filter(|(id, partition)| !self.caught_up.contains(id, *partition))
+    }
+
+    /// Records the sum of the end offsets of the task's changelogs. An offset beyond it is not from these logs.
+    pub(in crate::state::coordinator::streams) fn measure(&mut self, task: &Task, end_offset: i64) {
+        if let Some(unknown) = self.unknown_lags.get_mut(task) {
+            unknown.measured = Some(end_offset - unknown.offset).filter(|lag| *lag >= 0);
+        }
     }
 
     /// Returns the offsets of the tasks that count as caught up although their lag is unknown.

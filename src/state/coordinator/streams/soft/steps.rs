@@ -13,18 +13,30 @@ pub(in crate::state::coordinator::streams) struct Steps {
     /// The moves that remained after it, if the assignor works in steps.
     pub(in crate::state::coordinator::streams) moves: Option<PendingMoves>,
     /// When it started.
-    pub(in crate::state::coordinator::streams) ran_at: Option<TimestampMs>,
+    ran_at: Option<TimestampMs>,
+    /// The values that it had of the settings whose change does not bump the group epoch.
+    settings: (i32, i64),
     /// Whether a member has since reported something that the assignor may act on.
     pub(in crate::state::coordinator::streams) has_news: bool,
 }
 
+fn settings(config: &GroupConfig) -> (i32, i64) {
+    (config.streams_num_warmup_replicas, config.streams_acceptable_recovery_lag)
+}
+
 impl Steps {
+    /// Records the start of a run. The moves of the last run stay until this one has a result.
+    pub(in crate::state::coordinator::streams) fn begin(&mut self, config: &GroupConfig, now: TimestampMs) {
+        self.ran_at = Some(now);
+        self.settings = settings(config);
+        self.has_news = false;
+    }
+
     pub(in crate::state::coordinator::streams) fn has_pending_moves(&self) -> bool {
         self.moves.as_ref().is_some_and(|moves| *moves != PendingMoves::default())
     }
 
-    /// Whether a probe is due. While moves are pending, one runs every task offset interval even without news, so that
-    /// it sees changed settings.
+    /// Whether a probe is due. While moves are pending, one runs every task offset interval even without news.
     pub(in crate::state::coordinator::streams) fn is_probe_due(
         &self,
         works_in_steps: bool,
@@ -32,8 +44,9 @@ impl Steps {
         now: TimestampMs,
     ) -> bool {
         let is_outdated = self.moves.is_some() != works_in_steps;
-        let is_overdue = self.has_pending_moves() && self.is_older_than(config.streams_task_offset_interval_ms, now);
-        self.has_news || is_outdated || is_overdue
+        let is_stale =
+            self.settings != settings(config) || self.is_older_than(config.streams_task_offset_interval_ms, now);
+        self.has_news || is_outdated || (is_stale && self.has_pending_moves())
     }
 
     pub(in crate::state::coordinator::streams) fn is_older_than(&self, ms: i32, now: TimestampMs) -> bool {

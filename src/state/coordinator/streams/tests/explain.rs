@@ -196,3 +196,24 @@ fn store_with_an_existing_changelog_is_restored() {
     let stale = r#"StoreRestored { topic: "g-old", is_input: false }"#;
     assert_eq!(effects, [stale, r#"StoreRestored { topic: "in", is_input: true }"#]);
 }
+
+#[test]
+fn standby_in_another_process_does_not_hold_up_an_active_task() {
+    let mut script = Script::new();
+    run(
+        &mut script,
+        "config streams.num.standby.replicas=2
+         topology 0: source=in changelog=log
+         topic in 3
+         topic log 3
+         J A pA
+         J B pB
+         H A 2 own=0:0,1,2
+         J C pC
+         H B 3",
+    );
+    let explained = explain(&script);
+    let [MemberWait::Release { tasks, holders }] = &explained.members[2].waits[..] else { panic!("{explained:?}") };
+    assert!(!tasks.is_disjoint(&explained.members[1].tasks.standby), "{explained:?}");
+    assert_eq!(Vec::from_iter(holders.iter().map(ToString::to_string)), ["A"]);
+}

@@ -47,7 +47,12 @@ fn active_count(script: &Script, member: &str) -> usize {
 
 fn moves(script: &Script) -> ExplainedMoves {
     let harness = &script.harness;
-    moves::explain(script.streams_group(), harness.soft.streams.get("g"), &group_config(&harness.env, "g"))
+    moves::explain(
+        script.streams_group(),
+        harness.soft.streams.get("g"),
+        &group_config(&harness.env, "g"),
+        harness.env.now,
+    )
 }
 
 #[test]
@@ -135,13 +140,27 @@ fn changing_the_assignor_takes_effect_without_a_join() {
 }
 
 #[test]
+fn changed_warmup_limit_applies_to_pending_moves() {
+    let mut script = start(8, &[]);
+    for (limit, warmup_count, task_count) in [(3, 3, 0), (1, 1, 0), (0, 0, 4)] {
+        script.command(&format!("config streams.num.warmup.replicas={limit}"));
+        heartbeat(&mut script, "A", &[]);
+        assert_eq!((moves(&script).under_way.len(), active_count(&script, "B")), (warmup_count, task_count));
+    }
+}
+
+#[test]
 fn large_group_is_assigned_and_probed_off_the_sequencer() {
     let mut script = start(2_400, &[]);
     assert_eq!((moves(&script).under_way.len(), moves(&script).queued_count), (2, 1_198));
     let (_, partition) = moves(&script).under_way[0].task;
     let report = |offset: i64| [format!("offsets=0:{partition}:{offset}"), format!("ends=0:{partition}:100")];
     // The first probe runs only because a task offset interval has passed.
-    run(&mut script, "wait 30000; H A 3; H B 3; wait 30000");
+    script.command("wait 30000");
+    for member in ["A", "B"] {
+        heartbeat(&mut script, member, &[]);
+    }
+    script.command("wait 30000");
     for (offset, epoch, task_count) in [(5, 3, 0), (100, 4, 1)] {
         let [offsets, ends] = report(offset);
         let response = heartbeat(&mut script, "B", &[&offsets, &ends]);
