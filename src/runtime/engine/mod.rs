@@ -432,15 +432,18 @@ impl Engine {
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
-                coordinator::Effect::MeasureLags(query) if self.has_logs => {
-                    let log_end_offset = |partition| self.partitions.hard.partition_state(partition).log_end_offset.0;
-                    self.coordinator.soft.measure_lags(&query, log_end_offset);
-                }
-                coordinator::Effect::MeasureLags(_) => {}
+                coordinator::Effect::MeasureLags(query) => self.measure_lags(&query),
                 coordinator::Effect::ContinueTopicsDeleted { topics, after } => {
                     step.later.push(Input::Coordinator(coordinator::Input::TopicsDeleted { topics, after }));
                 }
             }
+        }
+    }
+
+    fn measure_lags(&mut self, query: &coordinator::LagQuery) {
+        if self.has_logs {
+            let log_end_offset = |partition| self.partitions.hard.partition_state(partition).log_end_offset.0;
+            self.coordinator.soft.measure_lags(query, log_end_offset);
         }
     }
 

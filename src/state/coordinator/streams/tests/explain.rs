@@ -215,5 +215,5 @@ fn standby_in_another_process_does_not_hold_up_an_active_task() {
     let explained = explain(&script);
     let [MemberWait::Release { tasks, holders }] = &explained.members[2].waits[..] else { panic!("{explained:?}") };
     assert!(!tasks.is_disjoint(&explained.members[1].tasks.standby), "{explained:?}");
-    assert_eq!(Vec::from_iter(holders.iter().map(ToString::to_string)), ["A"]);
+    assert_eq!(holders.iter().map(ToString::to_string).collect::<Vec<_>>(), ["A"]);
 }

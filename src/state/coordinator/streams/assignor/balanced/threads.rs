@@ -91,6 +91,7 @@ impl Distributor<'_> {
     fn add_to_process(&mut self, process: ProcessIdx, tasks: &[(TaskIdx, Option<&Replica>)], loads: &mut Loads) {
         let members = &self.state.index.processes[process];
         let total = tasks.len() + members.iter().map(|member| loads[*member]).sum::<usize>();
+        // No member of a frozen process reaches this quota.
         let quota = if self.is_frozen[process] { total } else { total / members.len() };
         let mut extras_left = total % members.len() - members.iter().filter(|member| loads[**member] > quota).count();
         let mut homeless = Vec::new();
