@@ -344,6 +344,13 @@ impl Engine {
     }
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
+        if let coordinator::Input::StreamsGroupHeartbeat(context) = &input
+            && self.has_logs
+        {
+            let log_end_offset = |partition| self.partitions.hard.partition_state(partition).log_end_offset.0;
+            let MachineState { hard, soft } = &mut self.coordinator;
+            hard.read_changelog_ends(soft, &self.env.image, &context.request, log_end_offset);
+        }
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);
         let changes_only_by_records = input.changes_only_by_records();
@@ -432,18 +439,10 @@ impl Engine {
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
-                coordinator::Effect::MeasureLags(query) => self.measure_lags(&query),
                 coordinator::Effect::ContinueTopicsDeleted { topics, after } => {
                     step.later.push(Input::Coordinator(coordinator::Input::TopicsDeleted { topics, after }));
                 }
             }
-        }
-    }
-
-    fn measure_lags(&mut self, query: &coordinator::LagQuery) {
-        if self.has_logs {
-            let log_end_offset = |partition| self.partitions.hard.partition_state(partition).log_end_offset.0;
-            self.coordinator.soft.measure_lags(query, log_end_offset);
         }
     }
 

@@ -54,7 +54,6 @@ pub(crate) use records::{OffsetCommitValue, Record, group_records, values};
 pub(crate) use share::ShareGroupState;
 pub(crate) use streams::StreamsGroupState;
 pub(crate) use streams::assignor::{Assignors, Plan};
-pub(crate) use streams::lags::LagQuery;
 pub(crate) use streams::offload::AssignmentTask;
 
 use crate::protocol::messages::{
@@ -340,8 +339,6 @@ pub(crate) enum Effect {
     },
     /// Computes the target assignment of a streams group. The result arrives as [`Input::AssignmentComputed`].
     ComputeAssignment(Box<AssignmentTask>),
-    /// Calls [`Soft::measure_lags`] with the end offsets of the logs. A runtime without logs ignores it.
-    MeasureLags(Box<LagQuery>),
     /// Initializes a group's share partitions at these start offsets, in the same journal entry as this decision.
     InitializeShareState { group: GroupId, starts: Vec<(TopicPartition, i64)> },
     /// Deletes a group's share partitions for a topic, in the same journal entry as this decision.

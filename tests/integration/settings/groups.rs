@@ -199,7 +199,15 @@ async fn warmups_are_limited_and_skipped_for_an_acceptable_lag() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lag_that_a_member_does_not_know_is_measured_against_the_changelog() {
+async fn lag_is_measured_against_the_changelog() {
+    // The member does not know the end offset, or knows only an outdated one.
+    for end_offset in [i64::MAX, 10] {
+        check_measured_lag(end_offset).await;
+    }
+}
+
+/// Lets a warm-up report offset 10 of a changelog with 30 records.
+async fn check_measured_lag(reported_end_offset: i64) {
     let has_moved = async |broker: &mut Broker| {
         let joined = join_second_stateful_member(broker).await;
         let partition = joined.warmup_tasks.iter().flatten().next().expect("a warm-up").partitions[0];
@@ -209,8 +217,7 @@ async fn lag_that_a_member_does_not_know_is_measured_against_the_changelog() {
         };
         let mut request = stateful_join("b");
         (request.member_epoch, request.topology) = (joined.member_epoch, None);
-        (request.task_offsets, request.task_end_offsets) = (list(10), list(i64::MAX));
-        assert_eq!(broker.call(request.clone(), 1).await.error_message, None);
+        (request.task_offsets, request.task_end_offsets) = (list(10), list(reported_end_offset));
         broker.call(request, 1).await.member_epoch > joined.member_epoch
     };
     let base = [

@@ -42,12 +42,17 @@ fn catch_up(under_way: &Move, now: TimestampMs) -> String {
     };
     let lag = match *lag {
         Lag::Records(records) => format!("it was {} behind at its last report", pluralize(records, "record")),
-        Lag::Acceptable => {
+        Lag::Acceptable | Lag::TimedOut => {
+            let state = if *lag == Lag::Acceptable {
+                "had caught up at its last report"
+            } else {
+                "counts as caught up, although its lag is unknown"
+            };
             return format!(
-                "the next assignment, and a heartbeat from {member_id}: its {role} task {id}_{partition} has caught up"
+                "the next assignment, and a heartbeat from {member_id}: its {role} task {id}_{partition} {state}"
             );
         }
-        Lag::Unknown { assumed_at: None } => "it has not reported its lag".to_owned(),
+        Lag::Unknown { assumed_at: None } => "it has not reported its current lag".to_owned(),
         Lag::Unknown { assumed_at: Some(at) } => {
             format!("its lag is unknown, and it counts as caught up in {} if it stands still", format_span(now, at))
         }

@@ -133,6 +133,11 @@ impl StreamsMember {
         format!("{}-p{}", self.group, self.process)
     }
 
+    fn is_stateful(&self, (id, _): &WorkUnit) -> bool {
+        let mut subtopologies = self.topology.subtopologies.iter();
+        subtopologies.any(|entry| *entry.subtopology_id == **id && !entry.state_changelog_topics.is_empty())
+    }
+
     /// Adds each list of task offsets to the request if it has changed. The offsets cover the state of the whole process
     /// except for the member's running tasks. The end offsets cover the replicas that the member restores or follows.
     fn report_offsets(&mut self, request: &mut StreamsGroupHeartbeatRequest, ctx: &SimContext) {
@@ -146,7 +151,8 @@ impl StreamsMember {
                 message!(TaskOffset { subtopology_id: (&*task.0).into(), partition: task.1, offset: offset })
             };
             let is_caught_up = *caught_up_at <= ctx.now;
-            let is_held = self.assigned.all().any(|held| held == task);
+            // The state may be left from a topology in which the task had stores.
+            let is_held = self.is_stateful(task) && self.assigned.all().any(|held| held == task);
             if is_held && is_caught_up {
                 self.caught_up.push(task.clone());
             }
@@ -235,11 +241,7 @@ impl StreamsMember {
     }
 
     fn set_assigned(&mut self, tasks: Tasks, ctx: &mut SimContext) {
-        let is_stateful = |(id, _): &&WorkUnit| {
-            let mut subtopologies = self.topology.subtopologies.iter();
-            subtopologies.any(|entry| *entry.subtopology_id == **id && !entry.state_changelog_topics.is_empty())
-        };
-        for task in tasks.all().filter(is_stateful) {
+        for task in tasks.all().filter(|task| self.is_stateful(task)) {
             let caught_up_at = ctx.now + ctx.random_between(0, RESTORE_MS_MAX);
             let application = ctx.applications.get_mut(&*self.group).expect("a streams group");
             application.local_state.entry(self.process_id()).or_default().entry(task.clone()).or_insert(caught_up_at);

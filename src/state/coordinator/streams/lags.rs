@@ -1,46 +1,47 @@
-//! Measures the lag of a replica against the broker's own logs, if its member reports none (see `soft::restores`).
+//! Reads the end offsets of a member's changelogs, against which `soft::restores` measures the lags of its replicas.
 
-use super::configure::ConfiguredTopology;
-use super::soft::restores::Restores;
+use super::assignor::TaskOffsets;
+use super::configure::ConfiguredSubtopology;
 use super::tasks::SubtopologyId;
-use crate::state::coordinator::{Effect, Soft};
-use crate::types::{GroupId, MemberId, MetadataImage, TopicPartition};
+use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::state::coordinator::{Coordinator, Soft};
+use crate::types::{MetadataImage, TopicPartition};
 
-/// The replicas of a member that have an offset but no end offset.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct LagQuery {
-    group: GroupId,
-    member: MemberId,
-    /// Each task with its changelog partitions.
-    tasks: Vec<((SubtopologyId, i32), Vec<TopicPartition>)>,
-}
+impl Coordinator {
+    /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. A runtime that has the logs calls
+    /// this before it passes the heartbeat on.
+    pub(crate) fn read_changelog_ends(
+        &self,
+        soft: &mut Soft,
+        image: &MetadataImage,
+        request: &StreamsGroupHeartbeatRequest,
+        log_end_offset: impl Fn(TopicPartition) -> i64,
+    ) {
+        let Some(soft_group) = soft.streams.get_mut(&*request.group_id).filter(|group| group.tracks_restores) else {
+            return;
+        };
+        let Some(member) = soft_group.members.get_mut(&*request.member_id) else { return };
+        let Some(subtopologies) =
+            soft_group.configured.as_ref().and_then(|cached| cached.topology.subtopologies.as_ref())
+        else {
+            return;
+        };
+        let end_offset = |subtopology: &ConfiguredSubtopology, partition: i32| {
+            let mut sum: i64 = 0;
+            for name in subtopology.changelog_topics.keys() {
+                // A replica follows a source topic only up to the committed offset.
+                let topic = image.topic(name).filter(|_| !subtopology.source_topics.contains(name))?;
+                sum = sum.saturating_add(log_end_offset(TopicPartition { topic_id: topic.id, partition }));
+            }
+            Some(sum)
+        };
 
-/// Returns the effect that measures the member's unknown lags, if it has any.
-pub(super) fn request(
-    (group, member): (&GroupId, &MemberId),
-    restores: &Restores,
-    configured: &ConfiguredTopology,
-    image: &MetadataImage,
-) -> Option<Effect> {
-    let changelogs = |(id, partition): &(SubtopologyId, i32)| -> Option<Vec<TopicPartition>> {
-        let names = configured.subtopologies.as_ref()?.get(id)?.changelog_topics.keys();
-        names.map(|name| Some(TopicPartition { topic_id: image.topic(name)?.id, partition: *partition })).collect()
-    };
-    let tasks: Vec<_> = restores.measurable().filter_map(|task| Some((task.clone(), changelogs(task)?))).collect();
-    if tasks.is_empty() {
-        return None;
-    }
-    Some(Effect::MeasureLags(Box::new(LagQuery { group: group.clone(), member: member.clone(), tasks })))
-}
-
-impl Soft {
-    /// Carries out [`Effect::MeasureLags`]. The member's next heartbeat acts on the result.
-    pub(crate) fn measure_lags(&mut self, query: &LagQuery, log_end_offset: impl Fn(TopicPartition) -> i64) {
-        let member = self.streams.get_mut(&query.group).and_then(|group| group.members.get_mut(&query.member));
-        let Some(member) = member else { return };
-        for (task, changelogs) in &query.tasks {
-            let end_offset = changelogs.iter().map(|changelog| log_end_offset(*changelog)).fold(0, i64::saturating_add);
-            member.restores.measure(task, end_offset);
+        let target = self.streams_group(&request.group_id).and_then(|group| group.target_of(&request.member_id));
+        member.changelog_ends = TaskOffsets::new();
+        for (id, partition) in target.into_iter().flat_map(|target| target.standby.iter().chain(target.warmup.iter())) {
+            if let Some(end_offset) = subtopologies.get(id).and_then(|subtopology| end_offset(subtopology, partition)) {
+                member.changelog_ends.insert((SubtopologyId::clone(id), partition), end_offset);
+            }
         }
     }
 }

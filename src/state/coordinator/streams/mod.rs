@@ -21,7 +21,7 @@ pub(super) mod held_joins;
 pub(crate) mod history;
 pub(super) mod internal_topics;
 mod invariants;
-pub(super) mod lags;
+mod lags;
 mod leave;
 mod member;
 pub(crate) mod moves;

@@ -37,12 +37,13 @@ pub(crate) struct Move {
 }
 
 /// What a member has reported about a replica.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lag {
     Records(i64),
-    /// The replica has caught up, or counts as such.
     Acceptable,
-    /// The member has reported no lag. The replica counts as caught up at `assumed_at`, unless its offset changes.
+    /// The lag is unknown, and the replica has had its time.
+    TimedOut,
+    /// The current lag is unknown. The replica counts as caught up at `assumed_at`, unless its offset changes.
     Unknown {
         assumed_at: Option<TimestampMs>,
     },
@@ -104,12 +105,14 @@ fn reported_lag(
     config: &GroupConfig,
     now: TimestampMs,
 ) -> Lag {
-    let records = member.and_then(|member| lag(*member.task_offsets.get(task)?, *member.task_end_offsets.get(task)?));
-    let assumed_at = member.and_then(|member| member.restores.assumed_at(task, config));
-    let is_counted = member.is_some_and(|member| member.restores.caught_up.contains(&task.0, task.1));
-    match records {
+    let Some(member) = member else { return Lag::Unknown { assumed_at: None } };
+    if let Some(at) = member.restores.assumed_at(task, config) {
+        let is_counted = at <= now || member.restores.caught_up.contains(&task.0, task.1);
+        return if is_counted { Lag::TimedOut } else { Lag::Unknown { assumed_at: Some(at) } };
+    }
+    match member.progress(task).and_then(|(offset, end_offset)| lag(offset, end_offset)) {
         Some(records) if records > config.streams_acceptable_recovery_lag => Lag::Records(records),
-        None if !is_counted && assumed_at.is_none_or(|at| at > now) => Lag::Unknown { assumed_at },
-        _ => Lag::Acceptable,
+        Some(_) => Lag::Acceptable,
+        None => Lag::Unknown { assumed_at: None },
     }
 }

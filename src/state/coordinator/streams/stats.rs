@@ -146,18 +146,18 @@ fn restores(
     process_id: &ProcessId,
     assigned: &AssignedTasks,
 ) -> impl Iterator<Item = Restore> {
-    soft_member.task_end_offsets.iter().filter_map(move |(task, end_offset)| {
+    soft_member.task_end_offsets.keys().filter_map(move |task| {
         let (subtopology, partition) = task;
         let role = assigned.role_of(subtopology, *partition)?;
-        let offset = soft_member.task_offsets.get(task)?;
-        let lag = assignor::lag(*offset, *end_offset)?;
+        let (offset, end_offset) = soft_member.progress(task).filter(|_| !soft_member.restores.is_timed(task))?;
+        let lag = assignor::lag(offset, end_offset)?;
         Some(Restore {
             role,
             lag,
             subtopology: SubtopologyId::clone(subtopology),
             partition: *partition,
             process_id: process_id.clone(),
-            end_offset: *end_offset,
+            end_offset,
         })
     })
 }

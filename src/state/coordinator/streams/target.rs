@@ -63,9 +63,9 @@ impl AssignorInput {
     pub(crate) fn into_spec(mut self) -> GroupSpec {
         for (member, [offsets, end_offsets]) in self.spec.members.values_mut().zip(self.reports) {
             for (list, reported) in [(&mut member.task_offsets, offsets), (&mut member.task_end_offsets, end_offsets)] {
-                // The spec already has the assumed offsets, which replace the reported ones.
-                let assumed = std::mem::replace(list, Arc::unwrap_or_clone(reported));
-                list.extend(assumed);
+                // The spec already has the corrected offsets, which replace the reported ones.
+                let corrected = std::mem::replace(list, Arc::unwrap_or_clone(reported));
+                list.extend(corrected);
             }
         }
         self.spec
@@ -235,7 +235,7 @@ impl Candidate<'_> {
     /// Returns the member's input without its reported offsets.
     fn spec(&self) -> MemberSpec {
         let assigned = self.current.map(|current| &current.assigned);
-        let assumed_offsets: TaskOffsets = self.restores.into_iter().flat_map(Restores::assumed_offsets).collect();
+        let corrections = || self.restores.into_iter().flat_map(|restores| &restores.corrections);
         MemberSpec {
             instance_id: self.metadata.instance_id.clone(),
             process_id: self.metadata.process_id.clone(),
@@ -244,8 +244,8 @@ impl Candidate<'_> {
             active: assigned.map(|tasks| tasks.active.to_set()).unwrap_or_default(),
             standby: assigned.map(|tasks| tasks.standby.clone()).unwrap_or_default(),
             warmup: assigned.map(|tasks| tasks.warmup.clone()).unwrap_or_default(),
-            task_offsets: assumed_offsets.clone(),
-            task_end_offsets: assumed_offsets,
+            task_offsets: corrections().map(|(task, (offset, _))| (task.clone(), *offset)).collect(),
+            task_end_offsets: corrections().map(|(task, (_, end_offset))| (task.clone(), *end_offset)).collect(),
             is_silent: self.omits_offsets,
             target: self.target.cloned(),
             is_unresponsive: self.is_unresponsive,

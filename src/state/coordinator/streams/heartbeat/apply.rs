@@ -7,7 +7,7 @@ use super::plan::HeartbeatPlan;
 use super::report;
 use crate::config::GroupConfig;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::coordinator::streams::lags;
+use crate::state::coordinator::streams::config::AssignorKind;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::restores::Restores;
 use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
@@ -35,6 +35,7 @@ pub(super) fn update_soft_state(
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     soft.meters.streams_warmups += newly_warmed_up_count(group, plan);
     store_report(group, plan, &context.request);
+    group.tracks_restores = AssignorKind::of(config) != AssignorKind::Immediate;
     group.steps.has_news |= plan.offsets.has_news;
     if plan.target.has_run || plan.target.offloaded.is_some() {
         group.steps.begin(config, env.now);
@@ -65,8 +66,7 @@ pub(super) fn update_soft_state(
     if plan.offsets.offsets.is_some() || plan.offsets.end_offsets.is_some() {
         account_task_offsets(soft, env, group_id, member_id);
     }
-    let measurement = lags::request((group_id, member_id), &plan.offsets.restores, &plan.configured, &env.image);
-    effect.into_iter().chain(measurement).collect()
+    effect.into_iter().collect()
 }
 
 /// When a static member rejoins, moves the replaced member's soft state to the new member id and cancels its timers.

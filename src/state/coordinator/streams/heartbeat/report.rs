@@ -96,6 +96,8 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
         assigned: &member.current.assigned,
         offsets: reported.offsets.as_ref().unwrap_or(&before.task_offsets),
         end_offsets: reported.end_offsets.as_ref().unwrap_or(&before.task_end_offsets),
+        are_offsets_new: reported.offsets.is_some(),
+        changelog_ends: &before.changelog_ends,
     };
     let restores = before.restores.next(&seen, &view.config, view.env.now);
 

@@ -25,6 +25,7 @@ use super::configure::{ConfiguredTopology, configure};
 use super::history::History;
 use super::internal_topics::TopicCreations;
 use super::records::StreamsGroupTopologyValue;
+use super::tasks::SubtopologyId;
 use crate::state::Env;
 use crate::state::coordinator::{GroupError, Soft};
 use crate::types::{GroupId, MemberId, MetadataImage};
@@ -53,6 +54,8 @@ pub(crate) struct SoftGroup {
     pub(super) initializer: Option<draft::Initializer>,
     /// The state of the offloaded assignment.
     pub(super) offload: Offload,
+    /// Whether the assignor may wait for replicas to catch up.
+    pub(super) tracks_restores: bool,
     /// The last run of the assignor.
     pub(super) steps: Steps,
     /// Limits how often members are asked for the topology description.
@@ -123,6 +126,8 @@ pub(super) struct SoftMember {
     pub(super) task_offsets: Arc<TaskOffsets>,
     /// The changelog end offsets of the same tasks.
     pub(super) task_end_offsets: Arc<TaskOffsets>,
+    /// The end offsets of its standby and warm-up tasks in the broker's logs, as of its last heartbeat.
+    pub(super) changelog_ends: TaskOffsets,
     /// Whether the member cannot report task offsets.
     pub(super) omits_offsets: bool,
     /// Whether the offsets are complete, or the member has been asked for them. False after a restart or an eviction.
@@ -133,6 +138,14 @@ pub(super) struct SoftMember {
     pub(super) rebalance_epoch: Option<i32>,
     /// The values last sent to the member (draft dialect only).
     pub(super) last_sent: Option<draft::LastSent>,
+}
+
+impl SoftMember {
+    /// Returns the offset and the end offset of a task as the assignor sees them.
+    pub(super) fn progress(&self, task: &(SubtopologyId, i32)) -> Option<(i64, i64)> {
+        let reported = || Some((*self.task_offsets.get(task)?, *self.task_end_offsets.get(task)?));
+        self.restores.corrections.get(task).copied().or_else(reported)
+    }
 }
 
 /// A configured topology and the `topics_version` of the metadata image it was computed from.

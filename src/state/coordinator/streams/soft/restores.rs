@@ -1,9 +1,9 @@
 //! Tracks which of a member's replicas have caught up. A change lets the assignor take its next step.
 //!
-//! A Kafka 4.4 client learns a changelog's end offset from the records that it fetches. It therefore reports an unknown
-//! end offset while one of the task's changelogs is empty, or has had no new record since the replica was opened. The
-//! broker then compares the offset with its own logs. Where that does not help, as in a gateway, a replica counts as
-//! caught up after a while. Otherwise the task would never move.
+//! A Kafka 4.4 client learns a changelog's end offset from the records that it fetches. A slow replica therefore reports
+//! an end offset that is too low. It reports none while one of the task's changelogs is empty, or has had no new record
+//! since the replica was opened. So the broker compares each offset with its own logs too. If it cannot, as in a
+//! gateway, a replica with an unknown lag counts as caught up after a while. Otherwise the task would never move.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +17,9 @@ const IDLE_INTERVALS: i64 = 2;
 /// The longest wait, in task offset intervals. A replica that follows another, busy changelog is never idle.
 const WAIT_INTERVALS_MAX: i64 = 10;
 
+/// The end offset that stands for an unknown one.
+const UNKNOWN_END: i64 = i64::MAX;
+
 type Task = (SubtopologyId, i32);
 
 /// What is known about a member after a heartbeat.
@@ -25,6 +28,10 @@ pub(in crate::state::coordinator::streams) struct Observation<'a> {
     pub(in crate::state::coordinator::streams) assigned: &'a AssignedTasks,
     pub(in crate::state::coordinator::streams) offsets: &'a TaskOffsets,
     pub(in crate::state::coordinator::streams) end_offsets: &'a TaskOffsets,
+    /// Whether `offsets` came with this heartbeat.
+    pub(in crate::state::coordinator::streams) are_offsets_new: bool,
+    /// The end offsets in the broker's logs.
+    pub(in crate::state::coordinator::streams) changelog_ends: &'a TaskOffsets,
 }
 
 /// The progress of the replicas in a member's target assignment.
@@ -32,8 +39,10 @@ pub(in crate::state::coordinator::streams) struct Observation<'a> {
 pub(in crate::state::coordinator::streams) struct Restores {
     /// The standby and warm-up tasks that have caught up, or count as such.
     pub(in crate::state::coordinator::streams) caught_up: TaskSet,
-    /// The tasks in any role whose reported lag is too high.
+    /// The tasks in any role whose lag is too high.
     pub(in crate::state::coordinator::streams) behind: TaskSet,
+    /// The offset and the end offset of each task for which the assignor must not take the reported ones.
+    pub(in crate::state::coordinator::streams) corrections: BTreeMap<Task, (i64, i64)>,
     unknown_lags: BTreeMap<Task, UnknownLag>,
 }
 
@@ -41,10 +50,6 @@ pub(in crate::state::coordinator::streams) struct Restores {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct UnknownLag {
     offset: i64,
-    /// Whether the member has reported the offset, and that it does not know the end offset.
-    is_reported: bool,
-    /// The lag behind the broker's logs, as of an earlier heartbeat.
-    measured: Option<i64>,
     first_seen_at: TimestampMs,
     advanced_at: TimestampMs,
 }
@@ -57,42 +62,46 @@ impl Restores {
         config: &GroupConfig,
         now: TimestampMs,
     ) -> Self {
-        let lag_of = |task: &Task| lag(*seen.offsets.get(task)?, *seen.end_offsets.get(task)?);
-        let is_behind = |task: &Task| lag_of(task).is_some_and(|lag| lag > config.streams_acceptable_recovery_lag);
+        let is_too_high = |lag: i64| lag > config.streams_acceptable_recovery_lag;
         let mut next = Self::default();
         // A client pauses its replicas while it restores an active task, so standing still means nothing then.
         let mut is_paused = false;
         for task in seen.end_offsets.keys().filter(|(id, partition)| seen.assigned.active.contains(id, *partition)) {
             is_paused = true;
-            if is_behind(task) {
+            if seen.reported_lag(task).is_some_and(is_too_high) {
                 next.behind.insert(&task.0, task.1);
             }
         }
 
         for (id, partition) in seen.target.standby.iter().chain(seen.target.warmup.iter()) {
             let task = (SubtopologyId::clone(id), partition);
-            if lag_of(&task).is_some() {
-                let tasks = if is_behind(&task) { &mut next.behind } else { &mut next.caught_up };
-                tasks.insert(id, partition);
+            let offset = seen.offsets.get(&task).copied().filter(|offset| is_known_offset(*offset)).unwrap_or(0);
+            let reported = seen.reported_lag(&task);
+            let Some(lag) = reported.max(seen.measured_lag(&task)) else {
+                let counted_before = self.unknown_lags.contains_key(&task) && self.caught_up.contains(id, partition);
+                if seen.assigned.role_of(id, partition).is_some() && (counted_before || !is_paused) {
+                    let unknown = UnknownLag::next(self.unknown_lags.get(&task), offset, now);
+                    if counted_before || unknown.ends_at(config) <= now {
+                        next.caught_up.insert(id, partition);
+                        next.corrections.insert(task.clone(), (offset, offset));
+                    }
+                    next.unknown_lags.insert(task, unknown);
+                }
                 continue;
-            }
-            let counted_before = self.unknown_lags.contains_key(&task) && self.caught_up.contains(id, partition);
-            if seen.assigned.role_of(id, partition).is_none() || (is_paused && !counted_before) {
-                continue;
-            }
-            let reported = seen.offsets.get(&task).copied().filter(|offset| is_known_offset(*offset));
-            let is_reported = reported.is_some() && seen.end_offsets.contains_key(&task);
-            let offset = reported.unwrap_or(0);
-            let unknown = match self.unknown_lags.get(&task) {
-                Some(before) if before.offset == offset => UnknownLag { is_reported, ..*before },
-                Some(before) => UnknownLag { offset, is_reported, advanced_at: now, ..*before },
-                None => UnknownLag { offset, is_reported, measured: None, first_seen_at: now, advanced_at: now },
             };
-            let is_near_end = unknown.measured.is_some_and(|lag| lag <= config.streams_acceptable_recovery_lag);
-            if counted_before || is_near_end || unknown.ends_at(config) <= now {
-                next.caught_up.insert(id, partition);
+
+            // An old offset shows that a replica has caught up, but not that it is behind.
+            let is_certain =
+                seen.are_offsets_new || reported.is_some_and(is_too_high) || self.behind.contains(id, partition);
+            if is_too_high(lag) && !is_certain {
+                next.corrections.insert(task, (offset, UNKNOWN_END));
+                continue;
             }
-            next.unknown_lags.insert(task, unknown);
+            let tasks = if is_too_high(lag) { &mut next.behind } else { &mut next.caught_up };
+            tasks.insert(id, partition);
+            if reported != Some(lag) {
+                next.corrections.insert(task, (offset, offset + lag));
+            }
         }
         next
     }
@@ -105,23 +114,9 @@ impl Restores {
         has_restored_active || lags_unexpectedly || !self.caught_up.is_subset(&before.caught_up)
     }
 
-    /// Returns the tasks for which [`Self::measure`] can tell whether they have caught up.
-    pub(in crate::state::coordinator::streams) fn measurable(&self) -> impl Iterator<Item = &Task> {
-        let reported = self.unknown_lags.iter().filter(|(_, unknown)| unknown.is_reported).map(|(task, _)| task);
-        reported.filter(|(id, partition)| !self.caught_up.contains(id, *partition))
-    }
-
-    /// Records the sum of the end offsets of the task's changelogs. An offset beyond it is not from these logs.
-    pub(in crate::state::coordinator::streams) fn measure(&mut self, task: &Task, end_offset: i64) {
-        if let Some(unknown) = self.unknown_lags.get_mut(task) {
-            unknown.measured = Some(end_offset - unknown.offset).filter(|lag| *lag >= 0);
-        }
-    }
-
-    /// Returns the offsets of the tasks that count as caught up although their lag is unknown.
-    pub(in crate::state::coordinator::streams) fn assumed_offsets(&self) -> impl Iterator<Item = (Task, i64)> {
-        let assumed = self.unknown_lags.iter().filter(|((id, partition), _)| self.caught_up.contains(id, *partition));
-        assumed.map(|(task, unknown)| (task.clone(), unknown.offset))
+    /// Whether only the passing of time can make the task count as caught up.
+    pub(in crate::state::coordinator::streams) fn is_timed(&self, task: &Task) -> bool {
+        self.unknown_lags.contains_key(task)
     }
 
     /// Returns when a task whose lag is unknown counts as caught up, unless its offset changes.
@@ -134,7 +129,28 @@ impl Restores {
     }
 }
 
+impl Observation<'_> {
+    fn reported_lag(&self, task: &Task) -> Option<i64> {
+        lag(*self.offsets.get(task)?, *self.end_offsets.get(task)?)
+    }
+
+    /// Returns the lag behind the broker's logs of a task that the member follows. An offset beyond their end is not
+    /// from these logs.
+    fn measured_lag(&self, task: &Task) -> Option<i64> {
+        let offset = *self.offsets.get(task).filter(|_| self.end_offsets.contains_key(task))?;
+        lag(offset, *self.changelog_ends.get(task).filter(|end_offset| offset <= **end_offset)?)
+    }
+}
+
 impl UnknownLag {
+    fn next(before: Option<&Self>, offset: i64, now: TimestampMs) -> Self {
+        match before {
+            Some(before) if before.offset == offset => *before,
+            Some(before) => Self { offset, advanced_at: now, ..*before },
+            None => Self { offset, first_seen_at: now, advanced_at: now },
+        }
+    }
+
     fn ends_at(&self, config: &GroupConfig) -> TimestampMs {
         let interval_ms = i64::from(config.streams_task_offset_interval_ms);
         let idle_at = self.advanced_at.plus_ms(IDLE_INTERVALS * interval_ms);

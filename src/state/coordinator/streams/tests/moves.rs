@@ -170,3 +170,23 @@ fn large_group_is_assigned_and_probed_off_the_sequencer() {
         assert_eq!((script.streams_group().epochs(), active_count(&script, "B")), ((epoch, epoch), task_count));
     }
 }
+
+#[test]
+fn standby_stops_counting_as_caught_up_when_the_changelog_outgrows_its_report() {
+    let mut script = start(1, &["streams.num.standby.replicas=1"]);
+    let task = ("0".into(), 0);
+    let steps: [(i64, &[&str], _); 4] = [
+        (100, &["offsets=0:0:100", "ends=0:0:100"], Some((100, 100))),
+        // The offset is old, so the standby may or may not have followed.
+        (500, &[], Some((100, i64::MAX))),
+        (500, &["offsets=0:0:110"], Some((110, 500))),
+        (500, &["offsets=0:0:495"], Some((495, 500))),
+    ];
+    for (log_end_offset, report, progress) in steps {
+        let (_, request) = script.request("B", 3, report);
+        let harness = &mut script.harness;
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env.image, &request, |_| log_end_offset);
+        heartbeat(&mut script, "B", report);
+        assert_eq!(script.harness.soft.streams["g"].members["B"].progress(&task), progress);
+    }
+}
