@@ -347,9 +347,9 @@ impl Engine {
         if let coordinator::Input::StreamsGroupHeartbeat(context) = &input
             && self.has_logs
         {
-            let log_end_offset = |partition| self.partitions.hard.partition_state(partition).log_end_offset.0;
+            let log_range_of = |partition| shares::offsets_of(&self.partitions.hard, partition);
             let MachineState { hard, soft } = &mut self.coordinator;
-            hard.read_changelog_ends(soft, &self.env.image, &context.request, log_end_offset);
+            hard.read_changelog_ends(soft, &self.env.image, &context.request, log_range_of);
         }
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);

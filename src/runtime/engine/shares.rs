@@ -201,7 +201,7 @@ pub(super) fn start_offsets(decision: &Decision<Coordinator>) -> impl Iterator<I
 }
 
 /// A partition's offsets, from the log start offset to the log end offset.
-fn offsets_of(states: &PartitionStates, partition: TopicPartition) -> Range<i64> {
+pub(super) fn offsets_of(states: &PartitionStates, partition: TopicPartition) -> Range<i64> {
     let state = states.partition_state(partition);
     state.log_start_offset.0..state.log_end_offset.0
 }

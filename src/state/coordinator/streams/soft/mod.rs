@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use self::description_backoff::DescriptionBackoff;
 use self::offload::Offload;
-use self::restores::Restores;
+use self::restores::{ChangelogEnds, Restores};
 use self::settled::Settled;
 use self::steps::Steps;
 use self::topology_changes::TopologyChanges;
@@ -127,7 +127,7 @@ pub(super) struct SoftMember {
     /// The changelog end offsets of the same tasks.
     pub(super) task_end_offsets: Arc<TaskOffsets>,
     /// The end offsets of its standby and warm-up tasks in the broker's logs, as of its last heartbeat.
-    pub(super) changelog_ends: TaskOffsets,
+    pub(super) changelog_ends: BTreeMap<(SubtopologyId, i32), ChangelogEnds>,
     /// Whether the member cannot report task offsets.
     pub(super) omits_offsets: bool,
     /// Whether the offsets are complete, or the member has been asked for them. False after a restart or an eviction.

@@ -6,6 +6,7 @@
 //! gateway, a replica with an unknown lag counts as caught up after a while. Otherwise the task would never move.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::config::GroupConfig;
 use crate::state::coordinator::streams::assignor::{TaskOffsets, is_known_offset, lag};
@@ -22,6 +23,14 @@ const UNKNOWN_END: i64 = i64::MAX;
 
 type Task = (SubtopologyId, i32);
 
+/// The sum of the end offsets of a task's changelogs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::state::coordinator::streams) struct ChangelogEnds {
+    all: i64,
+    /// Without the changelogs that retention has emptied. A new replica stays at offset 0 of those.
+    with_records: i64,
+}
+
 /// What is known about a member after a heartbeat.
 pub(in crate::state::coordinator::streams) struct Observation<'a> {
     pub(in crate::state::coordinator::streams) target: &'a Tasks,
@@ -31,7 +40,7 @@ pub(in crate::state::coordinator::streams) struct Observation<'a> {
     /// Whether `offsets` came with this heartbeat.
     pub(in crate::state::coordinator::streams) are_offsets_new: bool,
     /// The end offsets in the broker's logs.
-    pub(in crate::state::coordinator::streams) changelog_ends: &'a TaskOffsets,
+    pub(in crate::state::coordinator::streams) changelog_ends: &'a BTreeMap<Task, ChangelogEnds>,
 }
 
 /// The progress of the replicas in a member's target assignment.
@@ -129,6 +138,16 @@ impl Restores {
     }
 }
 
+impl ChangelogEnds {
+    /// Adds a changelog with these offsets.
+    pub(in crate::state::coordinator::streams) fn add(&mut self, offsets: &Range<i64>) {
+        self.all = self.all.saturating_add(offsets.end);
+        if !offsets.is_empty() {
+            self.with_records = self.with_records.saturating_add(offsets.end);
+        }
+    }
+}
+
 impl Observation<'_> {
     fn reported_lag(&self, task: &Task) -> Option<i64> {
         lag(*self.offsets.get(task)?, *self.end_offsets.get(task)?)
@@ -138,7 +157,7 @@ impl Observation<'_> {
     /// from these logs.
     fn measured_lag(&self, task: &Task) -> Option<i64> {
         let offset = *self.offsets.get(task).filter(|_| self.end_offsets.contains_key(task))?;
-        lag(offset, *self.changelog_ends.get(task).filter(|end_offset| offset <= **end_offset)?)
+        lag(offset, self.changelog_ends.get(task).filter(|ends| offset <= ends.all)?.with_records)
     }
 }
 

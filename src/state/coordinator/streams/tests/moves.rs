@@ -185,8 +185,23 @@ fn standby_stops_counting_as_caught_up_when_the_changelog_outgrows_its_report() 
     for (log_end_offset, report, progress) in steps {
         let (_, request) = script.request("B", 3, report);
         let harness = &mut script.harness;
-        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env.image, &request, |_| log_end_offset);
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env.image, &request, |_| 0..log_end_offset);
         heartbeat(&mut script, "B", report);
         assert_eq!(script.harness.soft.streams["g"].members["B"].progress(&task), progress);
+    }
+}
+
+#[test]
+fn warmup_does_not_wait_for_records_that_retention_has_deleted() {
+    let mut script = start(2, &[]);
+    let report = ["offsets=0:1:0", "ends=0:1:9223372036854775807"];
+    for (log_start_offset, task_count) in [(499, 0), (500, 1)] {
+        let (_, request) = script.request("B", 3, &report);
+        let harness = &mut script.harness;
+        harness
+            .coordinator
+            .read_changelog_ends(&mut harness.soft, &harness.env.image, &request, |_| log_start_offset..500);
+        heartbeat(&mut script, "B", &report);
+        assert_eq!(active_count(&script, "B"), task_count);
     }
 }
