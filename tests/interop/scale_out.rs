@@ -1,13 +1,15 @@
 //! An unmodified Streams application with `highly_available` grows from three to six processes, which are then restarted
 //! one after the other. It ends balanced, and no active task is restored from the start of its changelog.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::polling::wait_until;
 use crate::streams::JavaProcess;
 use crate::support::{Launcher, Process, http};
 use crate::toolchains::java;
@@ -15,7 +17,6 @@ use crate::toolchains::java;
 const TASKS: usize = 12;
 const THREADS: usize = 2;
 const ACCEPTABLE_RECOVERY_LAG: i64 = 100;
-const PATIENCE: Duration = Duration::from_secs(300);
 const OLD: [&str; 3] = ["a", "b", "c"];
 const NEW: [&str; 3] = ["d", "e", "f"];
 
@@ -67,16 +68,10 @@ impl Deployment {
 
     /// Polls the web UI's view of the group until `condition` holds for it.
     fn wait_until(&self, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
+        wait_until(what, || {
             let (_, body) = http::get(self.server.http(), "/api/group?id=counter").expect("an HTTP response");
-            let group = serde_json::from_str(&body).unwrap_or(Value::Null);
-            if condition(&group) {
-                return group;
-            }
-            assert!(Instant::now() < deadline, "timed out until {what}: {:#}", group["explanation"]);
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            serde_json::from_str(&body).ok().filter(&condition)
+        })
     }
 
     /// Waits until no move is pending and all standbys have caught up, and checks the balance.
