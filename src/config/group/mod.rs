@@ -313,7 +313,7 @@ impl GroupConfig {
         {
             return Err(format!(
                 "streams.assignor.name '{name}' is not a registered task assignor. Registered assignors are: [{}].",
-                broker.available_assignors().join(", ")
+                broker.available_assignors().collect::<Vec<_>>().join(", ")
             ));
         }
         if self.errors_deadletterqueue_topic_name.starts_with("__") {

@@ -349,7 +349,7 @@ impl Engine {
         {
             let log_range_of = |partition| shares::offsets_of(&self.partitions.hard, partition);
             let MachineState { hard, soft } = &mut self.coordinator;
-            hard.read_changelog_ends(soft, &self.env.image, &context.request, log_range_of);
+            hard.read_changelog_ends(soft, &self.env, &context.request, log_range_of);
         }
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);

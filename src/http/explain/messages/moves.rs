@@ -52,6 +52,7 @@ fn catch_up(under_way: &Move, now: TimestampMs) -> String {
                 "the next assignment, and a heartbeat from {member_id}: its {role} task {id}_{partition} {state}"
             );
         }
+        Lag::StillActive => "it must first revoke the active task".to_owned(),
         Lag::Unknown { assumed_at: None } => "it has not reported its current lag".to_owned(),
         Lag::Unknown { assumed_at: Some(at) } => {
             format!("its lag is unknown, and it counts as caught up in {} if it stands still", format_span(now, at))

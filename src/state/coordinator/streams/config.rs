@@ -29,10 +29,10 @@ pub(super) enum AssignorKind {
 
 impl AssignorKind {
     pub(super) fn of(config: &GroupConfig) -> Self {
-        let has_tags = !config.streams_rack_aware_assignment_tags.is_empty();
-        let spreads_standbys = has_tags && config.streams_num_standby_replicas > 0;
+        let standby_count = usize::try_from(config.streams_num_standby_replicas).unwrap_or(0);
+        let tags = &config.streams_rack_aware_assignment_tags;
         match BuiltIn::named(assignor_name(config)) {
-            Some(assignor) if assignor.works_in_steps(spreads_standbys) => Self::Stepwise,
+            Some(assignor) if assignor.works_in_steps(standby_count, tags) => Self::Stepwise,
             Some(_) => Self::Immediate,
             None => Self::Custom,
         }

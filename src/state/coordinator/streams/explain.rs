@@ -18,10 +18,10 @@ pub(crate) use super::topology::state_changes::StateChange;
 use super::{StreamsGroup, StreamsGroupState, config};
 use crate::config::{GroupConfig, TopologyUpdates};
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::state::Env;
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::{Soft, TimerKey};
+use crate::state::{Env, Timers};
 use crate::types::{GroupId, MemberId, TimestampMs, TopicName};
 
 /// The explanation of a streams group.
@@ -209,7 +209,13 @@ impl Explainer<'_> {
         {
             waits.push(MemberWait::StaleTopology { own: metadata.topology_epoch, group: topology.epoch });
         }
-        waits.extend(self.session_wait(member_id));
+        waits.extend(session_wait(
+            &self.soft.timers,
+            &self.config,
+            (self.group_id, self.group),
+            member_id,
+            self.env.now,
+        ));
 
         ExplainedMember {
             member_id: member_id.clone(),
@@ -282,17 +288,23 @@ impl Explainer<'_> {
         }
         holders
     }
+}
 
-    fn session_wait(&self, member_id: &MemberId) -> Option<MemberWait> {
-        let fenced_at = self.soft.timers.deadline(&timers::session(self.group_id, member_id))?;
-        if self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
-            return Some(MemberWait::LeftTemporarily { fenced_at });
-        }
-        let session_ms = self.config.streams_session_timeout_ms;
-        let heartbeat_ms = self.config.streams_heartbeat_interval_ms;
-        let last_heartbeat_at = timers::last_heartbeat_if_overdue(self.env.now, fenced_at, session_ms, heartbeat_ms)?;
-        Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
+/// Returns why the member is unresponsive, if it has missed heartbeats or has left temporarily.
+pub(super) fn session_wait(
+    timers: &Timers<TimerKey>,
+    config: &GroupConfig,
+    (group_id, group): (&GroupId, &StreamsGroup),
+    member_id: &MemberId,
+    now: TimestampMs,
+) -> Option<MemberWait> {
+    let fenced_at = timers.deadline(&timers::session(group_id, member_id))?;
+    if group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
+        return Some(MemberWait::LeftTemporarily { fenced_at });
     }
+    let (session_ms, heartbeat_ms) = (config.streams_session_timeout_ms, config.streams_heartbeat_interval_ms);
+    let last_heartbeat_at = timers::last_heartbeat_if_overdue(now, fenced_at, session_ms, heartbeat_ms)?;
+    Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
 }
 
 /// Returns the tasks in a member's target assignment that are not assigned to it yet.

@@ -2,48 +2,64 @@
 
 use std::ops::Range;
 
+use super::config::{self, AssignorKind};
 use super::configure::ConfiguredSubtopology;
+use super::soft::configured;
 use super::soft::restores::ChangelogEnds;
 use super::tasks::SubtopologyId;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::state::Env;
 use crate::state::coordinator::{Coordinator, Soft};
-use crate::types::{MetadataImage, TopicPartition};
+use crate::types::{GroupId, MetadataImage, TopicPartition};
 
 impl Coordinator {
     /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. A runtime that has the logs calls
-    /// this before it passes the heartbeat on.
+    /// this before it passes the heartbeat on. It needs no soft state, so it covers the first heartbeat after a restart.
     pub(crate) fn read_changelog_ends(
         &self,
         soft: &mut Soft,
-        image: &MetadataImage,
+        env: &Env,
         request: &StreamsGroupHeartbeatRequest,
         log_range_of: impl Fn(TopicPartition) -> Range<i64>,
     ) {
-        let Some(soft_group) = soft.streams.get_mut(&*request.group_id).filter(|group| group.tracks_restores) else {
+        let group_id = &*request.group_id;
+        let soft_group = soft.streams.get(group_id);
+        let settled_assignor = soft_group.and_then(|group| Some(group.settled.as_ref()?.assignor));
+        if settled_assignor == Some(AssignorKind::Immediate) {
             return;
-        };
-        let Some(member) = soft_group.members.get_mut(&*request.member_id) else { return };
-        let Some(subtopologies) =
-            soft_group.configured.as_ref().and_then(|cached| cached.topology.subtopologies.as_ref())
+        }
+        let Some(group) = self.streams_group(group_id) else { return };
+        let Some((member_id, target)) = group.member_targets.get_key_value(&*request.member_id) else { return };
+        let mut replicas = target.tasks.standby.iter().chain(target.tasks.warmup.iter()).peekable();
+        let assignor = || AssignorKind::of(&config::effective(env, group_id, group));
+        if replicas.peek().is_none() || settled_assignor.unwrap_or_else(assignor) == AssignorKind::Immediate {
+            return;
+        }
+        let Some(Ok(topology)) = group.topology.as_ref().map(|topology| configured(soft_group, topology, &env.image))
         else {
             return;
         };
-        let end_offset = |subtopology: &ConfiguredSubtopology, partition: i32| {
-            let mut sum = ChangelogEnds::default();
-            for name in subtopology.changelog_topics.keys() {
-                // A replica follows a source topic only up to the committed offset.
-                let topic = image.topic(name).filter(|_| !subtopology.source_topics.contains(name))?;
-                sum.add(&log_range_of(TopicPartition { topic_id: topic.id, partition }));
-            }
-            Some(sum)
-        };
 
-        let target = self.streams_group(&request.group_id).and_then(|group| group.target_of(&request.member_id));
-        member.changelog_ends.clear();
-        for (id, partition) in target.into_iter().flat_map(|target| target.standby.iter().chain(target.warmup.iter())) {
-            if let Some(end_offset) = subtopologies.get(id).and_then(|subtopology| end_offset(subtopology, partition)) {
-                member.changelog_ends.insert((SubtopologyId::clone(id), partition), end_offset);
-            }
-        }
+        let ends = replicas.filter_map(|(id, partition)| {
+            let ends = changelog_ends(topology.subtopologies.as_ref()?.get(id)?, partition, &env.image, &log_range_of)?;
+            Some(((SubtopologyId::clone(id), partition), ends))
+        });
+        let soft_group = soft.streams.entry(GroupId::from(group_id)).or_default();
+        soft_group.members.entry(member_id.clone()).or_default().changelog_ends = ends.collect();
     }
+}
+
+fn changelog_ends(
+    subtopology: &ConfiguredSubtopology,
+    partition: i32,
+    image: &MetadataImage,
+    log_range_of: impl Fn(TopicPartition) -> Range<i64>,
+) -> Option<ChangelogEnds> {
+    let mut sum = ChangelogEnds::default();
+    for name in subtopology.changelog_topics.keys() {
+        // A replica follows a source topic only up to the committed offset.
+        let topic = image.topic(name).filter(|_| !subtopology.source_topics.contains(name))?;
+        sum.add(&log_range_of(TopicPartition { topic_id: topic.id, partition }));
+    }
+    Some(sum)
 }

@@ -41,6 +41,8 @@ pub(crate) struct Move {
 pub(crate) enum Lag {
     Records(i64),
     Acceptable,
+    /// The replica has not started, because the member has yet to revoke the same task as an active one.
+    StillActive,
     /// The lag is unknown, and the replica has had its time.
     TimedOut,
     /// The current lag is unknown. The replica counts as caught up at `assumed_at`, unless its offset changes.
@@ -91,7 +93,9 @@ pub(super) fn explain(
                     continue;
                 }
                 let task = (SubtopologyId::clone(id), partition);
-                let lag = reported_lag(soft_member, &task, config, now);
+                let is_active =
+                    group.current.get(member_id).is_some_and(|current| current.assigned.active.contains(id, partition));
+                let lag = if is_active { Lag::StillActive } else { reported_lag(soft_member, &task, config, now) };
                 moves.under_way.push(Move { member_id: member_id.clone(), task, role, next_role, lag });
             }
         }

@@ -13,7 +13,7 @@ use super::target::AssignorInput;
 use super::{StreamsGroup, target};
 use crate::state::coordinator::{Coordinator, Effect, Record, Soft, capacity};
 use crate::state::{Decision, Env};
-use crate::types::{GroupId, TimestampMs};
+use crate::types::{GroupId, MemberId, TimestampMs};
 
 /// A request to compute an assignment on a background thread.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,19 +73,14 @@ pub(in crate::state::coordinator) fn on_computed(
 /// Returns the records that store an assignment. There are none for a probe that changes nothing.
 fn records(group_id: &GroupId, group: &StreamsGroup, assignment: Assignment, wall: TimestampMs) -> Vec<Record> {
     let assignment = target::add_missing_members(assignment, group.members.keys());
-    let mut records = Vec::new();
-    let mut epoch = group.epoch();
-    if let Some(metadata) = group.metadata.as_ref().filter(|_| group.assignment_epoch() == epoch) {
-        if target::is_unchanged(&assignment, |member_id| group.target_of(member_id)) {
-            return records;
-        }
-        let metadata = target::with_next_epoch(metadata);
-        epoch = metadata.epoch;
-        records.push(Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
-    }
-    let target = target::with_epoch(assignment, epoch, wall);
-    records.extend(target::records(group_id, &target, |member_id| group.target_of(member_id)));
-    records
+    let stored = |member_id: &MemberId| group.target_of(member_id);
+    let Some((target, bumped)) =
+        group.metadata.as_ref().and_then(|metadata| target::to_store(assignment, (group, metadata), stored, wall))
+    else {
+        return Vec::new();
+    };
+    let bumped = bumped.map(|metadata| Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
+    bumped.into_iter().chain(target::records(group_id, &target, stored)).collect()
 }
 
 /// Whether the result still applies to the group. Member ids are compared too, because a static member can rejoin with

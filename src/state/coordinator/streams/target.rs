@@ -143,14 +143,27 @@ fn cost(
     replica_count.saturating_mul(replica_cost).saturating_add(offset_count + member_count * MEMBER_COST)
 }
 
-/// Whether every member already has its tasks of `assignment` as its target. `stored` looks up a member's target.
-pub(super) fn is_unchanged<'a>(assignment: &Assignment, stored: impl Fn(&MemberId) -> Option<&'a Tasks>) -> bool {
-    assignment.iter().all(|(member_id, tasks)| stored(member_id) == Some(tasks))
+/// Returns the target to store for a computed assignment. That of a probe needs an epoch of its own, and comes with the
+/// group metadata that has this epoch. Returns `None` for a probe that changes nothing. `stored` looks up a member's target.
+pub(super) fn to_store<'a>(
+    assignment: Assignment,
+    (group, metadata): (&StreamsGroup, &StreamsGroupMetadataValue),
+    stored: impl Fn(&MemberId) -> Option<&'a Tasks>,
+    wall: TimestampMs,
+) -> Option<(Target, Option<StreamsGroupMetadataValue>)> {
+    if !is_probe(group, metadata) {
+        return Some((with_epoch(assignment, metadata.epoch, wall), None));
+    }
+    if assignment.iter().all(|(member_id, tasks)| stored(member_id) == Some(tasks)) {
+        return None;
+    }
+    let epoch = metadata.epoch.saturating_add(1);
+    Some((with_epoch(assignment, epoch, wall), Some(StreamsGroupMetadataValue { epoch, ..metadata.clone() })))
 }
 
-/// Returns the group metadata for the assignment of a probe, which needs an epoch of its own.
-pub(super) fn with_next_epoch(metadata: &StreamsGroupMetadataValue) -> StreamsGroupMetadataValue {
-    StreamsGroupMetadataValue { epoch: metadata.epoch.saturating_add(1), ..metadata.clone() }
+/// Whether the epoch of `metadata` already has an assignment, so that a run of the assignor is a probe.
+pub(super) fn is_probe(group: &StreamsGroup, metadata: &StreamsGroupMetadataValue) -> bool {
+    metadata.epoch <= group.assignment_epoch()
 }
 
 /// Attaches the assignment epoch and timestamp to a computed assignment.

@@ -1,7 +1,7 @@
 //! The two built-in assignors, and the algorithm that each uses.
 
 use super::balanced::{self, Pace};
-use super::{Assignment, AssignorError, GroupSpec, Plan, TaskAssignor, sticky};
+use super::{Assignment, AssignorError, GroupSpec, Plan, TaskAssignor, spreads_standbys, sticky};
 use crate::config::{BALANCED, HIGHLY_AVAILABLE, STICKY};
 
 /// A built-in assignor.
@@ -27,12 +27,12 @@ impl BuiltIn {
     }
 
     /// Whether the assignor works in steps, as replicas catch up. Otherwise it gives Kafka's assignments.
-    pub(in crate::state::coordinator::streams) fn works_in_steps(self, spreads_standbys: bool) -> bool {
-        self == Self::HighlyAvailable || spreads_standbys
+    pub(in crate::state::coordinator::streams) fn works_in_steps(self, standby_count: usize, tags: &[String]) -> bool {
+        self == Self::HighlyAvailable || spreads_standbys(standby_count, tags)
     }
 
     pub(in crate::state::coordinator::streams) fn plan(self, group: &GroupSpec) -> Result<Plan, AssignorError> {
-        if !self.works_in_steps(group.settings.spreads_standbys()) {
+        if !self.works_in_steps(group.settings.num_standby_replicas, &group.settings.rack_aware_assignment_tags) {
             return sticky::assign(group).map(Plan::from);
         }
         balanced::plan(group, if self == Self::Sticky { Pace::Sticky } else { Pace::HighlyAvailable })

@@ -162,11 +162,9 @@ impl From<Assignment> for Plan {
     }
 }
 
-impl AssignmentSettings {
-    /// Whether there are standbys, and tags to spread them over.
-    fn spreads_standbys(&self) -> bool {
-        !self.rack_aware_assignment_tags.is_empty() && self.num_standby_replicas > 0
-    }
+/// Whether there are standbys, and tags to spread them over.
+fn spreads_standbys(standby_count: usize, tags: &[String]) -> bool {
+    standby_count > 0 && !tags.is_empty()
 }
 
 impl AssignorError {

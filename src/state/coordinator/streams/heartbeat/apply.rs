@@ -7,7 +7,6 @@ use super::plan::HeartbeatPlan;
 use super::report;
 use crate::config::GroupConfig;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::coordinator::streams::config::AssignorKind;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::restores::Restores;
 use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
@@ -35,7 +34,6 @@ pub(super) fn update_soft_state(
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     soft.meters.streams_warmups += newly_warmed_up_count(group, plan);
     store_report(group, plan, &context.request);
-    group.tracks_restores = AssignorKind::of(config) != AssignorKind::Immediate;
     group.steps.has_news |= plan.offsets.has_news;
     if plan.target.has_run || plan.target.offloaded.is_some() {
         group.steps.begin(config, env.now);

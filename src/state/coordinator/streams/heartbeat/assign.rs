@@ -47,8 +47,7 @@ pub(super) fn update_target(
     };
     let interval_ms = view.config.streams_assignment_interval_ms;
     let is_interval_over = is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall());
-    let is_probe = metadata.epoch <= group.assignment_epoch();
-    if is_probe {
+    if target::is_probe(group, metadata) {
         if let Some(delay) = offload_delay(view, metadata.epoch).filter(|_| is_computing(view, metadata.epoch)) {
             return Ok(TargetUpdate::delayed(delay));
         }
@@ -65,15 +64,10 @@ pub(super) fn update_target(
     let Some(result) = target::compute(&candidates, &plan.configured, metadata, &view.config)? else {
         return Ok(offload(view, plan, &candidates, metadata));
     };
-    let update = TargetUpdate { has_run: true, moves: result.moves, ..TargetUpdate::default() };
     let stored = |member_id: &MemberId| candidates.get(member_id)?.target;
-    if is_probe && target::is_unchanged(&result.assignment, stored) {
-        return Ok(update);
-    }
-    let bumped_metadata = is_probe.then(|| target::with_next_epoch(metadata));
-    let epoch = bumped_metadata.as_ref().unwrap_or(metadata).epoch;
-    let computed = Some(target::with_epoch(result.assignment, epoch, view.env.wall()));
-    Ok(TargetUpdate { computed, bumped_metadata, ..update })
+    let (computed, bumped) = target::to_store(result.assignment, (group, metadata), stored, view.env.wall()).unzip();
+    let bumped_metadata = bumped.flatten();
+    Ok(TargetUpdate { computed, bumped_metadata, has_run: true, moves: result.moves, ..TargetUpdate::default() })
 }
 
 /// Whether this heartbeat runs the assignor although the group has not changed.

@@ -22,11 +22,11 @@ use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
-use super::{StreamsGroup, config, history, leave, offload, timers, topology_description};
+use super::{StreamsGroup, config, explain, history, leave, offload, timers, topology_description};
 use crate::config::GroupConfig;
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity, members};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
 use crate::state::{Decision, Env, RequestContext, Timers};
 use crate::types::{Authorizer, GroupId, Lsn, MemberId};
 
@@ -70,13 +70,8 @@ impl<'s> HeartbeatView<'_, 's> {
 
     /// Whether the member has missed heartbeats or has left temporarily.
     fn is_unresponsive(&self, member_id: &MemberId) -> bool {
-        let Some(fenced_at) = self.timers.deadline(&members::timers::session(&self.group_id, member_id)) else {
-            return false;
-        };
-        let session_ms = self.config.streams_session_timeout_ms;
-        let heartbeat_ms = self.config.streams_heartbeat_interval_ms;
-        members::timers::last_heartbeat_if_overdue(self.env.now, fenced_at, session_ms, heartbeat_ms).is_some()
-            || self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH
+        explain::session_wait(self.timers, &self.config, (&self.group_id, self.group), member_id, self.env.now)
+            .is_some()
     }
 }
 

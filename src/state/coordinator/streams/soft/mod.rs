@@ -54,8 +54,6 @@ pub(crate) struct SoftGroup {
     pub(super) initializer: Option<draft::Initializer>,
     /// The state of the offloaded assignment.
     pub(super) offload: Offload,
-    /// Whether the assignor may wait for replicas to catch up.
-    pub(super) tracks_restores: bool,
     /// The last run of the assignor.
     pub(super) steps: Steps,
     /// Limits how often members are asked for the topology description.

@@ -185,9 +185,23 @@ fn standby_stops_counting_as_caught_up_when_the_changelog_outgrows_its_report() 
     for (log_end_offset, report, progress) in steps {
         let (_, request) = script.request("B", 3, report);
         let harness = &mut script.harness;
-        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env.image, &request, |_| 0..log_end_offset);
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| 0..log_end_offset);
         heartbeat(&mut script, "B", report);
         assert_eq!(script.harness.soft.streams["g"].members["B"].progress(&task), progress);
+    }
+}
+
+#[test]
+fn first_report_after_a_restart_is_compared_with_the_changelog() {
+    let mut script = start(2, &[]);
+    script.command("restart");
+    let report = ["offsets=0:1:5", "ends=0:1:5"];
+    for (log_end_offset, task_count) in [(500, 0), (5, 1)] {
+        let (_, request) = script.request("B", 3, &report);
+        let harness = &mut script.harness;
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| 0..log_end_offset);
+        heartbeat(&mut script, "B", &report);
+        assert_eq!(active_count(&script, "B"), task_count);
     }
 }
 
@@ -198,9 +212,7 @@ fn warmup_does_not_wait_for_records_that_retention_has_deleted() {
     for (log_start_offset, task_count) in [(499, 0), (500, 1)] {
         let (_, request) = script.request("B", 3, &report);
         let harness = &mut script.harness;
-        harness
-            .coordinator
-            .read_changelog_ends(&mut harness.soft, &harness.env.image, &request, |_| log_start_offset..500);
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| log_start_offset..500);
         heartbeat(&mut script, "B", &report);
         assert_eq!(active_count(&script, "B"), task_count);
     }

@@ -100,7 +100,7 @@ impl<'a> Movable<'a> {
         movable
     }
 
-    /// Returns the zones to which a replica on `from` may move if it loses at most `loss_max`. The answer may include
+    /// Returns the zones to which a replica on `from` may move if it loses at most `loss_max`. The result may include
     /// zones where no process can take it.
     pub(super) fn destinations(&self, entry: Entry, from: ProcessIdx, loss_max: u8) -> ZoneSet {
         let summary = self.summaries[entry.task];

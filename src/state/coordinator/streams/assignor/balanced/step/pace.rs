@@ -2,6 +2,7 @@
 
 use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
 use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::state::coordinator::streams::assignor::spreads_standbys;
 use crate::state::coordinator::streams::tasks::Role;
 
 /// When a replica moves to a process that lacks its state.
@@ -24,13 +25,14 @@ pub(super) struct Shortcuts {
 
 impl Shortcuts {
     pub(super) fn new(state: &GroupState<'_>, pace: Pace) -> Self {
-        let index = state.index;
-        let can_warm_up = |process: ProcessIdx| state.settings.num_warmup_replicas > 0 && !index.is_silent(process);
+        let (index, settings) = (state.index, state.settings);
+        let can_warm_up = |process: ProcessIdx| settings.num_warmup_replicas > 0 && !index.is_silent(process);
         let can_warm_up = IndexVec::new(index.processes.iter().map(|(process, _)| can_warm_up(process)).collect());
         let has_join = index.members.items().iter().any(|member| member.spec.target.is_none());
         let is_sticky_join = pace == Pace::Sticky && has_join && !is_failover(state);
         // The members of a failed zone time out one by one. Balancing in between could give up a task's last live copy.
-        let is_safe_to_balance = has_join || !state.settings.spreads_standbys();
+        let is_safe_to_balance =
+            has_join || !spreads_standbys(settings.num_standby_replicas, &settings.rack_aware_assignment_tags);
         let skips_warmup =
             can_warm_up.map(|can_warm_up| if *can_warm_up { is_sticky_join } else { is_safe_to_balance });
         let widens_by_warmups = pace == Pace::HighlyAvailable && can_warm_up.items().contains(&true);

@@ -146,14 +146,17 @@ fn failover_promotes_standbys_beyond_the_share() {
 }
 
 #[test]
-fn failover_promotes_standbys_of_members_that_cannot_warm_up() {
-    check(
-        &format!("{UNEVEN_FAILOVER} silent"),
-        expect![[r#"
-        A active 0_0 0_1 0_4 0_5 standby 0_2 0_3
-        B active 0_2 0_3 standby 0_0 0_1 0_4 0_5
-    "#]],
-    );
+fn moves_after_a_failover_are_blocked_only_by_a_member_that_cannot_warm_up() {
+    for (suffix, promoted_count, blocked_count) in [("", 1, 0), ("silent", 0, 1)] {
+        let mut group = group(&format!("standbys 1\ntags zone\n{UNEVEN_FAILOVER} {suffix}"));
+        group.0.settings.num_warmup_replicas = 2;
+        for assignor in BuiltIn::ALL {
+            let plan = assignor.plan(&group.0).unwrap();
+            assert_eq!(plan.assignment["A"].active.len(), 4);
+            let moves = plan.moves.unwrap();
+            assert_eq!((moves.promotions.len(), moves.blocked_count), (promoted_count, blocked_count), "{suffix}");
+        }
+    }
 }
 
 #[test]
