@@ -85,7 +85,7 @@ export function tasks({ subtopologies, streams }, searchText = '') {
     html`<footer>
       <span
         >Instances report their restore progress every ${duration(interval)}
-        (<code>streams.task.offset.interval.ms</code>).</span
+        (<code>streams.task.offset.interval.ms</code>), or more often while a move waits for it.</span
       >
     </footer>`;
   return card(

@@ -103,15 +103,22 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
 
     let has_pending_moves = view.soft.is_some_and(|soft| soft.steps.has_pending_moves());
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);
-    let may_act = kind == AssignorKind::Custom || has_pending_moves || has_stalled_task;
+    let may_act = || kind == AssignorKind::Custom || has_pending_moves || has_stalled_task || is_any_task_stalled(view);
     let has_returned = has_pending_moves && view.is_unresponsive(&member.member_id);
-    reported.has_news = has_returned || (may_act && restores.has_news(&before.restores, target));
+    reported.has_news = has_returned || (restores.has_news(&before.restores, target) && may_act());
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = restores;
 }
 
-/// Returns the error that makes a member send its task offsets again, if a move may wait for them and the broker has
-/// forgotten them. A client sends a list only when it changes or after an error, and the protocol has no other way to
+/// Whether an active task is being restored, so that a replica which has caught up should take it over.
+fn is_any_task_stalled(view: &HeartbeatView<'_, '_>) -> bool {
+    view.soft.into_iter().flat_map(|soft| &soft.members).any(|(member_id, member)| {
+        view.group.target_of(member_id).is_some_and(|target| !member.restores.behind.is_disjoint(&target.active))
+    })
+}
+
+/// Returns the error that makes a member send its task offsets again, if the broker has forgotten the progress of its
+/// replicas. A client sends a list only when it changes or after an error, and the protocol has no other way to
 /// ask. A member is asked once, so that one which ignores this stays in the group.
 pub(super) fn request_forgotten_offsets(
     coordinator: &Coordinator,
@@ -125,12 +132,10 @@ pub(super) fn request_forgotten_offsets(
     }
     let group = coordinator.streams_group(&request.group_id)?;
     let (member_id, stored) = group.member_targets.get_key_value(&*request.member_id)?;
-    let soft_group = soft.streams.get(&*request.group_id);
-    let soft_member = soft_group.and_then(|group| group.members.get(member_id));
-    let has_pending_moves = soft_group.is_some_and(|group| group.steps.has_pending_moves());
-    let is_awaited = !stored.tasks.warmup.is_empty() || (has_pending_moves && !stored.tasks.standby.is_empty());
+    let soft_member = soft.streams.get(&*request.group_id).and_then(|group| group.members.get(member_id));
+    let has_replicas = !stored.tasks.standby.is_empty() || !stored.tasks.warmup.is_empty();
     let knows_offsets = soft_member.is_some_and(|member| member.knows_offsets);
-    if !is_awaited || knows_offsets || lacks_offset_support(context, soft_member) {
+    if !has_replicas || knows_offsets || lacks_offset_support(context, soft_member) {
         return None;
     }
     if AssignorKind::of(&config::effective(env, &request.group_id, group)) == AssignorKind::Immediate {

@@ -108,14 +108,30 @@ fn warmup_ends_even_if_the_member_never_repeats_its_offsets() {
 }
 
 #[test]
-fn member_with_a_standby_is_asked_only_if_a_move_is_pending() {
-    for (task_count, error) in [(1, ErrorCode::None), (2, ErrorCode::CoordinatorLoadInProgress)] {
-        let mut script = start(task_count, &["streams.num.standby.replicas=1"]);
-        script.command("restart");
-        assert_eq!(heartbeat(&mut script, "B", &[]).error_code, 0);
-        assert_eq!(heartbeat(&mut script, "B", &[]).error_code, error.code());
-        assert_eq!(script.streams_group().epoch(), 3);
+fn failover_after_a_restart_promotes_the_standby_that_has_caught_up() {
+    for (offsets, heir) in [([100, 5], "B"), ([5, 100], "C")] {
+        let mut script = start(1, &["streams.num.standby.replicas=2"]);
+        run(&mut script, "J C pC offsets= ends=; restart");
+        for (member, offset) in ["B", "C"].into_iter().zip(offsets) {
+            assert_eq!(heartbeat(&mut script, member, &[]).error_code, ErrorCode::CoordinatorLoadInProgress.code());
+            heartbeat(&mut script, member, &[&format!("offsets=0:0:{offset}"), "ends=0:0:100"]);
+        }
+        script.command("H A -1");
+        heartbeat(&mut script, "B", &[]);
+        assert_eq!(active_count(&script, heir), 1);
     }
+}
+
+#[test]
+fn lagging_standby_that_became_active_before_the_others_reported_hands_the_task_over() {
+    let mut script = start(1, &["streams.num.standby.replicas=2"]);
+    run(&mut script, "J C pC offsets= ends=; restart; H A -1");
+    heartbeat(&mut script, "B", &["offsets=", "ends="]);
+    let [first, second] = if active_count(&script, "B") == 1 { ["B", "C"] } else { ["C", "B"] };
+    heartbeat(&mut script, first, &["offsets=0:0:5", "ends=0:0:100"]);
+    heartbeat(&mut script, second, &["offsets=0:0:100", "ends=0:0:100"]);
+    heartbeat(&mut script, first, &[]);
+    assert_eq!(active_count(&script, second), 1);
 }
 
 #[test]
