@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use super::locks::Lock;
+use super::room::Room;
 use super::window::{RecordState, SharePartitionValue, StateRange, count};
 use super::{Meters, Record, SessionId, SharePartitions, Soft, group_config};
 use crate::config::GroupConfig;
@@ -46,16 +47,15 @@ pub(super) struct Acknowledger<'a> {
     now: TimestampMs,
     /// Once it is exceeded, the request's remaining partitions are rejected.
     allowance: Allowance,
+    room: Room,
 }
 
-impl Soft {
-    pub(super) fn acknowledger<'a>(&'a mut self, session: &'a SessionId, env: &Env) -> Acknowledger<'a> {
-        let config = group_config(env, &session.group);
-        Acknowledger { soft: self, session, config, now: env.now, allowance: env.limits.decision() }
+impl<'a> Acknowledger<'a> {
+    pub(super) fn new(hard: &SharePartitions, soft: &'a mut Soft, session: &'a SessionId, env: &Env) -> Self {
+        let (config, room) = (group_config(env, &session.group), Room::new(hard, soft, env));
+        Self { soft, session, config, now: env.now, allowance: env.limits.decision(), room }
     }
-}
 
-impl Acknowledger<'_> {
     /// Applies a partition's acknowledgements atomically: either all of them or none.
     pub(super) fn acknowledge(
         &mut self,
@@ -74,7 +74,7 @@ impl Acknowledger<'_> {
         let expires_at = self.now.plus_ms(self.config.share_record_lock_duration_ms.into());
         let mut changes = Vec::new();
         let mut renewed = Vec::new();
-        let meters = &mut self.soft.meters;
+        let mut meters = self.soft.meters;
         for (offsets, kind) in acknowledgements {
             match kind {
                 AcknowledgeType::Gap => changes.push((offsets, RecordState::Done)),
@@ -85,18 +85,28 @@ impl Acknowledger<'_> {
                 AcknowledgeType::Release => {
                     meters.released += count(&offsets);
                     for run in stored.states(offsets) {
-                        changes.push(fail_delivery(run, Failure::Released, &self.config, meters));
+                        changes.push(fail_delivery(run, Failure::Released, &self.config, &mut meters));
                     }
                 }
                 AcknowledgeType::Reject => {
                     for run in stored.states(offsets) {
-                        changes.push(fail_delivery(run, Failure::Rejected, &self.config, meters));
+                        changes.push(fail_delivery(run, Failure::Rejected, &self.config, &mut meters));
                     }
                 }
                 AcknowledgeType::Renew => renewed.push(Lock { offsets, member: member.clone(), expires_at }),
             }
         }
 
+        // A renewal splits locks, and each lock expires as a run of its own.
+        let lock_count =
+            if renewed.is_empty() { 0 } else { self.soft.locks(group, partition).all().len() + renewed.len() };
+        let run_count = stored.with_changes(&changes).runs.len() + lock_count;
+        if !self.room.try_add_runs(stored.runs.len(), run_count) {
+            let reason = "The broker is short of memory for records in flight. Acknowledge records in order, or delete \
+                          unused share groups.";
+            return Err(AcknowledgeError::new(ErrorCode::PolicyViolation, reason));
+        }
+        self.soft.meters = meters;
         if !renewed.is_empty() {
             self.soft.change_locks(group, partition, |locks| {
                 for lock in renewed {

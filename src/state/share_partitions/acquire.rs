@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use super::locks::{Lock, Locks};
+use super::room::Room;
 use super::sessions::ParkedFetch;
 use super::window::{NO_START_OFFSET, RecordState, SharePartitionValue, StateRange, count, overlap};
 use super::{Reply, SessionId, SharePartitions, Soft, group_config};
@@ -89,6 +90,7 @@ impl SharePartitions {
         let mut available = Vec::new();
         let mut remaining = max_records;
         let mut is_at_lock_limit = false;
+        let room = Room::new(self, soft, env);
         for (partition, readable) in logs {
             let Some(stored) = self.stored(group, *partition).map(|stored| &stored.value) else { continue };
             if stored.start_offset == NO_START_OFFSET {
@@ -104,8 +106,9 @@ impl SharePartitions {
             }
 
             let view = PartitionView { stored, locks: soft.locks(group, *partition), config: &config };
-            is_at_lock_limit |= view.in_flight_end() < readable.end;
-            let offsets = view.available(readable.clone(), &mut remaining);
+            let has_room = room.locks_max(view.locks.all().len()) > 0;
+            is_at_lock_limit |= !has_room || view.in_flight_end() < readable.end;
+            let offsets = if has_room { view.available(readable.clone(), &mut remaining) } else { Vec::new() };
             if !offsets.is_empty() {
                 available.push((*partition, Available::Offsets(offsets)));
             }
@@ -146,6 +149,7 @@ impl SharePartitions {
         let mut decision = Decision { required_lsn: self.reset_lsn, ..Decision::empty() };
         let initial_max_records = limits.max_records;
         let mut allowance = env.limits.decision();
+        let mut room = Room::new(self, soft, env);
         let mut per_partition = Vec::with_capacity(batches.len());
         for (partition, partition_batches) in batches {
             let started = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START_OFFSET);
@@ -154,7 +158,8 @@ impl SharePartitions {
                 continue;
             };
             let view = PartitionView { stored: &stored.value, locks: soft.locks(group, *partition), config: &config };
-            let Selection { mut acquired, skipped, .. } = view.select(partition_batches, limits);
+            let ranges_max = room.locks_max(view.locks.all().len());
+            let Selection { mut acquired, skipped, .. } = view.select(partition_batches, limits, ranges_max);
 
             // A record on its last delivery attempt must be the only record in the response, across all partitions.
             let last_delivery = config.share_delivery_count_limit.max(UNTHROTTLED_DELIVERIES + 1);
@@ -177,6 +182,7 @@ impl SharePartitions {
                     decision.required_lsn = decision.required_lsn.max(stored.lsn);
                 }
             }
+            room.add_locks(new_locks.len());
             soft.change_locks(group, *partition, |locks| locks.acquire(new_locks));
             if let Some(record) = soft.transition(group, *partition, &stored.value, &skipped) {
                 allowance.spend(record.stored_bytes());
@@ -230,9 +236,9 @@ impl PartitionView<'_> {
     }
 
     /// Selects the records to acquire from these batches.
-    fn select(&self, batches: &[FetchedBatch], limits: AcquireLimits) -> Selection {
+    fn select(&self, batches: &[FetchedBatch], limits: AcquireLimits, ranges_max: usize) -> Selection {
         let mut selection =
-            Selection { limits, remaining: limits.max_records, acquired: Vec::new(), skipped: Vec::new() };
+            Selection { limits, ranges_max, remaining: limits.max_records, acquired: Vec::new(), skipped: Vec::new() };
         let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return selection };
         for unlocked in self.unlocked(first.offsets.start..last.offsets.end) {
             let throttle_limit = self.throttle_limit(&unlocked);
@@ -278,6 +284,8 @@ impl PartitionView<'_> {
 /// The records selected so far in one partition.
 struct Selection {
     limits: AcquireLimits,
+    /// The most ranges that the fetch may acquire.
+    ranges_max: usize,
     /// How many more records the fetch may acquire.
     remaining: i64,
     acquired: Vec<AcquiredRecords>,
@@ -318,8 +326,10 @@ impl Selection {
                 && (ignores_batch_size || count(&last.offsets) < batch_size)
             {
                 last.offsets.end = offsets.end;
-            } else {
+            } else if self.acquired.len() < self.ranges_max {
                 self.acquired.push(AcquiredRecords { offsets, delivery_count });
+            } else {
+                self.remaining = 0;
             }
             can_extend = !is_rest_of_batch;
         }

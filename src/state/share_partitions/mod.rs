@@ -15,6 +15,7 @@ mod acquire;
 mod dead_letters;
 mod locks;
 mod progress;
+mod room;
 mod sessions;
 mod soft;
 mod window;
@@ -46,6 +47,8 @@ pub(crate) struct SharePartitions {
     by_topic: BTreeSet<(TopicId, GroupId)>,
     /// The share partitions with records waiting to be written to a dead-letter topic. Derived from `groups`.
     dead_letters: BTreeSet<(GroupId, TopicPartition)>,
+    /// The number of runs in all share partitions. Derived from `groups`.
+    run_count: usize,
     /// LSN of the last change to any share partition.
     lsn: Lsn,
     /// LSN of the last change other than normal progress: a start offset was set, or state was removed.
@@ -167,6 +170,8 @@ impl StateMachine for SharePartitions {
 
                 let stored = StoredPartition { value: value.clone(), lsn };
                 let previous = self.groups.entry(group.clone()).or_default().insert(*partition, stored);
+                self.run_count += value.runs.len();
+                self.run_count -= previous.as_ref().map_or(0, |previous| previous.value.runs.len());
                 if previous.is_none() {
                     self.by_topic.insert((partition.topic_id, group.clone()));
                 }
@@ -186,7 +191,8 @@ impl StateMachine for SharePartitions {
                 self.reset_lsn = self.lsn;
                 self.by_topic.remove(&(*topic, group.clone()));
                 let Some(partitions) = self.groups.get_mut(group) else { return };
-                for (partition, _) in partitions.extract_if(partitions_of(*topic), |_, _| true) {
+                for (partition, stored) in partitions.extract_if(partitions_of(*topic), |_, _| true) {
+                    self.run_count -= stored.value.runs.len();
                     self.dead_letters.remove(&(group.clone(), partition));
                 }
                 if partitions.is_empty() {

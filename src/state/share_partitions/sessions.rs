@@ -4,7 +4,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::acknowledge::{AcknowledgeError, Acknowledgement};
+use super::acknowledge::{AcknowledgeError, Acknowledgement, Acknowledger};
 use super::{Reply, SharePartitions, Soft};
 use crate::state::{Decision, Env, ReplyTo};
 use crate::types::access::{Operation, ResourceType};
@@ -122,7 +122,7 @@ impl SharePartitions {
         }
 
         let mut decision = Decision { required_lsn: self.reset_lsn.max(env.image.lsn), ..Decision::empty() };
-        let mut acknowledger = soft.acknowledger(id, env);
+        let mut acknowledger = Acknowledger::new(self, soft, id, env);
         for (partition, acknowledgements) in request.acknowledgements {
             let outcome = acknowledgements.and_then(|acknowledgements| {
                 let stored = authorized_state(partition).map_err(|code| AcknowledgeError { code, reason: None })?;

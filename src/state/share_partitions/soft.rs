@@ -16,6 +16,8 @@ pub(crate) struct Soft {
     pub(super) session_sizes: Evictable<SessionId>,
     /// The acquisition locks of each group. Partitions without locks have no entry.
     locks: BTreeMap<GroupId, BTreeMap<TopicPartition, Locks>>,
+    /// The number of locks in all share partitions.
+    pub(super) lock_count: usize,
     /// The earliest lock expiry of each share partition.
     pub(super) timers: Timers<(GroupId, TopicPartition)>,
     /// The parked request of the dead-letter writer.
@@ -65,7 +67,7 @@ impl Soft {
         self.locks.get(group).into_iter().flat_map(BTreeMap::keys).copied().collect()
     }
 
-    /// Applies `change` to a partition's locks and updates the timer and the in-flight count. All lock changes must go
+    /// Applies `change` to a partition's locks and updates the timer and the counts. All lock changes must go
     /// through this method.
     pub(super) fn change_locks<T>(
         &mut self,
@@ -79,7 +81,9 @@ impl Soft {
         let partitions = entry.or_default();
         let locks = partitions.entry(partition).or_insert_with(Locks::empty);
         let before = locks.record_count();
+        self.lock_count -= locks.all().len();
         let result = change(locks);
+        self.lock_count += locks.all().len();
         self.meters.in_flight += locks.record_count() - before;
 
         if let Some(first_expiry) = locks.all().iter().map(|lock| lock.expires_at).min() {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::AcknowledgeType::{Accept, Reject, Release, Renew};
 use super::*;
 use crate::config::Config;
-use crate::state::Limits;
 use crate::types::{MetadataImage, Rng, TopicImage};
 
 const P0: TopicPartition = TopicPartition { topic_id: TopicId::from_bytes([1; 16]), partition: 0 };
@@ -40,15 +39,7 @@ impl Queue {
         image.group_configs.insert("g".into(), Arc::new(configs));
         let mut config = Config::default();
         config.group_share_max_share_sessions = 3;
-        let env = Env {
-            now: TimestampMs(0),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: Limits::default(),
-            rng: Rng::from_seed(1),
-            image: image.into(),
-            config: config.into(),
-        };
+        let env = Env { image: image.into(), ..Env::new(config.into(), Rng::from_seed(1), TimestampMs(0)) };
         let log = (0..batch_count)
             .map(|index| FetchedBatch { offsets: index * batch_size..(index + 1) * batch_size, is_skipped: false });
         let (hard, soft, epochs) = Default::default();
@@ -247,6 +238,7 @@ fn records_deleted_by_retention_and_skipped_batches_are_marked_done() {
     assert_eq!((queue.progress().start_offset, queue.soft.meters().in_flight), (Some(15), 5));
     queue.reset(Record::TopicRemoved { group: "g".into(), topic: P0.topic_id });
     assert_eq!((queue.hard.groups.len(), queue.soft.meters().in_flight, queue.soft.timers.len()), (0, 0, 0));
+    assert_eq!((queue.hard.run_count, queue.soft.lock_count), (0, 0));
 }
 
 #[test]
@@ -266,6 +258,24 @@ fn dead_letters_survive_a_restart_and_complete_exactly_once() {
     queue.apply(decision);
     assert!(queue.hard.complete_dead_letters(&mut queue.soft, &letters, true).is_none());
     assert_eq!((queue.progress().start_offset, queue.input(Input::NextDeadLetters { to: CALLER })), (Some(2), None));
+}
+
+#[test]
+fn without_room_a_partition_gets_a_few_locks_and_runs_and_still_progresses() {
+    let mut queue = Queue::new(10, 10, &[]);
+    // Other partitions have taken all the room.
+    queue.hard.run_count = usize::MAX / 2;
+    assert_eq!(queue.fetch('a', 500), "0..10 x1, 10..20 x1, 20..30 x1, 30..40 x1");
+    assert_eq!((queue.find_available('b', WAITER), queue.fetch('b', 500).as_str()), (None, ""));
+
+    for kind in [Accept, Release, Renew] {
+        let every_other: Vec<_> = (0..20).map(|index| (2 * index + 1..2 * index + 2, kind)).collect();
+        assert_eq!(queue.acknowledge('a', &every_other), Err(ErrorCode::PolicyViolation));
+    }
+    assert_eq!(*queue.soft.meters(), Meters { in_flight: 40, delivered: 40, ..Meters::default() });
+
+    assert_eq!(queue.acknowledge('a', &[(0..5, Accept), (5..6, Release), (6..40, Accept)]), Ok(()));
+    assert_eq!((queue.fetch('b', 11).as_str(), queue.woken), ("5..6 x2, 40..50 x1", 1));
 }
 
 /// The state of one record in a reference model that does not use ranges.
@@ -342,6 +352,8 @@ fn range_based_state_matches_a_per_record_model() {
 
             let lag: i64 = model.values().map(|record| i64::from(!record.is_done)).sum();
             let in_flight: i64 = model.values().map(|record| i64::from(record.holder.is_some())).sum();
+            assert_eq!(queue.hard.run_count, queue.hard.stored("g", P0).unwrap().value.runs.len(), "seed {seed}");
+            assert_eq!(queue.soft.lock_count, queue.soft.locks("g", P0).all().len(), "seed {seed}");
             assert_eq!(queue.progress().lag, lag, "seed {seed}");
             assert_eq!(queue.soft.meters().in_flight, in_flight, "seed {seed}");
         }
