@@ -55,7 +55,6 @@ use handlers::fetch::FetchSessionCache;
 use handlers::produce::RulesCache;
 pub(crate) use handlers::produce::TopicRules;
 pub(crate) use lifecycle::{Running, ServerState};
-use limits::ConnectionCounts;
 pub(crate) use listener::{KafkaListener, reject_connections};
 use offload::Offload;
 pub(crate) use registry::ConnectionRegistry;
@@ -100,7 +99,6 @@ struct Shared {
     auth: AuthState,
     faults: Arc<Faults>,
     registry: Arc<ConnectionRegistry>,
-    connections: Arc<ConnectionCounts>,
     spool: Arc<Spool>,
 }
 
@@ -117,7 +115,6 @@ impl Shared {
             produce_rules: RulesCache::default(),
             read_pool: ReadPool::new(options.handle.memory()),
             offload: Offload::default(),
-            connections: Arc::clone(&options.spool.connections),
             spool: options.spool,
             rejection_log: RejectionLog::default(),
             auth: AuthState::default(),

@@ -41,17 +41,12 @@ pub(crate) struct SpoolFile {
 impl Spool {
     /// The spool in the data directory of a runtime.
     pub(crate) fn of(handle: &Handle, metrics: Arc<Metrics>) -> Arc<Self> {
-        Self::new(handle.disk().cloned(), Arc::default(), limits::connections_max(handle.config()), metrics)
+        Self::new(handle.disk().cloned(), limits::connections_max(handle.config()), metrics)
     }
 
-    pub(super) fn new(
-        disk: Option<Arc<DiskMonitor>>,
-        connections: Arc<ConnectionCounts>,
-        descriptors_max: usize,
-        metrics: Arc<Metrics>,
-    ) -> Arc<Self> {
+    pub(super) fn new(disk: Option<Arc<DiskMonitor>>, descriptors_max: usize, metrics: Arc<Metrics>) -> Arc<Self> {
         let [file_count, bytes] = [0, 0].map(AtomicUsize::new);
-        Arc::new(Self { disk, connections, descriptors_max, file_count, bytes, metrics })
+        Arc::new(Self { disk, connections: Arc::default(), descriptors_max, file_count, bytes, metrics })
     }
 
     pub(super) fn file_count(&self) -> usize {
@@ -176,7 +171,7 @@ mod tests {
     async fn files_and_connections_share_the_file_descriptors() {
         let fixture = Fixture::with(Setup { connections_max: 2, ..Setup::default() });
         let spool = &fixture.shared.spool;
-        let _connection = fixture.shared.connections.try_acquire(IpAddr::from([127, 0, 0, 1]), 1);
+        let _connection = fixture.shared.spool.connections.try_acquire(IpAddr::from([127, 0, 0, 1]), 1);
         let mut file = None;
         spool.append(&mut file, b"a").unwrap();
         assert_eq!(spool.descriptors_left(), 1);

@@ -13,7 +13,6 @@ use super::connection::Connection;
 use super::context::Context;
 use super::handlers::fetch::FetchSessionCache;
 use super::handlers::produce::RulesCache;
-use super::limits::ConnectionCounts;
 use super::recent_fetches::Fetcher;
 use super::rejection_log::RejectionLog;
 use super::spool::Spool;
@@ -124,18 +123,11 @@ impl Fixture {
         let clock = Clock::manual(START);
         let (handle, inbox) = mock::handle(setup.config, image.clone(), logs, clock.clone(), setup.queued_max);
         let metrics = Arc::new(Metrics::new().unwrap());
-        let connections = Arc::new(ConnectionCounts::default());
         let spool_disk =
             DiskMonitor::new(Arc::new(RealDisk::new()), std::env::temp_dir(), Some(0), Arc::clone(&metrics));
         let spool_disk = Arc::new(spool_disk);
         let shared = Shared {
-            spool: Spool::new(
-                Some(Arc::clone(&spool_disk)),
-                Arc::clone(&connections),
-                setup.connections_max,
-                Arc::clone(&metrics),
-            ),
-            connections,
+            spool: Spool::new(Some(Arc::clone(&spool_disk)), setup.connections_max, Arc::clone(&metrics)),
             authorizer: None,
             denial_log: super::authorization::DenialLog::default(),
             buckets: super::throttle::Buckets::new(handle.config()),

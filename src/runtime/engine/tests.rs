@@ -1,19 +1,10 @@
 //! Tests of the engine's handling of panics.
 
 use super::*;
-use crate::state::Limits;
 use crate::types::Rng;
 
 fn engine() -> Engine {
-    let env = Env {
-        now: TimestampMs(0),
-        wall_ahead_ms: 0,
-        retention_hold_end: None,
-        limits: Limits::default(),
-        rng: Rng::from_seed(1),
-        image: Arc::default(),
-        config: Arc::default(),
-    };
+    let env = Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0));
     Engine::new(env)
 }
 

@@ -148,7 +148,7 @@ impl Acceptor {
             Ok(mut connection) => {
                 throttle::pace_accepts(shared, rate, 1);
                 // The count does not include this connection yet.
-                connection.client.took_last_slot = shared.connections.is_at(max - 1);
+                connection.client.took_last_slot = shared.spool.connections.is_at(max - 1);
                 Some(connection)
             }
             Err(error) => {
@@ -172,14 +172,14 @@ impl Acceptor {
             if let Some(since) = self.blocked_since.take() {
                 shared.metrics.requests.record_blocked(now - since);
             }
-            if !shared.connections.is_at(max) {
+            if !shared.spool.connections.is_at(max) {
                 return max;
             }
             self.blocked_since = Some(now);
             if self.may_warn() {
                 tracing::warn!("{}", limit_reached(max, descriptors_left));
             }
-            let _ = tokio::time::timeout(BLOCKED_CHECK_INTERVAL, shared.connections.wait_below(max)).await;
+            let _ = tokio::time::timeout(BLOCKED_CHECK_INTERVAL, shared.spool.connections.wait_below(max)).await;
         }
     }
 
@@ -204,7 +204,7 @@ async fn acquire_permit(overrides: &mut IpOverrides, shared: &Shared, ip: IpAddr
         None => (PER_IP_LIMIT, effective_limit(shared, PER_IP_LIMIT, config.max_connections_per_ip)),
     };
 
-    let permit = shared.connections.try_acquire(ip, per_ip_max);
+    let permit = shared.spool.connections.try_acquire(ip, per_ip_max);
     if permit.is_none() {
         shared.metrics.requests.record_rejected();
         let reason = format!("its address already has {per_ip_max} connections ({key})");

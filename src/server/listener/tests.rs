@@ -89,7 +89,7 @@ async fn assert_second_client_waits(setup: Setup) {
 async fn time_at_the_limit_is_counted_and_raising_the_limit_ends_the_wait() {
     let mut fixture = Fixture::with(setup(1, 10));
     let shared = Arc::clone(&fixture.shared);
-    let counts = &shared.connections;
+    let counts = &shared.spool.connections;
     let _open = counts.try_acquire(IpAddr::from([127, 0, 0, 1]), 10);
     let mut acceptor = Acceptor::default();
     let waited = tokio::time::timeout(Duration::from_millis(2_500), acceptor.wait_for_capacity(&shared));

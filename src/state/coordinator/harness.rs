@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{AssignmentTask, Coordinator, Effect, GroupKind, Input, Plan, Record, Soft, TimerKey};
 use crate::config::Config;
 use crate::protocol::Response;
-use crate::state::{Decision, Env, Limits, ReplyTo, RequestContext, StateMachine};
+use crate::state::{Decision, Env, ReplyTo, RequestContext, StateMachine};
 use crate::types::{Authorizer, GroupId, Lsn, MetadataImage, Rng, TimestampMs, TopicId, TopicImage, TopicName};
 
 /// A coordinator with its environment and store.
@@ -56,15 +56,7 @@ impl Harness {
         Self {
             coordinator: Coordinator::default(),
             soft: Soft::default(),
-            env: Env {
-                now: TimestampMs(1_000_000_000),
-                wall_ahead_ms: 0,
-                retention_hold_end: None,
-                limits: Limits::default(),
-                rng: Rng::from_seed(1),
-                image: Arc::new(MetadataImage::default()),
-                config: Arc::new(config),
-            },
+            env: Env::new(Arc::new(config), Rng::from_seed(1), TimestampMs(1_000_000_000)),
             log: Vec::new(),
             store: BTreeMap::new(),
             loads: OnceCell::new(),

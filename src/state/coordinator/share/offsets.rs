@@ -81,15 +81,19 @@ pub(in crate::state::coordinator) fn alter(
 ) -> Decision<Coordinator> {
     let request = &context.request;
     let required_lsn = coordinator.lsn_of(&request.group_id).max(env.image.lsn);
-    let mut decision = Decision { required_lsn, ..Decision::empty() };
 
     let (responses, starts) = requested_start_offsets(request, &env.image);
-    let response = match store_start_offsets(coordinator, soft, env, request, starts, &mut decision) {
-        Ok(()) => message!(AlterShareGroupOffsetsResponse { responses: responses }),
-        Err(GroupError { code, message }) => {
-            message!(AlterShareGroupOffsetsResponse { error_code: code.code(), error_message: message.map(Into::into) })
-        }
+    let (mut decision, response) = match store_start_offsets(coordinator, soft, env, request, starts) {
+        Ok(decision) => (decision, message!(AlterShareGroupOffsetsResponse { responses: responses })),
+        Err(GroupError { code, message }) => (
+            Decision::empty(),
+            message!(AlterShareGroupOffsetsResponse {
+                error_code: code.code(),
+                error_message: message.map(Into::into)
+            }),
+        ),
     };
+    decision.required_lsn = required_lsn;
     decision.replies.push(context.reply(response));
     decision
 }
@@ -128,7 +132,7 @@ fn requested_start_offsets(
     (responses, starts.into_iter().collect())
 }
 
-/// Checks that the group can be altered, and adds the start offsets to `decision`. If none of the request's topics
+/// Checks that the group can be altered, and returns the decision that stores the start offsets. If none of the request's topics
 /// exists, the request succeeds regardless of the group's state.
 fn store_start_offsets(
     coordinator: &Coordinator,
@@ -136,13 +140,13 @@ fn store_start_offsets(
     env: &Env,
     request: &AlterShareGroupOffsetsRequest,
     starts: StartOffsets,
-    decision: &mut Decision<Coordinator>,
-) -> Result<(), GroupError> {
+) -> Result<Decision<Coordinator>, GroupError> {
+    let mut decision = Decision::empty();
     let group_id = GroupId::from(&*request.group_id);
     check_id(&group_id)?;
     let has_existing_topic = request.topics.iter().any(|topic| env.image.topic(&topic.topic_name).is_some());
     if !has_existing_topic {
-        return Ok(());
+        return Ok(decision);
     }
 
     let existing_group = find(coordinator, soft, &group_id)?;
@@ -153,11 +157,9 @@ fn store_start_offsets(
     if existing_group.is_none() {
         decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });
     }
-    initialize(group, &group_id, &env.image, starts, decision);
-    coordinator.check_memory(env, &decision.records).inspect_err(|_| {
-        decision.records.clear();
-        decision.effects.clear();
-    })
+    initialize(group, &group_id, &env.image, starts, &mut decision);
+    coordinator.check_memory(env, &decision.records)?;
+    Ok(decision)
 }
 
 /// Handles `DeleteShareGroupOffsets`.

@@ -17,7 +17,6 @@ use crate::protocol::messages::create_topics_request::{CreatableTopic, Creatable
 use crate::protocol::messages::create_topics_response::CreatableTopicResult;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::protocol::{Response, message};
-use crate::state::Limits;
 use crate::types::{Authorizer, Rng};
 
 const TOPIC: i8 = 2;
@@ -45,15 +44,7 @@ impl Fixture {
         for (name, value) in settings {
             config.set(name, value).expect("known key").expect("valid value");
         }
-        let env = Env {
-            now: TimestampMs(1_000),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: Limits::default(),
-            rng: Rng::from_seed(11),
-            image: Arc::default(),
-            config: Arc::new(config),
-        };
+        let env = Env::new(Arc::new(config), Rng::from_seed(11), TimestampMs(1_000));
         let mut fixture = Self { metadata: ClusterMetadata::default(), env, lsn: Lsn(0), history: Vec::new() };
         fixture.metadata.set_identity("Th7OUTvPTheopy8dM_ffUA".into(), 1);
         fixture.env.image = Arc::clone(fixture.metadata.image());

@@ -10,7 +10,6 @@ use bytes::BytesMut;
 use super::*;
 use crate::config::Config;
 use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, add_to_sequence};
-use crate::state::Limits;
 use crate::state::partitions::records::ProducerBatch;
 use crate::types::{MetadataImage, ProducerEpoch, Rng, TopicImage, TopicName};
 
@@ -47,13 +46,8 @@ impl Fixture {
     /// Starts from state that has just been loaded.
     pub(super) fn loaded(states: PartitionStates, lsn: Lsn) -> Self {
         let mut env = Env {
-            now: TimestampMs(1_700_000_000_000),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: Limits::default(),
-            rng: Rng::from_seed(1),
             image: Arc::new(image()),
-            config: Arc::new(Config::default()),
+            ..Env::new(Arc::new(Config::default()), Rng::from_seed(1), TimestampMs(1_700_000_000_000))
         };
         let soft = states.on_loaded(&mut env);
         Self { states, soft, env, lsn }

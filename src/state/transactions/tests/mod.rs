@@ -9,7 +9,6 @@ use std::sync::Arc;
 use super::*;
 use crate::config::Config;
 use crate::protocol::{Response, message};
-use crate::state::Limits;
 use crate::types::{Authorizer, ErrorCode, MetadataImage, ProducerEpoch, Rng, TopicId, TopicImage, TopicName};
 
 const WORDS: TopicId = TopicId::from_bytes([1; 16]);
@@ -38,13 +37,8 @@ impl Fixture {
         let name = TopicName::from("words");
         image.insert_topic(TopicImage { id: WORDS, name, partition_count: 3, configs: Arc::default() });
         let mut env = Env {
-            now: TimestampMs(1_000_000),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: Limits::default(),
-            rng: Rng::from_seed(1),
             image: Arc::new(image),
-            config: Arc::new(Config::default()),
+            ..Env::new(Arc::new(Config::default()), Rng::from_seed(1), TimestampMs(1_000_000))
         };
         let soft = coordinator.on_loaded(&mut env);
         Self { coordinator, soft, env, lsn: Lsn(20), completed: Vec::new() }
