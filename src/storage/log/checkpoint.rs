@@ -31,6 +31,8 @@ pub(crate) struct Checkpoint {
     pub(super) is_root_new: bool,
     pub(super) manifest: NewManifest,
     pub(super) pending_deletes: Vec<PendingDelete>,
+    /// The directories of deleted partitions, which still have their original names.
+    pub(super) deleted_dirs: Vec<PathBuf>,
     /// The log start offset and log end offset of each log when the checkpoint began.
     pub(super) ranges: Vec<(Arc<PartitionLog>, Range<Offset>)>,
 }
@@ -102,16 +104,25 @@ impl Checkpoint {
         for pending in &self.pending_deletes {
             self.shared.deferred_deletes.run_or_defer(pending, disk)?;
         }
+        for dir in &self.deleted_dirs {
+            // Without the rename, the directory must be deleted at once. If it outlived this checkpoint, recovery would
+            // treat it as an unknown topic's directory and keep it forever.
+            let pending = match PendingDelete::retire_dir(disk, dir) {
+                Ok(pending) => pending,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Err(error) => {
+                    tracing::warn!(%error, dir = %dir.display(), "cannot rename the directory of a deleted topic");
+                    PendingDelete::Dir(dir.clone())
+                }
+            };
+            self.shared.deferred_deletes.run_or_defer(&pending, disk)?;
+        }
 
         for file in &self.files {
             file.sync(disk)?;
         }
         for log in &self.dirs {
-            match log.sync_with(|| disk.sync_dir(log.dir())) {
-                // The topic has since been deleted and its directory renamed.
-                Err(error) if error.kind() == io::ErrorKind::NotFound && log.is_deleted() => {}
-                result => result.map_err(LogError::io("sync", log.dir()))?,
-            }
+            log.sync_with(|| disk.sync_dir(log.dir())).map_err(LogError::io("sync", log.dir()))?;
         }
 
         let root = &self.shared.dir;

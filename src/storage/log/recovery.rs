@@ -248,6 +248,7 @@ impl RecoveryPlan {
             is_root_dirty: true,
             is_root_new: true,
             pending_deletes,
+            deleted_dirs: Vec::new(),
             buffered: BTreeSet::new(),
             buffered_bytes: 0,
             small_rolls: 0,

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::SyncSender;
 
 use bytes::Bytes;
-use tracing::warn;
 
 use super::batch::BatchSpan;
 use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
@@ -54,6 +54,8 @@ pub(crate) struct LogWriter {
     /// Whether the root directory's own entry in its parent directory may not be durable yet.
     pub(super) is_root_new: bool,
     pub(super) pending_deletes: Vec<PendingDelete>,
+    /// The directories of the partitions that were deleted since the last checkpoint began.
+    pub(super) deleted_dirs: Vec<PathBuf>,
     /// The partitions whose write buffers may have batches.
     pub(super) buffered: BTreeSet<TopicPartition>,
     /// The weight of the batches appended since writes were last started for all partitions.
@@ -204,7 +206,7 @@ impl LogWriter {
 
     /// Whether the next checkpoint deletes files.
     pub(crate) fn has_pending_deletes(&self) -> bool {
-        !self.pending_deletes.is_empty()
+        !self.pending_deletes.is_empty() || !self.deleted_dirs.is_empty()
     }
 
     /// Makes an empty log start at `offset`.
@@ -233,7 +235,7 @@ impl LogWriter {
         self.drop_below_start(partition);
     }
 
-    /// Removes a topic whose deletion is durable. Its directories are renamed now and deleted by the next checkpoint.
+    /// Removes a topic whose deletion is durable. The next checkpoint deletes its directories.
     /// Readers that have a file open can keep reading it.
     pub(crate) fn delete_topic(&mut self, topic_id: TopicId) {
         self.remove_from_readers(topic_id);
@@ -246,16 +248,8 @@ impl LogWriter {
                 self.files.forget(active.segment.id);
             }
             if entry.has_dir {
-                let from = entry.log.dir();
                 self.is_root_dirty = true;
-                // The rename only simplifies recovery, so delete the directory even if the rename fails. If the
-                // directory outlived the checkpoint that drops the topic, recovery would treat it as an unknown
-                // topic's directory and keep it forever.
-                let delete = PendingDelete::retire_dir(&*self.shared.disk, from).unwrap_or_else(|error| {
-                    warn!(%error, dir = %from.display(), "cannot rename the directory of a deleted topic");
-                    PendingDelete::Dir(from.to_owned())
-                });
-                self.pending_deletes.push(delete);
+                self.deleted_dirs.push(entry.log.dir().to_owned());
             }
         }
     }
@@ -308,6 +302,7 @@ impl LogWriter {
             is_root_new: std::mem::take(&mut self.is_root_new),
             manifest: self.next_manifest(lsn),
             pending_deletes: std::mem::take(&mut self.pending_deletes),
+            deleted_dirs: std::mem::take(&mut self.deleted_dirs),
             ranges: self.partitions.values().map(range_of).collect(),
         }
     }

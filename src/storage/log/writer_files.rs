@@ -55,7 +55,7 @@ impl DirtyFile {
 
     /// Whether it is harmless if the file no longer exists under its name.
     ///
-    /// Deleting a topic renames its directories. Compaction or trimming may replace a segment once a checkpoint covers
+    /// A deleted topic's directories are removed first. Compaction or trimming may replace a segment once a checkpoint covers
     /// it. Such a segment is still dirty if it was marked again while that checkpoint was syncing it.
     fn may_be_removed(&self) -> bool {
         // An index can always be rebuilt.

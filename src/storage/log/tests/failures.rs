@@ -36,7 +36,7 @@ fn deleted_topic_directory_is_removed_even_if_the_rename_fails() {
         fixture.write(partition(number), 1);
     }
     fixture.sync();
-    fixture.disk.fail(Fault::Namespace, 2);
+    fixture.disk.fail(Fault::Namespace, 1);
     fixture.writer.delete_topic(topic(1));
     fixture.sync();
     let dirs: Vec<_> = fixture.disk.list(Path::new(ROOT)).unwrap().into_iter().filter(|entry| entry.is_dir).collect();

@@ -1,6 +1,7 @@
 //! Recovery: which data is kept, truncated or quarantined, and how many files are read.
 
 use super::*;
+use crate::storage::log::checkpoint::PendingDelete;
 
 /// Four closed segments of two batches each and an active segment, all covered by a checkpoint.
 fn checkpointed() -> Fixture {
@@ -184,7 +185,9 @@ fn unknown_directories_are_quarantined_and_deleted_ones_are_removed() {
     for number in 1..=4 {
         fixture.write(partition_in(number), 1);
     }
-    fixture.writer.delete_topic(topic(4));
+    // A checkpoint has renamed this directory, but not removed it.
+    let deleted = Path::new(ROOT).join(names::dir_name(partition_in(4)));
+    PendingDelete::retire_dir(&fixture.disk, &deleted).unwrap();
     fixture.disk.create_dir_all(&Path::new(ROOT).join("lost+found")).unwrap();
     for restart in 0..2 {
         let dir_status = |partition: TopicPartition| match partition {

@@ -219,11 +219,7 @@ fn deleted_topic_is_unreadable_immediately_and_removed_from_disk_at_the_checkpoi
         entries.into_iter().filter(|entry| entry.is_dir).map(|entry| entry.name).collect::<Vec<_>>()
     };
     let name = names::dir_name;
-    assert_eq!(
-        dirs(&fixture),
-        [name(partition(0)) + "-delete", name(partition(1)) + "-delete", name(other)],
-        "renamed immediately"
-    );
+    assert_eq!(dirs(&fixture), [partition(0), partition(1), other].map(name), "the writer does not wait for the disk");
     fixture.sync();
     assert_eq!(dirs(&fixture), [name(other)]);
     assert_eq!(fixture.read_all(other, 0), [0]);
