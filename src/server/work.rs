@@ -48,7 +48,7 @@ impl Outcome {
 }
 
 /// A request being handled. By the time this value exists, everything order-dependent has been submitted to the
-/// runtime.
+/// runtime, except for [`Work::Submitting`].
 ///
 /// A handler returns the `Work<T>` of its own API, so it cannot produce another API's response.
 pub(super) enum Work<T = Response> {
@@ -58,6 +58,8 @@ pub(super) enum Work<T = Response> {
     Submitted(Pending<Response>),
     /// An async handler, polled once this request is the connection's oldest.
     Running(Pin<Box<dyn Future<Output = Outcome> + Send>>),
+    /// An async handler that has more to submit. The connection completes it before it starts the next request.
+    Submitting(Pin<Box<dyn Future<Output = Outcome> + Send>>),
     /// The request turned out to be long work. It has had no effect, and must be started again off the worker.
     Long,
     /// The outcome has been taken.
@@ -68,6 +70,11 @@ impl<T: Into<Response> + 'static> Work<T> {
     /// Wraps an async handler.
     pub(super) fn running(work: impl Future<Output = Outcome<T>> + Send + 'static) -> Self {
         Self::Running(Box::pin(work.map(Outcome::erase)))
+    }
+
+    /// Wraps an async handler that has more to submit.
+    pub(super) fn submitting(work: impl Future<Output = Outcome<T>> + Send + 'static) -> Self {
+        Self::Submitting(Box::pin(work.map(Outcome::erase)))
     }
 
     /// Wraps an async handler that forwards a state machine's response. The response's type is not checked here,
@@ -87,6 +94,7 @@ impl<T: Into<Response> + 'static> Work<T> {
             Self::Done(outcome) => Work::Done(outcome.erase()),
             Self::Submitted(pending) => Work::Submitted(pending),
             Self::Running(work) => Work::Running(work),
+            Self::Submitting(work) => Work::Submitting(work),
             Self::Long => Work::Long,
             Self::Taken => Work::Taken,
         }
@@ -98,7 +106,7 @@ impl Work {
     pub(super) fn poll_outcome(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
         match self {
             Self::Submitted(pending) => Pin::new(pending).poll(context).map(outcome_of_reply),
-            Self::Running(work) => work.as_mut().poll(context),
+            Self::Running(work) | Self::Submitting(work) => work.as_mut().poll(context),
             Self::Long => Poll::Ready(Outcome::Close("a long request was not started again")),
             Self::Done(_) | Self::Taken => match std::mem::replace(self, Self::Taken) {
                 Self::Done(outcome) => Poll::Ready(outcome),

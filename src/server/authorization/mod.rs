@@ -57,7 +57,8 @@ pub(super) fn authorize(context: &Context, mut request: Request, serve: impl FnO
         return work;
     }
 
-    Work::running(async move {
+    let is_submitting = matches!(work, Work::Submitting(_));
+    let filtered = async move {
         let mut outcome = poll_fn(|task| work.poll_outcome(task)).await;
         match &mut outcome {
             Outcome::Response(response) | Outcome::LargeResponse(response, _) => {
@@ -74,7 +75,8 @@ pub(super) fn authorize(context: &Context, mut request: Request, serve: impl FnO
             _ => {}
         }
         outcome
-    })
+    };
+    if is_submitting { Work::submitting(filtered) } else { Work::running(filtered) }
 }
 
 const PRODUCE_DENIED: &str = "a Produce request with acks=0 was not authorized";

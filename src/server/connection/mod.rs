@@ -518,6 +518,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             }
             match self.submit(request, &decode, slot)? {
                 Work::Long => {}
+                Work::Submitting(work) => return Ok(Work::Done(work.await)),
                 work => return Ok(work),
             }
 

@@ -44,11 +44,11 @@ async fn is_long_produce(fixture: &mut Fixture, topic: &str, partitions: i32, ba
     let is_long = inputs.is_empty();
     drop(threads);
     let is_heartbeat = |input: &PendingInput| matches!(input.input(), Input::Coordinator(_));
-    while !inputs.iter().any(is_heartbeat) {
-        inputs.extend(fixture.inbox.next().await);
+    let mut order: Vec<bool> = inputs.drain(..).map(|input| is_heartbeat(&input)).collect();
+    while !order.contains(&true) {
+        order.extend(fixture.inbox.next().await.iter().map(is_heartbeat));
     }
-    assert_eq!(inputs.iter().position(is_heartbeat), usize::try_from(partitions).ok(), "the order of the inputs");
-    drop(inputs);
+    assert_eq!(order.len() - 1, usize::try_from(partitions).unwrap(), "the heartbeat is the last input");
     for _ in 0..2 {
         client.receive().await.unwrap();
     }
@@ -111,6 +111,32 @@ async fn produce_is_judged_by_its_recompression_records_and_batches() {
     ] {
         let is_long = is_long_produce(&mut fixture, topic, partitions, batch).await;
         assert_eq!(is_long, expected, "{partitions} batches of {} bytes to {topic}", batch.len());
+    }
+}
+
+#[tokio::test]
+async fn produce_to_many_new_partitions_is_submitted_in_steps_before_the_next_request() {
+    let mut fixture = Fixture::new();
+    let id = fixture.topic("t", 300, &[]);
+    let batch = zeros(Compression::None, 1, 1);
+    let data = (0..300).map(|index| message!(PartitionProduceData { index: index, records: Some(batch.clone()) }));
+    let topic = message!(TopicProduceData { name: "t".into(), partition_data: data.collect() });
+    let (mut client, _) = fixture.connect();
+    for steps in [&[128, 128, 44, 1][..], &[300 + 1]] {
+        client.submit(message!(ProduceRequest { acks: -1, topic_data: vec![topic.clone()] }), 9).await.unwrap();
+        client.submit(heartbeat(1), 0).await.unwrap();
+        let mut counts = Vec::new();
+        while counts.iter().sum::<usize>() <= 300 {
+            settle().await;
+            counts.push(fixture.inbox.drain().len());
+        }
+        assert_eq!(counts, steps);
+        let Response::Produce(response) = client.receive().await.unwrap() else { panic!() };
+        assert!(response.responses[0].partition_responses.iter().map(|partition| partition.index).eq(0..300));
+        client.receive().await.unwrap();
+        for index in 0..200 {
+            fixture.append(crate::server::testing::partition(id, index), &["a"]);
+        }
     }
 }
 

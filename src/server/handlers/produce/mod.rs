@@ -55,6 +55,10 @@ const IN_FRAME_BYTES: RangeInclusive<usize> = 8 * 1024..=2 * 1024 * 1024;
 /// be small because no memory pool counts it.
 const FRAME_SLACK_DIVISOR: usize = 32;
 
+/// The first batch of a partition creates its files, and all other writes wait for that. A request for more new
+/// partitions than this is submitted in steps of this size, so that other clients' writes get their turn.
+const NEW_LOGS_PER_STEP: usize = 128;
+
 /// The maximum number of invalid records that a response lists, over all its partitions.
 const RECORD_ERRORS_MAX: usize = 1_000;
 
@@ -126,12 +130,39 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     // Recompression can make the batches larger than the request, for which memory was reserved.
     let growth = validated_bytes.saturating_sub(bytes);
     let memory = if growth > 0 { Some(produce_pool(context).charge(growth).into()) } else { None };
-    let slot = slot.holding(memory);
 
     let transactional_id = TransactionalId::from(request.transactional_id.as_deref().unwrap_or_default());
     let version = context.version;
-    let pending = slot.call_all(validated.into_iter().map(|valid| append(valid, &transactional_id, version)));
-    Work::running(async move { plan.complete(&Pending::all(pending).await) })
+    let is_paced = has_many_new_logs(context, &validated);
+    let mut appends = validated.into_iter().map(move |valid| append(valid, &transactional_id, version));
+    if !is_paced {
+        let pending = slot.holding(memory).call_all(appends);
+        return Work::running(async move { plan.complete(&Pending::all(pending).await) });
+    }
+
+    let handle = context.handle().clone();
+    Work::submitting(async move {
+        let mut outcomes = Vec::with_capacity(appends.len());
+        let mut slot = Ok(slot);
+        loop {
+            let step = appends.by_ref().take(NEW_LOGS_PER_STEP);
+            match slot {
+                Ok(slot) => outcomes.extend(Pending::all(slot.holding(memory.clone()).call_all(step)).await),
+                Err(cause) => outcomes.extend(step.map(|_| Err(cause))),
+            }
+            if appends.len() == 0 {
+                return plan.complete(&outcomes);
+            }
+            slot = handle.reserve().await;
+        }
+    })
+}
+
+/// Whether so many partitions get their first batch that the request must be submitted in steps.
+fn has_many_new_logs(context: &Context, batches: &[ValidBatch]) -> bool {
+    let logs = context.handle().logs();
+    let is_new = |valid: &&ValidBatch| logs.get(valid.partition).is_none_or(|log| log.bounds().high_watermark.0 == 0);
+    batches.len() > NEW_LOGS_PER_STEP && batches.iter().filter(is_new).nth(NEW_LOGS_PER_STEP).is_some()
 }
 
 /// Whether a batch is compressed or goes to a topic with its own `compression.type`.
@@ -172,7 +203,7 @@ fn append(
     valid: ValidBatch,
     transactional_id: &TransactionalId,
     version: i16,
-) -> impl FnOnce(ReplyTo) -> Call<AppendReply> {
+) -> impl FnOnce(ReplyTo) -> Call<AppendReply> + use<> {
     let ValidBatch { partition, meta, batch } = valid;
     let txn_write = meta.is_transactional.then(|| TxnWrite {
         transactional_id: transactional_id.clone(),

@@ -211,7 +211,7 @@ impl Explainer<'_> {
         }
         waits.extend(session_wait(
             &self.soft.timers,
-            &self.config,
+            self.config,
             (self.group_id, self.group),
             member_id,
             self.env.now,
