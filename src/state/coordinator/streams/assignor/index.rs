@@ -234,6 +234,12 @@ impl<'a> GroupIndex<'a> {
         ranges.flat_map(|range| range.first..range.end()).map(TaskIdx::new)
     }
 
+    /// Returns the tasks of each stateful subtopology.
+    pub(super) fn stateful_subtopologies(&self) -> impl Iterator<Item = impl Iterator<Item = TaskIdx> + Clone> {
+        let ranges = self.subtopologies.iter().filter(|range| range.is_stateful);
+        ranges.map(|range| (range.first..range.end()).map(TaskIdx::new))
+    }
+
     /// Returns the task's partition as a fraction of its subtopology's partitions, in units of 2^-32. In that order, the
     /// tasks of each subtopology are evenly spaced.
     pub(super) fn relative_partition(&self, task: TaskIdx) -> u64 {

@@ -32,6 +32,8 @@ pub(super) struct Replica {
     pub(super) role: Option<Role>,
     pub(super) progress: Progress,
     pub(super) offset: i64,
+    /// The offset that members report without holding the replica, which they can only have from its files.
+    pub(super) offset_on_disk: Option<i64>,
     /// How much is lost by giving up the replica, up to [`Replica::WORTH_MAX`]. A process without a replica has 0.
     pub(super) worth: u8,
 }
@@ -74,11 +76,12 @@ impl Replica {
 pub(super) struct GroupState<'a> {
     pub(super) index: &'a GroupIndex<'a>,
     pub(super) settings: &'a AssignmentSettings,
+    /// Whether replicas may be assigned without a warm-up. They are then expected to lag, and stay in place if they do.
+    pub(super) tolerates_lag: bool,
     replicas: ByTask<Replica>,
 }
 
 impl<'a> GroupState<'a> {
-    /// If replicas may be assigned without a warm-up, they are expected to lag, and `tolerates_lag` keeps them in place.
     pub(super) fn new(index: &'a GroupIndex<'a>, settings: &'a AssignmentSettings, tolerates_lag: bool) -> Self {
         let mut collector = Collector {
             index,
@@ -96,7 +99,7 @@ impl<'a> GroupState<'a> {
                 collector.add_report(*member);
             }
         }
-        Self { index, settings, replicas: collector.finish() }
+        Self { index, settings, tolerates_lag, replicas: collector.finish() }
     }
 
     /// Returns the task's replicas, most valuable first.
@@ -190,6 +193,9 @@ impl Collector<'_> {
             let (acceptable_lag, lagging) = (self.acceptable_lag, self.lagging);
             let replica = self.replica(task, member);
             replica.offset = if replica.offset == PRESUMED_COMPLETE { offset } else { replica.offset.max(offset) };
+            if end_offset.is_none() && replica.member != Some(member) {
+                replica.offset_on_disk = replica.offset_on_disk.max(Some(offset));
+            }
             let is_current = replica.member.map_or(spec.target.is_none(), |holder| holder == member);
             match lag.filter(|_| is_current) {
                 Some(lag) if lag > acceptable_lag => replica.progress = lagging,
@@ -204,8 +210,15 @@ impl Collector<'_> {
         let process = self.index.process_of(member);
         if self.replicas.get(self.positions[task]).is_none_or(|(_, latest)| latest.process != process) {
             self.positions[task] = self.replicas.len();
-            let replica =
-                Replica { process, member: None, role: None, progress: Progress::Behind, offset: 0, worth: 0 };
+            let replica = Replica {
+                process,
+                member: None,
+                role: None,
+                progress: Progress::Behind,
+                offset: 0,
+                offset_on_disk: None,
+                worth: 0,
+            };
             self.replicas.push((task, replica));
         }
         &mut self.replicas.get_mut(self.positions[task]).expect("the replica exists or has just been added").1

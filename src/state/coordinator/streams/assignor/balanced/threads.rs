@@ -4,13 +4,14 @@
 //! stateful replicas. It is the goal that is balanced, so that a warm-up starts on the member that will run the task.
 //!
 //! A replica that changes members is closed and opened again. That is put off while its process still has replicas to
-//! give away, because their departure may restore the balance. A new member gets its share at once.
+//! give away, because their departure may restore the balance. In-memory state does not survive the change, so a
+//! replica changes members only if the reports show that its state is on disk. A new member gets its share at once.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::Placement;
-use super::state::{GroupState, Replica};
+use super::state::{GroupState, Progress, Replica};
 use super::step::Step;
 use crate::state::coordinator::streams::assignor::Assignment;
 use crate::state::coordinator::streams::assignor::index::{IndexVec, MemberIdx, ProcessIdx, TaskIdx};
@@ -22,7 +23,8 @@ type Loads = IndexVec<MemberIdx, usize>;
 pub(super) fn distribute(state: &GroupState<'_>, goal: &Placement, step: &Step) -> Assignment {
     let index = state.index;
     let assigned = index.members.map(|_| Vec::new());
-    let mut distributor = Distributor { state, step, is_frozen: frozen_processes(state, goal, step), assigned };
+    let (freedom, is_in_memory) = (freedom_of_processes(state, goal, step), in_memory_tasks(state));
+    let mut distributor = Distributor { state, step, freedom, is_in_memory, assigned };
     let mut loads = index.members.map(|_| 0);
     distributor.add_evenly(index.tasks(true).flat_map(|task| with_task(task, goal[task].iter().take(1))), &mut loads);
     let stateless = index.tasks(false).flat_map(|task| with_task(task, goal[task].iter()));
@@ -43,20 +45,56 @@ pub(super) fn distribute(state: &GroupState<'_>, goal: &Placement, step: &Step) 
     distributor.into_assignment()
 }
 
-/// Returns the processes whose replicas stay on their members.
-fn frozen_processes(state: &GroupState<'_>, goal: &Placement, step: &Step) -> IndexVec<ProcessIdx, bool> {
+/// Which replicas of a process may change members.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Freedom {
+    None,
+    OnDisk,
+    All,
+}
+
+fn freedom_of_processes(state: &GroupState<'_>, goal: &Placement, step: &Step) -> IndexVec<ProcessIdx, Freedom> {
     let index = state.index;
-    let mut is_frozen = index.processes.map(|_| false);
+    let at_rest =
+        |process| if state.tolerates_lag || index.is_silent(process) { Freedom::All } else { Freedom::OnDisk };
+    let mut freedom = IndexVec::new(index.processes.iter().map(|(process, _)| at_rest(process)).collect());
     for task in index.tasks(true) {
         for (position, process) in step.placement[task].iter().enumerate() {
             let stays = if position == 0 { goal[task].first() == Some(process) } else { goal[task].contains(process) };
-            is_frozen[*process] |= !stays;
+            if !stays {
+                freedom[*process] = Freedom::None;
+            }
         }
     }
     for member in index.members.items().iter().filter(|member| member.spec.target.is_none()) {
-        is_frozen[member.process] = false;
+        freedom[member.process] = Freedom::All;
     }
-    is_frozen
+    freedom
+}
+
+/// Returns the tasks that may have state in memory only. All tasks of a subtopology have the same stores.
+///
+/// A member reports the files of its whole process, but only its own in-memory stores. So a subtopology has files if a
+/// member reports a task that it does not hold. They are only a part of the state if they lag behind every standby.
+fn in_memory_tasks(state: &GroupState<'_>) -> IndexVec<TaskIdx, bool> {
+    let is_comparable = |replica: &&Replica| {
+        let is_standby = replica.role == Some(Role::Standby) && replica.progress == Progress::CaughtUp;
+        is_standby && state.thread_count(replica.process) > 1
+    };
+    let is_whole_on_disk = |replica: &Replica| {
+        replica.offset - replica.offset_on_disk.unwrap_or(0) <= state.settings.acceptable_recovery_lag
+    };
+    let mut is_in_memory = state.index.per_task(|| false);
+    for tasks in state.index.stateful_subtopologies() {
+        let mut replicas = tasks.clone().flat_map(|task| state.replicas(task));
+        let mut standbys = replicas.clone().filter(is_comparable).peekable();
+        let has_files = replicas.any(|replica| replica.offset_on_disk.is_some());
+        let is_on_disk = has_files && (standbys.peek().is_none() || standbys.any(is_whole_on_disk));
+        for task in tasks {
+            is_in_memory[task] = !is_on_disk;
+        }
+    }
+    is_in_memory
 }
 
 fn with_task<'a>(
@@ -69,7 +107,8 @@ fn with_task<'a>(
 struct Distributor<'a> {
     state: &'a GroupState<'a>,
     step: &'a Step,
-    is_frozen: IndexVec<ProcessIdx, bool>,
+    freedom: IndexVec<ProcessIdx, Freedom>,
+    is_in_memory: IndexVec<TaskIdx, bool>,
     assigned: IndexVec<MemberIdx, Vec<(Role, TaskIdx)>>,
 }
 
@@ -78,7 +117,19 @@ impl Distributor<'_> {
     fn add_evenly(&mut self, replicas: impl Iterator<Item = (TaskIdx, ProcessIdx)>, loads: &mut Loads) {
         let mut by_process = self.state.index.processes.map(|_| Vec::new());
         for (task, process) in replicas {
-            by_process[process].push((task, self.state.replica(task, process)));
+            let replica = self.state.replica(task, process);
+            let may_change_members = match self.freedom[process] {
+                Freedom::None => false,
+                Freedom::OnDisk => !self.is_in_memory[task],
+                Freedom::All => true,
+            };
+            match replica.and_then(|replica| replica.member).filter(|_| !may_change_members) {
+                Some(holder) => {
+                    loads[holder] += 1;
+                    self.assign(task, holder);
+                }
+                None => by_process[process].push((task, replica)),
+            }
         }
         for (process, _) in self.state.index.processes.iter() {
             let tasks = &mut by_process[process];
@@ -91,9 +142,9 @@ impl Distributor<'_> {
     fn add_to_process(&mut self, process: ProcessIdx, tasks: &[(TaskIdx, Option<&Replica>)], loads: &mut Loads) {
         let members = &self.state.index.processes[process];
         let total = tasks.len() + members.iter().map(|member| loads[*member]).sum::<usize>();
-        // No member of a frozen process reaches this quota.
-        let quota = if self.is_frozen[process] { total } else { total / members.len() };
-        let mut extras_left = total % members.len() - members.iter().filter(|member| loads[**member] > quota).count();
+        let quota = total / members.len();
+        let above_quota_count = members.iter().filter(|member| loads[**member] > quota).count();
+        let mut extras_left = (total % members.len()).saturating_sub(above_quota_count);
         let mut homeless = Vec::new();
         for (task, replica) in tasks {
             let holder = replica.and_then(|replica| replica.member);

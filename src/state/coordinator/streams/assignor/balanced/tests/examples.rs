@@ -70,6 +70,23 @@ fn task_moves_within_a_process_without_warm_up() {
 }
 
 #[test]
+fn failover_changes_threads_only_if_the_state_is_on_disk() {
+    // B reports nothing of an in-memory store, and only the persistent part of a task that has both kinds.
+    for (report, active_count) in [("", 2), ("offset 0_0=40 0_1=40", 2), ("offset 0_0=95 0_1=40", 1)] {
+        let mut group = group(&format!(
+            "subtopology 0 of 2 stateful
+             subtopology 1 of 1 stateless
+             member A on p1 standby 0_0 0_1 offset 0_0=100/100 0_1=100/100
+             member B on p1 active 1_0 {report}"
+        ));
+        group.0.settings.num_warmup_replicas = 2;
+        group.0.settings.acceptable_recovery_lag = 10;
+        let assignment = group.assign(&BuiltIn::HighlyAvailable);
+        assert_eq!(assignment["A"].active.iter().filter(|(id, _)| &***id == "0").count(), active_count, "{report}");
+    }
+}
+
+#[test]
 fn unowned_task_goes_to_the_process_with_its_local_state() {
     check(
         "subtopology 0 of 2 stateful

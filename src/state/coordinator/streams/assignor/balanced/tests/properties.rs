@@ -267,6 +267,32 @@ proptest! {
     }
 
     #[test]
+    fn in_memory_state_changes_threads_only_for_a_new_thread(
+        scenario in scenarios(8, 14).prop_map(Scenario::with_warmups),
+        dice in prop::collection::vec(0..6_i64, 97),
+    ) {
+        let mut run = Run::new(&scenario);
+        run.world.is_in_memory = true;
+        let mut dice = dice.into_iter().cycle();
+        for change in &scenario.changes {
+            run.change(change);
+            for _ in 0..8 {
+                let new_members = run.group().members.values().filter(|spec| spec.target.is_none());
+                let grown: Vec<ProcessId> = new_members.map(|spec| spec.process_id.clone()).collect();
+                let before = run.world.holders();
+                run.world.report(|| false);
+                let (assignment, _) = run.world.plan();
+                run.world.apply(&assignment);
+                for (replica, holder) in run.world.holders().iter().filter(|((process, _), _)| !grown.contains(process)) {
+                    prop_assert_eq!(before.get(replica).unwrap_or(holder), holder, "{:?}", replica);
+                }
+                run.world.restore(|| 20 * dice.next().unwrap());
+            }
+        }
+        run.world.settle();
+    }
+
+    #[test]
     fn assignment_comes_to_rest_while_no_replica_makes_progress(scenario in scenarios(24, 30).prop_map(Scenario::in_steps), is_mixed in prop::bool::weighted(0.2)) {
         let mut run = Run::new(&Scenario { silent_count: if is_mixed { 2 } else { scenario.silent_count }, ..scenario.clone() });
         // Processes that cannot warm up get their replicas at once, and the goal adapts to each.

@@ -7,7 +7,7 @@ use crate::state::coordinator::streams::assignor::testing::{Group, format_assign
 use crate::state::coordinator::streams::assignor::validate::validate;
 use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn, MemberSpec, PendingMoves, TaskOffsets};
 use crate::state::coordinator::streams::tasks::TaskSet;
-use crate::types::ProcessId;
+use crate::types::{MemberId, ProcessId};
 
 /// The end offset of every changelog.
 const END: i64 = 100;
@@ -18,6 +18,8 @@ pub(super) struct World {
     pub(super) group: Group,
     pub(super) assignor: BuiltIn,
     disks: BTreeMap<ProcessId, TaskOffsets>,
+    /// Whether state is lost when its member gives it up. `disks` then stands for the members' memory.
+    pub(super) is_in_memory: bool,
     /// The replicas that were started without state on disk.
     pub(super) cold_starts: Vec<(ProcessId, Task)>,
 }
@@ -32,7 +34,7 @@ fn held_tasks(spec: &MemberSpec) -> impl Iterator<Item = Task> {
 
 impl World {
     pub(super) fn new(group: Group, assignor: BuiltIn) -> Self {
-        Self { group, assignor, disks: BTreeMap::new(), cold_starts: Vec::new() }
+        Self { group, assignor, disks: BTreeMap::new(), is_in_memory: false, cold_starts: Vec::new() }
     }
 
     pub(super) fn is_caught_up(&self, process: &ProcessId, task: &Task) -> bool {
@@ -66,7 +68,9 @@ impl World {
             let end_offsets = followed.map(|task| (task, END)).collect();
             spec.task_offsets = disk
                 .iter()
-                .filter(|(task, _)| !is_running(task))
+                .filter(|(task, _)| {
+                    !is_running(task) && (!self.is_in_memory || held_tasks(spec).any(|held| held == **task))
+                })
                 .map(|(task, offset)| (task.clone(), *offset))
                 .collect();
             spec.task_end_offsets = end_offsets;
@@ -79,7 +83,17 @@ impl World {
     }
 
     pub(super) fn apply(&mut self, assignment: &Assignment) {
+        let before = self.holders();
         self.group.apply(assignment);
+        if self.is_in_memory {
+            let after = self.holders();
+            for (process, disk) in &mut self.disks {
+                disk.retain(|task, _| {
+                    let replica = (process.clone(), task.clone());
+                    before.get(&replica).is_some_and(|holder| after.get(&replica) == Some(holder))
+                });
+            }
+        }
         let held = self.held();
         for (process, disk) in &mut self.disks {
             for (_, offset) in disk.iter_mut().filter(|(task, _)| !held.contains(&(process.clone(), (*task).clone()))) {
@@ -123,9 +137,18 @@ impl World {
 
     /// The stateful tasks that members hold in any role.
     fn held(&self) -> BTreeSet<(ProcessId, Task)> {
+        self.holders().into_keys().collect()
+    }
+
+    /// The member that holds each replica of a stateful task.
+    pub(super) fn holders(&self) -> BTreeMap<(ProcessId, Task), MemberId> {
         let group = &self.group.0;
-        let of_member =
-            |spec: &MemberSpec| held_tasks(spec).map(|task| (spec.process_id.clone(), task)).collect::<Vec<_>>();
-        group.members.values().flat_map(of_member).filter(|(_, (id, _))| group.subtopologies[id].is_stateful).collect()
+        let mut holders = BTreeMap::new();
+        for (member, spec) in &group.members {
+            for task in held_tasks(spec).filter(|(id, _)| group.subtopologies[id].is_stateful) {
+                holders.insert((spec.process_id.clone(), task), member.clone());
+            }
+        }
+        holders
     }
 }
