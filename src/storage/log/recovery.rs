@@ -214,19 +214,8 @@ impl RecoveryPlan {
         let disk = &options.disk;
         let dir = &options.dir;
         disk.create_dir_all(dir).map_err(LogError::io("create", dir))?;
-        let mut pending_deletes = self.pending_deletes;
         for name in self.quarantine {
             quarantine(&**disk, dir, &name)?;
-        }
-
-        for partition in self.delete {
-            let from = dir.join(dir_name(partition));
-            let delete = match PendingDelete::retire_dir(&**disk, &from) {
-                // overlayfs cannot rename a directory that is part of a container image layer.
-                Err(error) if error.kind() == ErrorKind::CrossesDevices => PendingDelete::Dir(from),
-                retired => retired.map_err(LogError::io("rename", &from))?,
-            };
-            pending_deletes.push(delete);
         }
 
         // Give the writer most of the file handles, so that it rarely has to close a dirty file. Readers need fewer,
@@ -247,8 +236,8 @@ impl RecoveryPlan {
             // them without a sync, and a power loss could still undo that.
             is_root_dirty: true,
             is_root_new: true,
-            pending_deletes,
-            deleted_dirs: Vec::new(),
+            pending_deletes: self.pending_deletes,
+            deleted_dirs: self.delete.into_iter().map(|partition| dir.join(dir_name(partition))).collect(),
             buffered: BTreeSet::new(),
             buffered_bytes: 0,
             small_rolls: 0,
