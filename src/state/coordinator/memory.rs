@@ -22,8 +22,9 @@ const VALUE_FACTOR: usize = 8;
 /// The factor for a member's target assignment. It covers the current assignment and the index of owners too, because those
 /// grow later and cannot be rejected.
 const TARGET_FACTOR: usize = 40;
-/// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition.
-const SHARE_PARTITIONS_FACTOR: usize = 64;
+/// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition, with the few
+/// records in flight that it may always have.
+const SHARE_PARTITIONS_FACTOR: usize = 256;
 /// The memory of a member's target assignment with about 40 partitions or tasks.
 const SMALL_ASSIGNMENT_BYTES_MAX: usize = 8 * 1024;
 

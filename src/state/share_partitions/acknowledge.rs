@@ -52,7 +52,7 @@ pub(super) struct Acknowledger<'a> {
 
 impl<'a> Acknowledger<'a> {
     pub(super) fn new(hard: &SharePartitions, soft: &'a mut Soft, session: &'a SessionId, env: &Env) -> Self {
-        let (config, room) = (group_config(env, &session.group), Room::new(hard, soft, env));
+        let (config, room) = (group_config(env, &session.group), Room::of(&session.group, hard, soft, env));
         Self { soft, session, config, now: env.now, allowance: env.limits.decision(), room }
     }
 
@@ -97,11 +97,9 @@ impl<'a> Acknowledger<'a> {
             }
         }
 
-        // A renewal splits locks, and each lock expires as a run of its own.
-        let lock_count =
-            if renewed.is_empty() { 0 } else { self.soft.locks(group, partition).all().len() + renewed.len() };
-        let run_count = stored.with_changes(&changes).runs.len() + lock_count;
-        if !self.room.try_add_runs(stored.runs.len(), run_count) {
+        // A renewal can split a lock, and each part expires as a run of its own.
+        let added_runs = stored.with_changes(&changes).runs.len().saturating_sub(stored.runs.len()) + renewed.len();
+        if !self.room.try_take_runs(added_runs, self.soft.locks(group, partition)) {
             let reason = "The broker is short of memory for records in flight. Acknowledge records in order, or delete \
                           unused share groups.";
             return Err(AcknowledgeError::new(ErrorCode::PolicyViolation, reason));

@@ -90,7 +90,7 @@ impl SharePartitions {
         let mut available = Vec::new();
         let mut remaining = max_records;
         let mut is_at_lock_limit = false;
-        let room = Room::new(self, soft, env);
+        let room = Room::of(group, self, soft, env);
         for (partition, readable) in logs {
             let Some(stored) = self.stored(group, *partition).map(|stored| &stored.value) else { continue };
             if stored.start_offset == NO_START_OFFSET {
@@ -106,9 +106,10 @@ impl SharePartitions {
             }
 
             let view = PartitionView { stored, locks: soft.locks(group, *partition), config: &config };
-            let has_room = room.locks_max(view.locks.all().len()) > 0;
-            is_at_lock_limit |= !has_room || view.in_flight_end() < readable.end;
-            let offsets = if has_room { view.available(readable.clone(), &mut remaining) } else { Vec::new() };
+            let records_max = room.records_max(view.locks);
+            is_at_lock_limit |= records_max == 0 || view.in_flight_end() < readable.end;
+            let offsets = view.available(readable.clone(), remaining.min(records_max));
+            remaining -= offsets.iter().map(count).sum::<i64>();
             if !offsets.is_empty() {
                 available.push((*partition, Available::Offsets(offsets)));
             }
@@ -149,7 +150,7 @@ impl SharePartitions {
         let mut decision = Decision { required_lsn: self.reset_lsn, ..Decision::empty() };
         let initial_max_records = limits.max_records;
         let mut allowance = env.limits.decision();
-        let mut room = Room::new(self, soft, env);
+        let mut room = Room::of(group, self, soft, env);
         let mut per_partition = Vec::with_capacity(batches.len());
         for (partition, partition_batches) in batches {
             let started = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START_OFFSET);
@@ -158,8 +159,8 @@ impl SharePartitions {
                 continue;
             };
             let view = PartitionView { stored: &stored.value, locks: soft.locks(group, *partition), config: &config };
-            let ranges_max = room.locks_max(view.locks.all().len());
-            let Selection { mut acquired, skipped, .. } = view.select(partition_batches, limits, ranges_max);
+            let Selection { mut acquired, skipped, .. } =
+                view.select(partition_batches, limits, room.records_max(view.locks));
 
             // A record on its last delivery attempt must be the only record in the response, across all partitions.
             let last_delivery = config.share_delivery_count_limit.max(UNTHROTTLED_DELIVERIES + 1);
@@ -176,13 +177,13 @@ impl SharePartitions {
             for AcquiredRecords { offsets, delivery_count } in &acquired {
                 new_locks.push(Lock { offsets: offsets.clone(), member: session.member.clone(), expires_at });
                 limits.max_records -= count(offsets);
+                room.take_records(count(offsets));
                 soft.meters.delivered += count(offsets);
                 if *delivery_count > 1 {
                     soft.meters.redelivered += count(offsets);
                     decision.required_lsn = decision.required_lsn.max(stored.lsn);
                 }
             }
-            room.add_locks(new_locks.len());
             soft.change_locks(group, *partition, |locks| locks.acquire(new_locks));
             if let Some(record) = soft.transition(group, *partition, &stored.value, &skipped) {
                 allowance.spend(record.stored_bytes());
@@ -215,19 +216,18 @@ impl PartitionView<'_> {
         })
     }
 
-    /// Returns the lowest offsets that a fetch could acquire, up to `remaining` offsets. Subtracts their number from
-    /// `remaining`.
-    fn available(&self, readable: Range<i64>, remaining: &mut i64) -> Vec<Range<i64>> {
+    /// Returns the lowest offsets that a fetch could acquire, up to `remaining` offsets.
+    fn available(&self, readable: Range<i64>, mut remaining: i64) -> Vec<Range<i64>> {
         let mut available = Vec::new();
         for UnlockedRange { mut offsets, delivery_count, .. } in self.unlocked(readable) {
-            if *remaining <= 0 {
+            if remaining <= 0 {
                 break;
             }
-            offsets.end = offsets.end.min(offsets.start.saturating_add(*remaining));
+            offsets.end = offsets.end.min(offsets.start.saturating_add(remaining));
             if delivery_count == 0 {
                 offsets.end = offsets.end.min(self.in_flight_end());
             }
-            *remaining -= count(&offsets);
+            remaining -= count(&offsets);
             if !offsets.is_empty() {
                 available.push(offsets);
             }
@@ -236,9 +236,14 @@ impl PartitionView<'_> {
     }
 
     /// Selects the records to acquire from these batches.
-    fn select(&self, batches: &[FetchedBatch], limits: AcquireLimits, ranges_max: usize) -> Selection {
-        let mut selection =
-            Selection { limits, ranges_max, remaining: limits.max_records, acquired: Vec::new(), skipped: Vec::new() };
+    fn select(&self, batches: &[FetchedBatch], limits: AcquireLimits, room: i64) -> Selection {
+        let mut selection = Selection {
+            limits,
+            room,
+            remaining: limits.max_records.min(room),
+            acquired: Vec::new(),
+            skipped: Vec::new(),
+        };
         let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return selection };
         for unlocked in self.unlocked(first.offsets.start..last.offsets.end) {
             let throttle_limit = self.throttle_limit(&unlocked);
@@ -284,8 +289,8 @@ impl PartitionView<'_> {
 /// The records selected so far in one partition.
 struct Selection {
     limits: AcquireLimits,
-    /// The most ranges that the fetch may acquire.
-    ranges_max: usize,
+    /// How many more records there is room for. Unlike `remaining`, this always applies within a batch.
+    room: i64,
     /// How many more records the fetch may acquire.
     remaining: i64,
     acquired: Vec<AcquiredRecords>,
@@ -315,7 +320,8 @@ impl Selection {
             } else {
                 window_end.saturating_add(OVERSHOOT_MAX)
             };
-            offsets.end = offsets.end.min(end_max);
+            offsets.end = offsets.end.min(end_max).min(offsets.start.saturating_add(self.room));
+            self.room -= count(&offsets);
             self.remaining -= count(&offsets);
 
             let is_rest_of_batch = is_strict && offsets.start > batch.offsets.start;
@@ -326,10 +332,8 @@ impl Selection {
                 && (ignores_batch_size || count(&last.offsets) < batch_size)
             {
                 last.offsets.end = offsets.end;
-            } else if self.acquired.len() < self.ranges_max {
-                self.acquired.push(AcquiredRecords { offsets, delivery_count });
             } else {
-                self.remaining = 0;
+                self.acquired.push(AcquiredRecords { offsets, delivery_count });
             }
             can_extend = !is_rest_of_batch;
         }

@@ -7,7 +7,7 @@ use super::sessions::{Session, SessionId};
 use super::window::{SharePartitionValue, StateRange};
 use super::{Record, Reply, partitions_of};
 use crate::state::{Evictable, ReplyTo, Timers};
-use crate::types::{GroupId, TopicPartition};
+use crate::types::{GroupId, TimestampMs, TopicPartition};
 
 /// In-memory state that is lost on restart.
 #[derive(Debug, Default)]
@@ -18,6 +18,8 @@ pub(crate) struct Soft {
     locks: BTreeMap<GroupId, BTreeMap<TopicPartition, Locks>>,
     /// The number of locks in all share partitions.
     pub(super) lock_count: usize,
+    /// The earliest time at which a lack of [room](super::room) is logged again.
+    pub(super) next_room_warning: TimestampMs,
     /// The earliest lock expiry of each share partition.
     pub(super) timers: Timers<(GroupId, TopicPartition)>,
     /// The parked request of the dead-letter writer.
@@ -61,6 +63,10 @@ impl Soft {
     pub(super) fn locks(&self, group: &str, partition: TopicPartition) -> &Locks {
         static NONE: Locks = Locks::empty();
         self.locks.get(group).and_then(|partitions| partitions.get(&partition)).unwrap_or(&NONE)
+    }
+
+    pub(super) fn lock_count_of(&self, group: &str) -> usize {
+        self.locks.get(group).into_iter().flatten().map(|(_, locks)| locks.all().len()).sum()
     }
 
     pub(super) fn locked_partitions(&self, group: &str) -> Vec<TopicPartition> {

@@ -261,21 +261,40 @@ fn dead_letters_survive_a_restart_and_complete_exactly_once() {
 }
 
 #[test]
-fn without_room_a_partition_gets_a_few_locks_and_runs_and_still_progresses() {
+fn without_room_a_partition_gets_a_few_records_that_can_be_acknowledged_in_any_order() {
     let mut queue = Queue::new(10, 10, &[]);
-    // Other partitions have taken all the room.
-    queue.hard.run_count = usize::MAX / 2;
-    assert_eq!(queue.fetch('a', 500), "0..10 x1, 10..20 x1, 20..30 x1, 30..40 x1");
+    assert_eq!(queue.fetch('a', 20), "0..10 x1, 10..20 x1");
+    // Other groups take all the room.
+    queue.hard.run_count = usize::MAX / 4;
     assert_eq!((queue.find_available('b', WAITER), queue.fetch('b', 500).as_str()), (None, ""));
-
     for kind in [Accept, Release, Renew] {
-        let every_other: Vec<_> = (0..20).map(|index| (2 * index + 1..2 * index + 2, kind)).collect();
-        assert_eq!(queue.acknowledge('a', &every_other), Err(ErrorCode::PolicyViolation));
+        assert_eq!(queue.acknowledge('a', &[(5..6, kind)]), Err(ErrorCode::PolicyViolation));
     }
-    assert_eq!(*queue.soft.meters(), Meters { in_flight: 40, delivered: 40, ..Meters::default() });
+    assert_eq!(*queue.soft.meters(), Meters { in_flight: 20, delivered: 20, ..Meters::default() });
+    assert_eq!(queue.acknowledge('a', &[(0..20, Accept)]), Ok(()));
 
-    assert_eq!(queue.acknowledge('a', &[(0..5, Accept), (5..6, Release), (6..40, Accept)]), Ok(()));
-    assert_eq!((queue.fetch('b', 11).as_str(), queue.woken), ("5..6 x2, 40..50 x1", 1));
+    assert_eq!((queue.fetch('b', 500).as_str(), queue.woken), ("20..24 x1", 1));
+    assert_eq!(
+        queue.acknowledge('b', &[(20..21, Renew), (21..22, Accept), (22..23, Release), (23..24, Accept)]),
+        Ok(())
+    );
+    assert_eq!(queue.fetch('b', 500), "22..23 x2, 24..26 x1");
+}
+
+#[test]
+fn one_group_leaves_half_of_the_room_to_the_others() {
+    let mut queue = Queue::new(1, 2_000, &[]);
+    // The limit is 400 runs.
+    queue.env.limits.soft_bytes = 200 * 64;
+    assert_eq!(queue.fetch('a', 500), "0..100 x1");
+    let runs = (1..=200).map(|end_offset| Run { end_offset, state: RecordState::Available(1) }).collect();
+    let value = SharePartitionValue { start_offset: 0, runs };
+    queue.reset(Record::SharePartition { group: "g".into(), partition: P0, value });
+    let mut records_max = |group: &str| {
+        let room = room::Room::of(&group.into(), &queue.hard, &mut queue.soft, &queue.env);
+        room.records_max(&locks::Locks::empty())
+    };
+    assert_eq!([records_max("g"), records_max("other")], [4, 50]);
 }
 
 /// The state of one record in a reference model that does not use ranges.
