@@ -18,6 +18,10 @@ const IDLE_INTERVALS: i64 = 2;
 /// The longest wait, in task offset intervals. A replica that follows another, busy changelog is never idle.
 const WAIT_INTERVALS_MAX: i64 = 10;
 
+/// A promoted replica's lag is ignored for this many task offset intervals. While the client reopens its stores, it can
+/// report the offsets of only some. Believing that would move the task back and forth.
+const PROMOTION_INTERVALS: i64 = 2;
+
 /// The end offset that stands for an unknown one.
 const UNKNOWN_END: i64 = i64::MAX;
 
@@ -53,6 +57,8 @@ pub(in crate::state::coordinator::streams) struct Restores {
     /// The offset and the end offset of each task for which the assignor must not take the reported ones.
     pub(in crate::state::coordinator::streams) corrections: BTreeMap<Task, (i64, i64)>,
     unknown_lags: BTreeMap<Task, UnknownLag>,
+    /// The active tasks that have recently been replicas with a known, acceptable lag, and when each was promoted.
+    promotions: BTreeMap<Task, TimestampMs>,
 }
 
 /// The progress of a standby or warm-up task whose lag is unknown.
@@ -72,12 +78,17 @@ impl Restores {
         now: TimestampMs,
     ) -> Self {
         let is_too_high = |lag: i64| lag > config.streams_acceptable_recovery_lag;
-        let mut next = Self::default();
+        let mut next = Self { promotions: self.recent_promotions(seen.target, config, now), ..Self::default() };
         // A client pauses its replicas while it restores an active task, so standing still means nothing then.
         let mut is_paused = false;
         for task in seen.end_offsets.keys().filter(|(id, partition)| seen.assigned.active.contains(id, *partition)) {
             is_paused = true;
-            if seen.reported_lag(task).is_some_and(is_too_high) {
+            if !seen.reported_lag(task).is_some_and(is_too_high) {
+                continue;
+            }
+            if next.promotions.contains_key(task) {
+                next.corrections.insert(task.clone(), (0, UNKNOWN_END));
+            } else {
                 next.behind.insert(&task.0, task.1);
             }
         }
@@ -113,6 +124,16 @@ impl Restores {
             }
         }
         next
+    }
+
+    fn recent_promotions(&self, target: &Tasks, config: &GroupConfig, now: TimestampMs) -> BTreeMap<Task, TimestampMs> {
+        let recent_ms = PROMOTION_INTERVALS * i64::from(config.streams_task_offset_interval_ms);
+        let mut promotions = self.promotions.clone();
+        let promoted = self.caught_up.iter().filter(|(id, partition)| target.active.contains(id, *partition));
+        let promoted = promoted.map(|(id, partition)| (SubtopologyId::clone(id), partition));
+        promotions.extend(promoted.filter(|task| !self.is_timed(task)).map(|task| (task, now)));
+        promotions.retain(|(id, partition), at| now < at.plus_ms(recent_ms) && target.active.contains(id, *partition));
+        promotions
     }
 
     /// Whether the assignor has learned something since `before`. That a warm-up lags is what it assumes anyway, and that

@@ -135,6 +135,26 @@ fn lagging_standby_that_became_active_before_the_others_reported_hands_the_task_
 }
 
 #[test]
+fn promoted_task_moves_back_only_if_its_lag_stays_too_high() {
+    let mut script = start(2, &["streams.num.standby.replicas=1", "streams.task.offset.interval.ms=15000"]);
+    heartbeat(&mut script, "B", &["offsets=0:0:100;0:1:100", "ends=0:0:100;0:1:100"]);
+    let target = script.streams_group().target_of("B").unwrap();
+    let moved = target.active.iter().next().unwrap().1;
+    let kept = 1 - moved;
+    heartbeat(&mut script, "A", &[]);
+    heartbeat(&mut script, "A", &[&format!("own=0:{kept}")]);
+    heartbeat(&mut script, "B", &[]);
+    assert!(script.streams_group().current["B"].assigned.active.contains("0", moved));
+
+    for runs_on_b in [true, true, false] {
+        heartbeat(&mut script, "A", &[&format!("offsets=0:{moved}:100"), &format!("ends=0:{moved}:100")]);
+        heartbeat(&mut script, "B", &[&format!("offsets=0:{moved}:50;0:{kept}:100")]);
+        assert_eq!(script.streams_group().target_of("B").unwrap().active.contains("0", moved), runs_on_b);
+        script.command("wait 20000");
+    }
+}
+
+#[test]
 fn task_does_not_move_to_a_member_that_has_missed_heartbeats_until_it_is_back() {
     let mut script = start(2, &["streams.assignment.interval.ms=1000"]);
     run(&mut script, "wait 1000; H A 2; H B 2");
