@@ -316,6 +316,11 @@ impl Batcher {
         &self.engine
     }
 
+    #[cfg(test)]
+    pub(crate) fn backlog_len(&self) -> usize {
+        self.backlog.len()
+    }
+
     fn fire_timers(&mut self, batch: &mut CommitBatch) {
         for _ in 0..BATCH_TIMERS_MAX {
             let Some(input) = self.engine.pop_due() else { break };

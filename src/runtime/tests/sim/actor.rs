@@ -60,6 +60,8 @@ pub(super) struct SimContext {
     pub(super) rng: Rng,
     /// The broker's most recently published metadata.
     pub(super) image: Arc<MetadataImage>,
+    /// The number of requests that wait for the broker's sequencer.
+    pub(super) queued_count: usize,
     pub(super) oracle: Oracle,
     pub(super) coverage: Coverage,
     pub(super) session_timeout_ms: i64,

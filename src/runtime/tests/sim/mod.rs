@@ -115,6 +115,7 @@ fn world(seed: u64, verbose: bool) -> World {
         now: START_MS,
         rng,
         image: Arc::default(),
+        queued_count: 0,
         oracle: Oracle::default(),
         coverage: Coverage::default(),
         session_timeout_ms: i64::from(session_timeout_ms),

@@ -12,6 +12,9 @@ use crate::state::{Limits, ReplyTo};
 use crate::types::ErrorCode;
 
 const PARTITIONS: i32 = 40;
+/// The neighbor does not send while this many requests are queued. This models the network layer, which stops reading
+/// large requests when their memory is used up. The queue would otherwise grow without bound on a slow disk.
+const QUEUED_MAX: usize = 16;
 
 pub(super) struct Neighbor {
     name_bytes: usize,
@@ -43,6 +46,9 @@ impl Actor for Neighbor {
         // The next request does not wait for this one's response.
         let pause_ms_max = if ctx.is_one_in(3) { 5 } else { 400 };
         self.next_at = ctx.now + ctx.random_between(0, pause_ms_max);
+        if ctx.queued_count >= QUEUED_MAX {
+            return None;
+        }
 
         let kind = ctx.rng.below(24);
         let name = "n".repeat(self.name_bytes - 3);

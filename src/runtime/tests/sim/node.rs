@@ -92,7 +92,7 @@ pub(super) struct Node {
 struct InFlightRequest {
     id: RequestId,
     member_id: Option<Rc<str>>,
-    /// When the request was taken into a commit batch.
+    /// When the request was decided.
     taken_at: Option<i64>,
     /// The deadline for the reply.
     deadline: i64,
@@ -392,6 +392,11 @@ impl Node {
         self.in_flight.iter_mut().for_each(|request| request.deadline += ms);
     }
 
+    /// The number of requests that wait to be decided.
+    pub(super) fn queued_count(&self) -> usize {
+        self.inbox.len() + self.batcher.backlog_len()
+    }
+
     pub(super) fn has_replied_to_all(&self) -> bool {
         self.in_flight.is_empty()
     }
@@ -469,7 +474,8 @@ impl Node {
         let batch = self.batcher.next_batch(&self.clock, self.inbox.drain(..), checkpointed);
         self.record_expirations(expired);
         self.entries.extend_from_slice(&batch.entries);
-        for request in &mut self.in_flight {
+        // The requests in the backlog are the most recent ones.
+        for request in self.in_flight.iter_mut().rev().skip(self.batcher.backlog_len()) {
             request.taken_at.get_or_insert(self.now);
         }
         for task in self.batcher.take_assignments() {
@@ -547,7 +553,7 @@ impl Node {
                     false
                 }
                 Err(TryRecvError::Empty) => {
-                    assert!(now <= *deadline, "{caller:?} has been waiting for a reply since {taken_at:?}");
+                    assert!(now <= *deadline, "{caller:?} has no reply at its deadline, {deadline}");
                     true
                 }
                 Err(TryRecvError::Closed) => panic!("{caller:?} will never get a reply"),

@@ -193,6 +193,7 @@ impl World {
     }
 
     fn step_client(&mut self, actor: usize) {
+        self.ctx.queued_count = self.node.as_ref().map_or(0, Node::queued_count);
         let (client, ctx) = self.actor(actor);
         let Some(request) = client.act(ctx) else { return };
         self.last_id += 1;
