@@ -146,7 +146,7 @@ impl Chooser<'_> {
 
     fn active(&self, task: TaskIdx) -> ProcessIdx {
         let wanted = *self.goal.placement[task].first().expect("every task has an active replica");
-        let Some(best) = self.state.best_replica(task) else { return wanted };
+        let Some(best) = self.proven_copy(task).or_else(|| self.state.best_replica(task)) else { return wanted };
         let replica = self.state.replica(task, wanted);
         let is_caught_up = replica.is_some_and(|replica| replica.progress == Progress::CaughtUp);
         // If the task must be restored anyway, a small head start is not worth a second move.
@@ -154,6 +154,15 @@ impl Chooser<'_> {
         let head_start = best.offset - replica.map_or(0, |replica| replica.offset);
         let is_as_far = must_restore && head_start <= self.state.settings.acceptable_recovery_lag;
         if is_caught_up || is_as_far || self.shortcuts.skips_warmup[wanted] { wanted } else { best.process }
+    }
+
+    /// Returns a replica that is known to have caught up, if the task has more standbys than it may keep. That replica
+    /// must not be given up for an active one that may have no state.
+    fn proven_copy(&self, task: TaskIdx) -> Option<&Replica> {
+        let replicas = self.state.replicas(task);
+        let standby_count = replicas.iter().filter(|replica| replica.role == Some(Role::Standby)).count();
+        let has_surplus = standby_count > self.state.standby_count();
+        replicas.iter().find(|replica| has_surplus && replica.progress == Progress::CaughtUp)
     }
 
     fn suitability(&mut self, task: TaskIdx, process: ProcessIdx, widens_at_once: bool) -> Suitability {

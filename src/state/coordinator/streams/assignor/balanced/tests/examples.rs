@@ -44,6 +44,19 @@ fn task_moves_once_caught_up_and_the_next_task_warms_up() {
 }
 
 #[test]
+fn last_standby_takes_over_from_an_active_replica_that_has_not_started() {
+    check(
+        "subtopology 0 of 2 stateful
+         member A on p1 pending 0_0
+         member B on p2 active 0_1 standby 0_0 offset 0_0=100/100",
+        expect![[r#"
+            A warmup 0_0
+            B active 0_0 0_1
+        "#]],
+    );
+}
+
+#[test]
 fn stateless_tasks_move_immediately() {
     check(
         "subtopology 0 of 4 stateless
