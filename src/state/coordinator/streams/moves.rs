@@ -93,8 +93,10 @@ pub(super) fn explain(
                     continue;
                 }
                 let task = (SubtopologyId::clone(id), partition);
-                let is_active =
-                    group.current.get(member_id).is_some_and(|current| current.assigned.active.contains(id, partition));
+                let is_active = group.current.get(member_id).is_some_and(|current| {
+                    current.assigned.active.contains(id, partition)
+                        || current.active_pending_revocation.contains(id, partition)
+                });
                 let lag = if is_active { Lag::StillActive } else { reported_lag(soft_member, &task, config, now) };
                 moves.under_way.push(Move { member_id: member_id.clone(), task, role, next_role, lag });
             }

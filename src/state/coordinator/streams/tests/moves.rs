@@ -148,8 +148,10 @@ fn promoted_task_moves_back_only_if_its_lag_stays_too_high() {
 
     for runs_on_b in [true, true, false] {
         heartbeat(&mut script, "A", &[&format!("offsets=0:{moved}:100"), &format!("ends=0:{moved}:100")]);
-        heartbeat(&mut script, "B", &[&format!("offsets=0:{moved}:50;0:{kept}:100")]);
+        heartbeat(&mut script, "B", &[&format!("offsets=0:{moved}:50;0:{kept}:5")]);
         assert_eq!(script.streams_group().target_of("B").unwrap().active.contains("0", moved), runs_on_b);
+        let awaits_revocation = moves(&script).under_way.iter().any(|pending| pending.lag == Lag::StillActive);
+        assert_eq!(awaits_revocation, !runs_on_b);
         script.command("wait 20000");
     }
 }
