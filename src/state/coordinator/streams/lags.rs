@@ -10,7 +10,7 @@ use super::tasks::SubtopologyId;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::Env;
 use crate::state::coordinator::{Coordinator, Soft};
-use crate::types::{GroupId, MetadataImage, TopicPartition};
+use crate::types::{MetadataImage, TopicPartition};
 
 impl Coordinator {
     /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. A runtime that has the logs calls
@@ -28,7 +28,8 @@ impl Coordinator {
         if settled_assignor == Some(AssignorKind::Immediate) {
             return;
         }
-        let Some(group) = self.streams_group(group_id) else { return };
+        let Some((group_id, group)) = self.groups.get_key_value(group_id) else { return };
+        let Some(group) = group.kind.as_streams() else { return };
         let Some((member_id, target)) = group.member_targets.get_key_value(&*request.member_id) else { return };
         let mut replicas = target.tasks.standby.iter().chain(target.tasks.warmup.iter()).peekable();
         let assignor = || AssignorKind::of(&config::effective(env, group_id, group));
@@ -44,7 +45,7 @@ impl Coordinator {
             let ends = changelog_ends(topology.subtopologies.as_ref()?.get(id)?, partition, &env.image, &log_range_of)?;
             Some(((SubtopologyId::clone(id), partition), ends))
         });
-        let soft_group = soft.streams.entry(GroupId::from(group_id)).or_default();
+        let soft_group = soft.streams.entry(group_id.clone()).or_default();
         soft_group.members.entry(member_id.clone()).or_default().changelog_ends = ends.collect();
     }
 }

@@ -95,8 +95,14 @@ pub(super) fn candidates<'a>(
     group.members.iter().map(to_candidate).collect()
 }
 
-/// The target assignment of every member, with its epoch and timestamp.
-pub(super) type Target = (Assignment, StreamsGroupTargetAssignmentMetadataValue);
+/// A new target assignment.
+#[derive(Clone)]
+pub(super) struct Target {
+    pub(super) assignment: Assignment,
+    pub(super) metadata: StreamsGroupTargetAssignmentMetadataValue,
+    /// The group metadata with the next epoch. A probe that changes the assignment needs an epoch of its own.
+    pub(super) bumped_group: Option<StreamsGroupMetadataValue>,
+}
 
 /// Runs the group's assignor inline. Returns `None` if the computation must be offloaded. Every member gets an empty
 /// target if the topics are not ready or no member runs the group's topology.
@@ -143,33 +149,29 @@ fn cost(
     replica_count.saturating_mul(replica_cost).saturating_add(offset_count + member_count * MEMBER_COST)
 }
 
-/// Returns the target to store for a computed assignment. That of a probe needs an epoch of its own, and comes with the
-/// group metadata that has this epoch. Returns `None` for a probe that changes nothing. `stored` looks up a member's target.
+/// Returns the target to store for a computed assignment, or `None` for a probe that changes nothing. `stored` looks up a
+/// member's target.
 pub(super) fn to_store<'a>(
     assignment: Assignment,
     (group, metadata): (&StreamsGroup, &StreamsGroupMetadataValue),
     stored: impl Fn(&MemberId) -> Option<&'a Tasks>,
     wall: TimestampMs,
-) -> Option<(Target, Option<StreamsGroupMetadataValue>)> {
-    if !is_probe(group, metadata) {
-        return Some((with_epoch(assignment, metadata.epoch, wall), None));
-    }
-    if assignment.iter().all(|(member_id, tasks)| stored(member_id) == Some(tasks)) {
+) -> Option<Target> {
+    let is_probe = is_probe(group, metadata);
+    if is_probe && assignment.iter().all(|(member_id, tasks)| stored(member_id) == Some(tasks)) {
         return None;
     }
-    let epoch = metadata.epoch.saturating_add(1);
-    Some((with_epoch(assignment, epoch, wall), Some(StreamsGroupMetadataValue { epoch, ..metadata.clone() })))
+    let epoch = metadata.epoch.saturating_add(is_probe.into());
+    Some(Target {
+        assignment,
+        metadata: StreamsGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: wall },
+        bumped_group: is_probe.then(|| StreamsGroupMetadataValue { epoch, ..metadata.clone() }),
+    })
 }
 
 /// Whether the epoch of `metadata` already has an assignment, so that a run of the assignor is a probe.
 pub(super) fn is_probe(group: &StreamsGroup, metadata: &StreamsGroupMetadataValue) -> bool {
     metadata.epoch <= group.assignment_epoch()
-}
-
-/// Attaches the assignment epoch and timestamp to a computed assignment.
-pub(super) fn with_epoch(targets: Assignment, epoch: i32, wall: TimestampMs) -> Target {
-    let metadata = StreamsGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: wall };
-    (targets, metadata)
 }
 
 /// Adds an empty target for each member missing from `targets`. A member that does not run the group's topology is
@@ -211,17 +213,13 @@ pub(super) fn input(
 /// looks up a member's previous target.
 pub(super) fn records<'a>(
     group_id: &GroupId,
-    (targets, metadata): &Target,
+    target: Target,
     stored: impl Fn(&MemberId) -> Option<&'a Tasks>,
 ) -> Vec<Record> {
-    let mut records = Vec::new();
-    for (member_id, tasks) in targets {
-        if stored(member_id) != Some(tasks) {
-            records.push(member_record(group_id, member_id, tasks.clone()));
-        }
-    }
-    let value = Some(metadata.clone());
-    records.push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value });
+    let changed = target.assignment.into_iter().filter(|(member_id, tasks)| stored(member_id) != Some(tasks));
+    let mut records: Vec<_> = changed.map(|(member_id, tasks)| member_record(group_id, &member_id, tasks)).collect();
+    records
+        .push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value: Some(target.metadata) });
     records
 }
 

@@ -19,8 +19,6 @@ use crate::types::MemberId;
 pub(super) struct TargetUpdate {
     /// The new target assignment, if this heartbeat computed one.
     pub(super) computed: Option<Target>,
-    /// The group metadata with the new epoch, if a probe changed the assignment.
-    pub(super) bumped_metadata: Option<StreamsGroupMetadataValue>,
     /// Whether the assignor ran inline.
     pub(super) has_run: bool,
     /// The moves that remain after that run.
@@ -65,9 +63,8 @@ pub(super) fn update_target(
         return Ok(offload(view, plan, &candidates, metadata));
     };
     let stored = |member_id: &MemberId| candidates.get(member_id)?.target;
-    let (computed, bumped) = target::to_store(result.assignment, (group, metadata), stored, view.env.wall()).unzip();
-    let bumped_metadata = bumped.flatten();
-    Ok(TargetUpdate { computed, bumped_metadata, has_run: true, moves: result.moves, ..TargetUpdate::default() })
+    let computed = target::to_store(result.assignment, (group, metadata), stored, view.env.wall());
+    Ok(TargetUpdate { computed, has_run: true, moves: result.moves, ..TargetUpdate::default() })
 }
 
 /// Whether this heartbeat runs the assignor although the group has not changed.

@@ -58,7 +58,7 @@ impl HeartbeatPlan<'_> {
 
     /// Returns the epoch of the target assignment after the heartbeat.
     fn assignment_epoch(&self) -> i32 {
-        self.target.computed.as_ref().map_or(self.group.assignment_epoch(), |(_, metadata)| metadata.assignment_epoch)
+        self.target.computed.as_ref().map_or(self.group.assignment_epoch(), |target| target.metadata.assignment_epoch)
     }
 
     /// Whether the heartbeat changes the member's assigned tasks.
@@ -116,7 +116,8 @@ pub(super) fn build<'a>(
         member,
     };
     plan.target = assign::update_target(view, &plan)?;
-    plan.next_group_metadata = plan.target.bumped_metadata.take().or(plan.next_group_metadata);
+    let bumped = plan.target.computed.as_mut().and_then(|target| target.bumped_group.take());
+    plan.next_group_metadata = bumped.or(plan.next_group_metadata);
     plan.next_current = reconcile_member(&plan)?;
     Ok(plan)
 }
@@ -162,7 +163,7 @@ fn reconcile_member(plan: &HeartbeatPlan<'_>) -> Result<Option<StreamsGroupCurre
         return Ok(None);
     }
     let no_tasks = Tasks::default();
-    let computed = plan.target.computed.as_ref().and_then(|(targets, _)| targets.get(&plan.member.member_id));
+    let computed = plan.target.computed.as_ref().and_then(|target| target.assignment.get(&plan.member.member_id));
     let adjusted = adjusted_ownership(plan);
     let next = reconcile(&ReconcileStep {
         process_id: &plan.metadata().process_id,
