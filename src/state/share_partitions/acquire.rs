@@ -151,6 +151,7 @@ impl SharePartitions {
         let initial_max_records = limits.max_records;
         let mut allowance = env.limits.decision();
         let mut room = Room::of(group, self, soft, env);
+        room.warn_if_used_up(group, soft, env.now);
         let mut per_partition = Vec::with_capacity(batches.len());
         for (partition, partition_batches) in batches {
             let started = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START_OFFSET);

@@ -15,7 +15,7 @@ pub(crate) struct Soft {
     pub(super) sessions: BTreeMap<SessionId, Session>,
     pub(super) session_sizes: Evictable<SessionId>,
     /// The acquisition locks of each group. Partitions without locks have no entry.
-    locks: BTreeMap<GroupId, BTreeMap<TopicPartition, Locks>>,
+    pub(super) locks: BTreeMap<GroupId, BTreeMap<TopicPartition, Locks>>,
     /// The number of locks in all share partitions.
     pub(super) lock_count: usize,
     /// The earliest time at which a lack of [room](super::room) is logged again.
@@ -63,10 +63,6 @@ impl Soft {
     pub(super) fn locks(&self, group: &str, partition: TopicPartition) -> &Locks {
         static NONE: Locks = Locks::empty();
         self.locks.get(group).and_then(|partitions| partitions.get(&partition)).unwrap_or(&NONE)
-    }
-
-    pub(super) fn lock_count_of(&self, group: &str) -> usize {
-        self.locks.get(group).into_iter().flatten().map(|(_, locks)| locks.all().len()).sum()
     }
 
     pub(super) fn locked_partitions(&self, group: &str) -> Vec<TopicPartition> {

@@ -290,8 +290,8 @@ fn one_group_leaves_half_of_the_room_to_the_others() {
     let runs = (1..=200).map(|end_offset| Run { end_offset, state: RecordState::Available(1) }).collect();
     let value = SharePartitionValue { start_offset: 0, runs };
     queue.reset(Record::SharePartition { group: "g".into(), partition: P0, value });
-    let mut records_max = |group: &str| {
-        let room = room::Room::of(&group.into(), &queue.hard, &mut queue.soft, &queue.env);
+    let records_max = |group: &str| {
+        let room = room::Room::of(&group.into(), &queue.hard, &queue.soft, &queue.env);
         room.records_max(&locks::Locks::empty())
     };
     assert_eq!([records_max("g"), records_max("other")], [4, 50]);
