@@ -121,6 +121,7 @@ impl Fixture {
         let (writer, logs) = LogWriter::open(&options, Lsn(0), std::iter::empty(), &|_| DirStatus::Live).unwrap();
         let image = MetadataImage { cluster_id: "the-cluster".into(), node_id: 1, ..MetadataImage::default() };
         let clock = Clock::manual(START);
+        let authorizer = setup.config.authorizer();
         let (handle, inbox) = mock::handle(setup.config, image.clone(), logs, clock.clone(), setup.queued_max);
         let metrics = Arc::new(Metrics::new().unwrap());
         let spool_disk =
@@ -128,7 +129,7 @@ impl Fixture {
         let spool_disk = Arc::new(spool_disk);
         let shared = Shared {
             spool: Spool::new(Some(Arc::clone(&spool_disk)), setup.connections_max, Arc::clone(&metrics)),
-            authorizer: None,
+            authorizer,
             denial_log: super::authorization::DenialLog::default(),
             buckets: super::throttle::Buckets::new(handle.config()),
             read_pool: ReadPool::new(handle.memory()),

@@ -130,7 +130,8 @@ fn leaked_members_leave_room_for_other_groups_and_their_own_group_can_shrink() {
         assert!(broker.accepts(join(TO, "leak", &member(0))), "a member that adds nothing may rejoin");
 
         broker.advance_ms(60_000);
-        assert!(broker.share(StateKind::Groups).used_bytes < 100_000);
+        // The share group keeps its share partitions.
+        assert!(broker.share(StateKind::Groups).used_bytes < 85_000);
         assert!(broker.accepts(join(TO, "leak", "new")));
     }
 }

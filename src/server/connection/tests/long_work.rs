@@ -48,7 +48,8 @@ async fn is_long_produce(fixture: &mut Fixture, topic: &str, partitions: i32, ba
     while !order.contains(&true) {
         order.extend(fixture.inbox.next().await.iter().map(is_heartbeat));
     }
-    assert_eq!(order.len() - 1, usize::try_from(partitions).unwrap(), "the heartbeat is the last input");
+    let position = order.iter().position(|is_heartbeat| *is_heartbeat);
+    assert_eq!(position, usize::try_from(partitions).ok(), "the heartbeat follows all batches");
     for _ in 0..2 {
         client.receive().await.unwrap();
     }
@@ -116,7 +117,21 @@ async fn produce_is_judged_by_its_recompression_records_and_batches() {
 
 #[tokio::test]
 async fn produce_to_many_new_partitions_is_submitted_in_steps_before_the_next_request() {
-    let mut fixture = Fixture::new();
+    check_produce_in_steps(Fixture::new()).await;
+}
+
+#[tokio::test]
+async fn produce_in_steps_precedes_the_next_request_with_an_authorizer_too() {
+    let config = crate::state::coordinator::harness::config(&[
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ]);
+    let fixture = Fixture::with(Setup { config, ..Setup::default() });
+    assert!(fixture.context(9).authorizer().acl_lsn().is_some());
+    check_produce_in_steps(fixture).await;
+}
+
+async fn check_produce_in_steps(mut fixture: Fixture) {
     let id = fixture.topic("t", 300, &[]);
     let batch = zeros(Compression::None, 1, 1);
     let data = (0..300).map(|index| message!(PartitionProduceData { index: index, records: Some(batch.clone()) }));
