@@ -15,6 +15,8 @@ const BYTES_PER_ARENA: usize = 256 * MIB;
 const SMALL_LIMIT_BYTES: usize = 2048 * MIB;
 /// Below this memory limit, each large buffer gets its own mapping. That costs page faults, but reduces fragmentation.
 const TIGHT_LIMIT_BYTES: usize = 256 * MIB;
+/// The stack of Tokio's threads, which parse nested input.
+const STACK_BYTES: usize = 2 * MIB;
 /// Tokio reads the number of worker threads from this variable.
 const WORKERS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
@@ -48,6 +50,8 @@ fn allocator_variables(limit: usize) -> Vec<(&'static str, String)> {
         // Raise the trim threshold too. With a fixed mmap threshold, glibc by default shrinks the heap whenever 128 KiB
         // at its end are free.
         variables.push(("MALLOC_TRIM_THRESHOLD_", (4 * MIB).to_string()));
+        // Stacks count toward `ulimit -d`, and this is the only way to shrink those of sled's threads.
+        variables.push(("RUST_MIN_STACK", MIB.to_string()));
     }
     variables
 }
@@ -67,7 +71,7 @@ fn runtime_within(limit: Option<usize>) -> io::Result<Runtime> {
     if std::env::var_os(WORKERS_VARIABLE).is_none() {
         builder.worker_threads(cores.min(threads.max(2)));
     }
-    builder.enable_all().build()
+    builder.thread_stack_size(STACK_BYTES).enable_all().build()
 }
 
 #[cfg(test)]

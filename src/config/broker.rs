@@ -40,7 +40,7 @@ config_table! {
         memory_budget_bytes: Option<i64> = "memory.budget.bytes", unset, Bounds::AtLeast(1_048_576), fixed;
         /// Memory for stored state, such as groups, offsets, topics and producers, in bytes. Requests that would add
         /// more fail with `POLICY_VIOLATION`. Defaults to two thirds of what the cgroup limit or the host's memory has
-        /// beyond 48 MiB.
+        /// beyond 64 MiB.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
         /// Interval between text dumps of the state, in milliseconds. `streamkeeper repair` rebuilds a corrupt KV store
         /// from the latest dump and the journal, so the journal written since that dump is retained. 0 disables dumps.
@@ -117,7 +117,7 @@ config_table! {
         /// Memory for pending requests, in bytes. The broker stops reading requests while it is exhausted. -1 or 0
         /// means 45% of `memory.budget.bytes`, which is also the maximum.
         queued_max_request_bytes: i64 = "queued.max.request.bytes", "-1", Bounds::Any, fixed;
-        /// Maximum number of open connections. The open file limit may lower it, and the default allows one per 128 KiB of
+        /// Maximum number of open connections. The open file limit may lower it, and the default allows one per 192 KiB of
         /// the memory limit. Further clients wait until a connection closes.
         max_connections: i32 = "max.connections", "2147483647", Bounds::AtLeast(0), dynamic;
         /// Maximum number of open connections per client IP address.

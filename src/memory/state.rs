@@ -59,7 +59,7 @@ impl StateKind {
     const fn remedy(self) -> &'static str {
         match self {
             Self::Groups => "Delete unused groups",
-            Self::Partitions => "Delete unused topics, lower producer.id.expiration.ms",
+            Self::Partitions => "Delete unused topics or old records, lower producer.id.expiration.ms",
             Self::Topics => "Delete unused topics and group configs",
             Self::Transactions => "Reuse transactional ids, lower transactional.id.expiration.ms",
             Self::Access => "Delete unused entries",

@@ -19,7 +19,7 @@ use crate::storage::disk::DescriptorBudget;
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// By default, one connection is allowed per this many bytes of the memory limit. A connection's buffers are outside the
 /// memory budget.
-const MEMORY_BYTES_PER_CONNECTION: usize = 128 * 1024;
+const MEMORY_BYTES_PER_CONNECTION: usize = 192 * 1024;
 
 /// The limits of `max.connections.per.ip.overrides`, by address.
 #[derive(Debug, Default)]

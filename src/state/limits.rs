@@ -18,8 +18,8 @@ const STEP_BYTES_MAX: usize = MIB;
 /// Each kind of evictable soft state may take the memory limit divided by this.
 const SOFT_DIVISOR: usize = 64;
 const SOFT_BYTES_MAX: usize = 256 * MIB;
-/// The memory of a broker without state. The hard state may take two thirds of the rest.
-const BASE_BYTES: usize = 48 * MIB;
+/// The memory of a busy broker without state. The hard state may take two thirds of the rest.
+const BASE_BYTES: usize = 64 * MIB;
 
 /// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
 pub(crate) trait StoredSize {

@@ -11,16 +11,18 @@ use serde_json::{Value, json};
 use streamkeeper::Clock;
 use streamkeeper::protocol::batch::{BatchBuilder, BatchHeader, NewRecord};
 use streamkeeper::protocol::message;
-use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper::protocol::messages::{FetchRequest, OffsetCommitRequest};
 
-use crate::support::kafka::{Member, call, connect, create_topic, produce_request};
+use crate::support::kafka::{Member, call, connect, create_topic, produce, produce_request};
 use crate::support::tools::require;
 use crate::support::{Launcher, Process, http};
 
 const LIMIT_BYTES: usize = 128 << 20;
 const PRODUCERS: i32 = 30;
 const BATCHES: i64 = 6;
+const POLICY_VIOLATION: i16 = 44;
 
 fn start_limited(launcher: &Launcher) -> Process {
     require(&["prlimit"]);
@@ -127,7 +129,40 @@ async fn sessions_of_vanished_consumers_make_way_and_the_connection_limit_follow
 
     let (_, metrics) = http::get(server.http(), "/metrics").expect("the broker is up");
     let limit = metrics.lines().find_map(|line| line.strip_prefix("streamkeeper_connections_max "));
-    assert!(limit.is_some_and(|limit| limit.parse::<usize>().is_ok_and(|limit| limit <= 1024)), "{limit:?}");
+    assert!(limit.is_some_and(|limit| limit.parse::<usize>().is_ok_and(|limit| limit <= 682)), "{limit:?}");
+}
+
+#[tokio::test]
+async fn leaked_groups_and_waiting_consumers_with_maximal_client_ids_fit_together() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start_limited(&Launcher::on(dir.path()).quiet());
+    let mut healthy = connect(server.bootstrap()).await;
+    create_topic(&mut healthy, "t", 100).await;
+    for number in 0.. {
+        let partitions = (0..100).map(|index| message!(OffsetCommitRequestPartition { partition_index: index }));
+        let topics = vec![message!(OffsetCommitRequestTopic { name: "t".into(), partitions: partitions.collect() })];
+        let request = message!(OffsetCommitRequest { group_id: format!("g{number}").into(), topics: topics });
+        let error_code = call!(healthy, OffsetCommit 8, request).topics[0].partitions[0].error_code;
+        if error_code != 0 {
+            assert_eq!(error_code, POLICY_VIOLATION);
+            break;
+        }
+    }
+
+    let partitions = vec![message!(FetchPartition { partition: 1, partition_max_bytes: 1 << 20 })];
+    let topics = vec![message!(FetchTopic { topic: "t".into(), partitions: partitions })];
+    let request = message!(FetchRequest { max_wait_ms: 120_000, min_bytes: 1, topics: topics });
+    let mut consumers = Vec::new();
+    for _ in 0..650 {
+        let mut consumer = connect(server.bootstrap()).await;
+        consumer.set_client_id(Some(&"i".repeat(32_767)));
+        consumer.submit(request.clone(), 12).await.expect("the broker reads the request");
+        consumers.push(consumer);
+    }
+    assert_eq!(produce(&mut healthy, "t", 1, 1).await, (0, 0));
+    for consumer in &mut consumers {
+        consumer.receive().await.expect("the broker responds");
+    }
 }
 
 /// Returns the error code, or 0 for success.

@@ -53,6 +53,8 @@ use crate::runtime::Slot;
 
 /// The maximum number of in-flight requests per connection.
 const IN_FLIGHT_MAX: usize = 32;
+/// A request in flight keeps its frame alive. If the header is larger than this and than the body, the body is copied.
+const HEADER_BYTES_KEPT: usize = 1024;
 /// A client that transfers nothing for this long is disconnected if other clients are waiting for memory that it holds.
 /// That happens only if the spool is full.
 const STALL_TIME: Duration = Duration::from_secs(5);
@@ -310,7 +312,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Decodes the header of a complete frame and computes how much memory the request needs.
     fn inspect(&mut self, frame: &Bytes) -> Result<Received, CloseReason> {
-        let (header, body) = Header::decode(frame, self.context.shared.numbering())?;
+        let (header, mut body) = Header::decode(frame, self.context.shared.numbering())?;
+        if frame.len() - body.len() > body.len().max(HEADER_BYTES_KEPT) {
+            body = Bytes::copy_from_slice(&body);
+        }
         let has_new_client_id = self.context.set_client_id(header.client_id.as_ref());
         if has_new_client_id {
             self.registration.set_client_id(&self.context.client_id);
