@@ -17,6 +17,7 @@ pub(crate) mod partitions;
 mod reconciled;
 pub(super) mod replay;
 pub(super) mod schedule;
+mod shared_map;
 pub(super) mod static_members;
 pub(super) mod timers;
 pub(super) mod topics;

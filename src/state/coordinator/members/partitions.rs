@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::shared_map::SharedMap;
 use crate::types::{MetadataImage, TopicId, TopicImage};
 
 /// The key that partitions are grouped by: a topic id or a subtopology id.
@@ -26,22 +27,22 @@ impl PartitionKey for TopicId {
 /// A set of partitions grouped by key. It never contains a key without partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct PartitionSet<K: PartitionKey>(BTreeMap<K, BTreeSet<i32>>);
+pub struct PartitionSet<K: PartitionKey>(SharedMap<K, BTreeSet<i32>>);
 
 /// A set of partitions, each with the target assignment epoch at which it was assigned to its member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct PartitionEpochs<K: PartitionKey>(BTreeMap<K, BTreeMap<i32, i32>>);
+pub(crate) struct PartitionEpochs<K: PartitionKey>(SharedMap<K, BTreeMap<i32, i32>>);
 
 impl<K: PartitionKey> Default for PartitionSet<K> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(SharedMap::default())
     }
 }
 
 impl<K: PartitionKey> Default for PartitionEpochs<K> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(SharedMap::default())
     }
 }
 
@@ -74,10 +75,10 @@ impl<K: PartitionKey> PartitionSet<K> {
 
     /// Adds a partition. Returns `true` if it was not already present.
     pub fn insert(&mut self, key: &K, partition: i32) -> bool {
-        if let Some(partitions) = self.0.get_mut(key.borrow()) {
+        if let Some(partitions) = self.0.to_mut().get_mut(key.borrow()) {
             return partitions.insert(partition);
         }
-        self.0.insert(key.clone(), BTreeSet::from([partition]));
+        self.0.to_mut().insert(key.clone(), BTreeSet::from([partition]));
         true
     }
 
@@ -87,26 +88,26 @@ impl<K: PartitionKey> PartitionSet<K> {
         if added.is_empty() {
             return;
         }
-        if let Some(partitions) = self.0.get_mut(key.borrow()) {
+        if let Some(partitions) = self.0.to_mut().get_mut(key.borrow()) {
             partitions.extend(added);
         } else {
-            self.0.insert(key.clone(), added);
+            self.0.to_mut().insert(key.clone(), added);
         }
     }
 
     /// Adds the partitions of another set.
     pub fn extend(&mut self, other: &Self) {
-        for (key, partitions) in &other.0 {
+        for (key, partitions) in other.by_key() {
             self.insert_all(key, partitions.iter().copied());
         }
     }
 
     /// Removes a partition. Returns `true` if it was present.
     pub fn remove(&mut self, key: &K::Borrowed, partition: i32) -> bool {
-        let Some(partitions) = self.0.get_mut(key) else { return false };
+        let Some(partitions) = self.0.to_mut().get_mut(key) else { return false };
         let was_present = partitions.remove(&partition);
         if partitions.is_empty() {
-            self.0.remove(key);
+            self.0.to_mut().remove(key);
         }
         was_present
     }
@@ -195,10 +196,10 @@ impl<K: PartitionKey> PartitionEpochs<K> {
 
     /// Adds a partition, or updates its epoch if it is already present.
     pub(crate) fn insert(&mut self, key: &K, partition: i32, epoch: i32) {
-        if let Some(partitions) = self.0.get_mut(key.borrow()) {
+        if let Some(partitions) = self.0.to_mut().get_mut(key.borrow()) {
             partitions.insert(partition, epoch);
         } else {
-            self.0.insert(key.clone(), BTreeMap::from([(partition, epoch)]));
+            self.0.to_mut().insert(key.clone(), BTreeMap::from([(partition, epoch)]));
         }
     }
 

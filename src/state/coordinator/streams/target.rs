@@ -13,7 +13,7 @@ use super::records::{
 };
 use super::soft::restores::Restores;
 use super::soft::{SoftGroup, SoftMember};
-use super::tasks::{SubtopologyId, Tasks};
+use super::tasks::{ActiveTasks, SubtopologyId, TaskSet, Tasks};
 use super::{StreamsGroup, config};
 use crate::config::GroupConfig;
 use crate::state::coordinator::{GroupError, Record};
@@ -50,18 +50,26 @@ pub(super) struct Candidate<'a> {
     pub(super) is_unresponsive: bool,
 }
 
-/// The input of an assignor before the reported offsets are copied into it. They are most of a large group's input, so
-/// the thread that runs the assignor copies them.
+/// The input of an assignor before the active tasks and reported offsets are copied into it. They are most of a large
+/// group's input, so the thread that runs the assignor copies them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AssignorInput {
     spec: GroupSpec,
-    /// The offsets and the end offsets of each member, in the order of `spec`.
-    reports: Vec<[Arc<TaskOffsets>; 2]>,
+    /// In the order of the members of `spec`.
+    uncopied: Vec<Uncopied>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Uncopied {
+    active: ActiveTasks,
+    offsets: Arc<TaskOffsets>,
+    end_offsets: Arc<TaskOffsets>,
 }
 
 impl AssignorInput {
     pub(crate) fn into_spec(mut self) -> GroupSpec {
-        for (member, [offsets, end_offsets]) in self.spec.members.values_mut().zip(self.reports) {
+        for (member, Uncopied { active, offsets, end_offsets }) in self.spec.members.values_mut().zip(self.uncopied) {
+            member.active = active.to_set();
             for (list, reported) in [(&mut member.task_offsets, offsets), (&mut member.task_end_offsets, end_offsets)] {
                 // The spec already has the corrected offsets, which replace the reported ones.
                 let corrected = std::mem::replace(list, Arc::unwrap_or_clone(reported));
@@ -205,8 +213,7 @@ pub(super) fn input(
         subtopologies: subtopologies.collect(),
         settings: config::assignment_settings(&metadata.last_assignment_configs, config),
     };
-    let lists = eligible.map(|(_, candidate)| [candidate.task_offsets, candidate.task_end_offsets]);
-    AssignorInput { spec, reports: lists.map(|lists| lists.map(|list| list.cloned().unwrap_or_default())).collect() }
+    AssignorInput { spec, uncopied: eligible.map(|(_, candidate)| candidate.uncopied()).collect() }
 }
 
 /// Returns a record for each member whose target changed, followed by the target assignment metadata record. `stored`
@@ -218,8 +225,8 @@ pub(super) fn records<'a>(
 ) -> Vec<Record> {
     let changed = target.assignment.into_iter().filter(|(member_id, tasks)| stored(member_id) != Some(tasks));
     let mut records: Vec<_> = changed.map(|(member_id, tasks)| member_record(group_id, &member_id, tasks)).collect();
-    records
-        .push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value: Some(target.metadata) });
+    let value = Some(target.metadata);
+    records.push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value });
     records
 }
 
@@ -243,7 +250,15 @@ impl Candidate<'_> {
         self.metadata.topology_epoch != NO_TOPOLOGY_EPOCH
     }
 
-    /// Returns the member's input without its reported offsets.
+    fn uncopied(&self) -> Uncopied {
+        Uncopied {
+            active: self.current.map(|current| current.assigned.active.clone()).unwrap_or_default(),
+            offsets: self.task_offsets.cloned().unwrap_or_default(),
+            end_offsets: self.task_end_offsets.cloned().unwrap_or_default(),
+        }
+    }
+
+    /// Returns the member's input without the [`Uncopied`] parts.
     fn spec(&self) -> MemberSpec {
         let assigned = self.current.map(|current| &current.assigned);
         let corrections = || self.restores.into_iter().flat_map(|restores| &restores.corrections);
@@ -252,7 +267,7 @@ impl Candidate<'_> {
             process_id: self.metadata.process_id.clone(),
             rack_id: self.metadata.rack_id.clone(),
             client_tags: self.metadata.client_tags.clone(),
-            active: assigned.map(|tasks| tasks.active.to_set()).unwrap_or_default(),
+            active: TaskSet::default(),
             standby: assigned.map(|tasks| tasks.standby.clone()).unwrap_or_default(),
             warmup: assigned.map(|tasks| tasks.warmup.clone()).unwrap_or_default(),
             task_offsets: corrections().map(|(task, (offset, _))| (task.clone(), *offset)).collect(),
