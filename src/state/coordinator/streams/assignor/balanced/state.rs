@@ -30,6 +30,8 @@ pub(super) struct Replica {
     pub(super) member: Option<MemberIdx>,
     /// The role in the target assignment.
     pub(super) role: Option<Role>,
+    /// Whether the member has the task as an active one in its current assignment.
+    pub(super) is_active_now: bool,
     pub(super) progress: Progress,
     pub(super) offset: i64,
     /// The offset that members report without holding the replica, which they can only have from its files.
@@ -161,6 +163,7 @@ impl Collector<'_> {
             for task in index.task_indexes(tasks) {
                 let replica = self.replica(task, member);
                 replica.member.get_or_insert(member);
+                replica.is_active_now |= role == Role::Active;
                 replica.progress = replica.progress.max(if runs { Progress::CaughtUp } else { Progress::Unknown });
                 if role != Role::Warmup {
                     replica.offset = PRESUMED_COMPLETE;
@@ -214,6 +217,7 @@ impl Collector<'_> {
                 process,
                 member: None,
                 role: None,
+                is_active_now: false,
                 progress: Progress::Behind,
                 offset: 0,
                 offset_on_disk: None,

@@ -157,12 +157,13 @@ impl Chooser<'_> {
     }
 
     /// Returns a replica that is known to have caught up, if the task has more standbys than it may keep. That replica
-    /// must not be given up for an active one that may have no state.
+    /// must not be given up for an active one that has not started, and so may have no state.
     fn proven_copy(&self, task: TaskIdx) -> Option<&Replica> {
         let replicas = self.state.replicas(task);
         let standby_count = replicas.iter().filter(|replica| replica.role == Some(Role::Standby)).count();
-        let has_surplus = standby_count > self.state.standby_count();
-        replicas.iter().find(|replica| has_surplus && replica.progress == Progress::CaughtUp)
+        let has_started = replicas.iter().any(|replica| replica.role == Some(Role::Active) && replica.is_active_now);
+        let is_at_risk = standby_count > self.state.standby_count() && !has_started;
+        replicas.iter().find(|replica| is_at_risk && replica.progress == Progress::CaughtUp)
     }
 
     fn suitability(&mut self, task: TaskIdx, process: ProcessIdx, widens_at_once: bool) -> Suitability {

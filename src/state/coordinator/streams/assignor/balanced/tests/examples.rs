@@ -57,6 +57,19 @@ fn last_standby_takes_over_from_an_active_replica_that_has_not_started() {
 }
 
 #[test]
+fn member_that_is_away_keeps_its_task_when_the_last_standby_is_dropped() {
+    check(
+        "subtopology 0 of 2 stateful
+         member A on p1 active 0_0 unresponsive
+         member B on p2 active 0_1 standby 0_0 offset 0_0=100/100",
+        expect![[r#"
+            A active 0_0
+            B active 0_1
+        "#]],
+    );
+}
+
+#[test]
 fn stateless_tasks_move_immediately() {
     check(
         "subtopology 0 of 4 stateless
