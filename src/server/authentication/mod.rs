@@ -23,6 +23,7 @@ use tokio_rustls::server::TlsStream;
 use super::close_reason::CloseReason;
 use super::context::Context;
 use super::offload::{Offload, off_worker};
+use crate::memory::items_max;
 use crate::security::Stream;
 use crate::security::tls::{self, ServerTls};
 use backoff::AuthBackoff;
@@ -32,6 +33,12 @@ pub(super) use listener_security::refresh;
 use read_ahead::ReadAhead;
 pub(super) use sasl_session::SaslSession;
 use unauthenticated::UnauthenticatedConnections;
+
+/// A TLS connection's read and write buffers each take the memory limit divided by this, within the bounds below. Larger
+/// buffers save system calls, but a paused client keeps them outside the memory budget.
+const TLS_BUFFER_DIVISOR: usize = 8192;
+const TLS_BUFFER_BYTES_MIN: usize = 16 * 1024;
+const TLS_BUFFER_BYTES_MAX: usize = 64 * 1024;
 
 /// Authentication state shared by all listeners.
 #[derive(Default)]
@@ -112,13 +119,16 @@ async fn accept_tls(
         CloseReason::Unauthenticated(reason)
     };
     let (reader, writer) = stream.into_split();
-    let accepted = tls_handshake(Arc::clone(&tls.config), tokio::io::join(ReadAhead::new(reader), writer)).await;
-    let stream = accepted.map_err(|error| match tls::describe_failure(&error) {
+    let buffer_bytes = items_max(1, TLS_BUFFER_DIVISOR).clamp(TLS_BUFFER_BYTES_MIN, TLS_BUFFER_BYTES_MAX);
+    let socket = tokio::io::join(ReadAhead::new(reader, buffer_bytes), writer);
+    let accepted = tls_handshake(Arc::clone(&tls.config), socket).await;
+    let mut stream = accepted.map_err(|error| match tls::describe_failure(&error) {
         Some(reason) => on_failure(reason),
         None => CloseReason::Io(error),
     })?;
 
-    let (_, session) = stream.get_ref();
+    let (_, session) = stream.get_mut();
+    session.set_buffer_limit(Some(buffer_bytes));
     if sets_principal && let Some([certificate, ..]) = session.peer_certificates() {
         context.principal = tls.principal(certificate).map_err(on_failure)?;
     }
