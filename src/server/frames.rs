@@ -163,9 +163,9 @@ impl FrameBuffer {
         self.spooled.is_some()
     }
 
-    /// Whether the spool has space for the bytes in memory.
-    pub(super) fn fits_in(&self, spool: &Spool) -> bool {
-        spool.has_space(self.spooled.as_ref(), self.bytes_in_memory())
+    /// Whether the spool has space for the bytes in memory and `more_bytes`.
+    pub(super) fn fits_in(&self, spool: &Spool, more_bytes: usize) -> bool {
+        spool.has_space(self.spooled.as_ref(), self.bytes_in_memory() + more_bytes)
     }
 
     /// Moves the buffered part of an incomplete frame to the spool, and shrinks the buffer to `allowed_bytes`. Blocks.

@@ -64,7 +64,7 @@ fn explain(close: &CloseReason) -> Option<String> {
         ),
         CloseReason::OutOfMemory { .. } => format!("{close}; send smaller requests or raise that limit"),
         CloseReason::Stalled => {
-            format!("{close}; free disk space or raise the open file limit, so that it can be spooled")
+            format!("{close}; the spool has reached 2 GiB, or lacks disk space or open files")
         }
         CloseReason::Frame(FrameError::TooShort(_)) | CloseReason::Wire(WireError::Malformed(_)) => {
             "it sent data that is not a valid Kafka request".to_owned()

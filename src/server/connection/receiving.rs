@@ -5,9 +5,10 @@
 //! returns to memory once it is complete. Only if the spool is full does a partial frame hold memory that others wait for.
 
 use std::io;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::Connection;
 use crate::server::admission::{Blocked, MemoryCost, ReserveMode, UNRESERVED_FRAME_BYTES};
@@ -16,6 +17,8 @@ use crate::server::{offload, spool};
 
 /// The largest spooled frame that is read without a reservation, by one of a few threads.
 const PREVIEW_BYTES_MAX: usize = 1024 * 1024;
+/// How often a partial frame that waits for memory checks whether the spool has space again.
+const SPOOL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Makes room for more of a frame that is not completely in memory.
@@ -33,22 +36,37 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     async fn make_room_in_spool(&mut self, prefix: &FramePrefix) -> Result<(), Blocked> {
-        let mut has_room = self.frames.bytes_in_memory() < UNRESERVED_FRAME_BYTES;
-        if !has_room && self.frames.missing_bytes(prefix) > 0 {
-            has_room = self.spool_frame(prefix).await.is_ok();
-        }
-        if has_room && self.frames.missing_bytes(prefix) > 0 {
-            return Ok(());
-        }
+        loop {
+            let mut has_room = self.frames.bytes_in_memory() < UNRESERVED_FRAME_BYTES;
+            if !has_room && self.frames.missing_bytes(prefix) > 0 {
+                has_room = self.spool_frame(prefix).await.is_ok();
+            }
+            if has_room && self.frames.missing_bytes(prefix) > 0 {
+                return Ok(());
+            }
 
-        // The frame is complete, or the spool is full.
-        self.admission.pause_deadline();
-        if self.reserve_mode() != ReserveMode::Wait {
-            return Err(Blocked::ByEarlierRequests);
+            // The frame is complete, or the spool is full.
+            self.admission.pause_deadline();
+            if self.reserve_mode() != ReserveMode::Wait {
+                return Err(Blocked::ByEarlierRequests);
+            }
+            let is_complete = self.frames.missing_bytes(prefix) == 0;
+            let cost = if is_complete { self.cost_of_spooled(prefix).await } else { None };
+            let (frames, spool) = (&self.frames, &self.context.shared.spool);
+            let fits_in_spool = || frames.fits_in(spool, frames.missing_bytes(prefix));
+            // A paused client holds up the queue for seconds, so leave the queue when the spool has space again.
+            let spool_drains = async {
+                while !fits_in_spool() {
+                    sleep(SPOOL_CHECK_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                reserved = self.admission.reserve_frame(prefix, is_complete, cost) => break reserved?,
+                () = spool_drains, if !is_complete && !fits_in_spool() => {}
+            }
+            self.admission.start_deadline(self.frames.received_bytes());
         }
-        let is_complete = self.frames.missing_bytes(prefix) == 0;
-        let cost = if is_complete { self.cost_of_spooled(prefix).await } else { None };
-        self.admission.reserve_frame(prefix, is_complete, cost).await?;
         if self.frames.is_spooled() {
             offload::leave_worker().await;
         }
@@ -85,7 +103,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Moves a partial frame to the spool, along with more of it that can be read without waiting.
     async fn spool_frame(&mut self, prefix: &FramePrefix) -> io::Result<()> {
         let spool = &self.context.shared.spool;
-        if !self.frames.fits_in(spool) {
+        if !self.frames.fits_in(spool, 0) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         offload::leave_worker().await;

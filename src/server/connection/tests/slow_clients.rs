@@ -231,6 +231,24 @@ async fn without_a_spool_paused_writers_do_not_hold_up_a_small_produce() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn paused_writers_leave_the_queue_when_the_spool_has_space_again() {
+    let mut fixture = Fixture::with_budget(32_000_000);
+    fixture.topic("orders", 2, &[]);
+    fixture.fill_disk();
+    let beginning = produce(900 * KB)[..800 * KB].to_vec();
+    let _paused: Vec<_> = (0..50).map(|_| send(&fixture, beginning.clone())).collect();
+    idle().await;
+    assert!(fixture.pool(Purpose::Produce).usage().waiting > 30);
+
+    fixture.free_disk();
+    let started_at = Instant::now();
+    let _healthy = send(&fixture, produce(900 * KB));
+    fail(fixture.inbox.next().await.remove(0));
+    // The clients that already had their memory are disconnected first.
+    assert!(started_at.elapsed() <= STALL_TIME + Duration::from_secs(1), "{:?}", started_at.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn wide_long_polls_take_turns_quickly_and_leave_the_produce_pool_alone() {
     let mut fixture = small_fixture();
     fixture.topic("wide", 700, &[]);
