@@ -104,8 +104,8 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
     let has_pending_moves = view.soft.is_some_and(|soft| soft.steps.has_pending_moves());
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);
     let may_act = || kind == AssignorKind::Custom || has_pending_moves || has_stalled_task || is_any_task_stalled(view);
-    let has_returned = has_pending_moves && view.is_unresponsive(&member.member_id);
-    reported.has_news = has_returned || (restores.has_news(&before.restores, target) && may_act());
+    let has_returned = view.is_unresponsive(&member.member_id);
+    reported.has_news = (has_returned || restores.has_news(&before.restores, target)) && may_act();
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = restores;
 }

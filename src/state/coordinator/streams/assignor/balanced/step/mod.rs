@@ -153,7 +153,18 @@ impl Chooser<'_> {
         let must_restore = !best.is_running() && best.progress != Progress::CaughtUp;
         let head_start = best.offset - replica.map_or(0, |replica| replica.offset);
         let is_as_far = must_restore && head_start <= self.state.settings.acceptable_recovery_lag;
-        if is_caught_up || is_as_far || self.shortcuts.skips_warmup[wanted] { wanted } else { best.process }
+        if is_caught_up || self.shortcuts.skips_warmup[wanted] {
+            return wanted;
+        }
+
+        // The task does not leave a member that sends heartbeats for one that does not.
+        let next = if is_as_far { wanted } else { best.process };
+        let is_away = |replica: &Replica| {
+            replica.member.is_some_and(|member| self.state.index.members[member].spec.is_unresponsive)
+        };
+        let active = self.state.replicas(task).iter().find(|replica| replica.role == Some(Role::Active));
+        let stays = |active: &&Replica| !is_away(active) && self.state.replica(task, next).is_some_and(is_away);
+        active.filter(stays).map_or(next, |active| active.process)
     }
 
     /// Returns a replica that is known to have caught up, if the task has more standbys than it may keep. That replica

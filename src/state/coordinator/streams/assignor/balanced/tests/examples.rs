@@ -70,6 +70,20 @@ fn member_that_is_away_keeps_its_task_when_the_last_standby_is_dropped() {
 }
 
 #[test]
+fn lagging_task_does_not_move_to_a_member_that_is_away() {
+    check(
+        "standbys 1
+         subtopology 0 of 1 stateful
+         member A on p1 active 0_0 offset 0_0=5/100
+         member B on p2 standby 0_0 offset 0_0=100/100 unresponsive",
+        expect![[r#"
+            A active 0_0
+            B standby 0_0
+        "#]],
+    );
+}
+
+#[test]
 fn stateless_tasks_move_immediately() {
     check(
         "subtopology 0 of 4 stateless
