@@ -1,8 +1,7 @@
 //! The routes under `/backup/v1`, through which `streamkeeper backup` copies a view of the broker's data.
 //! `migrations/backups.md` specifies the files.
 //!
-//! A *session* keeps a view open. The client reads it in small ranges, so the client sets the pace and the broker
-//! buffers one range per session.
+//! A *session* keeps a view open. The client reads it in small ranges, so the client sets the pace.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -13,6 +13,7 @@ pub(crate) mod explain;
 mod hosts;
 mod members;
 mod offsets_topic;
+mod overflow;
 mod parameters;
 mod query;
 mod record_reads;
@@ -39,7 +40,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -52,7 +53,8 @@ use control::Control;
 pub(crate) use control::expire::{end_transaction, fence};
 pub use control_error::ControlError;
 pub use members::GroupMember;
-use record_reads::{HoldsMemory, RecordReads};
+use overflow::Overflow;
+use record_reads::RecordReads;
 #[cfg(feature = "registry")]
 use registry::RegistryApi;
 use responses::HttpResponse;
@@ -69,6 +71,8 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECTION_AGE_MAX: Duration = Duration::from_mins(1);
 /// How long the last response may take once the connection has reached its maximum age.
 const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_mins(10);
+/// How long a client may take to read a response while the listener is near its connection limit.
+const CROWDED_SEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long responses in flight may take to complete when the server stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -190,6 +194,7 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
     connections.spawn(stop.clone().run_until_cancelled_owned(reloading));
     let handshakes = Offload::default();
     let requests = Offload::default();
+    let overflow = Arc::default();
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener, &permits) => accepted,
@@ -199,13 +204,14 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
         let context = Arc::clone(&context);
         let handshakes = handshakes.clone();
         let requests = requests.clone();
+        let overflow = Arc::clone(&overflow);
         connections.spawn(async move {
             let handshake = tokio::time::timeout(HEADER_TIMEOUT, context.auth().handshake(stream, &handshakes));
             let Some(timed_result) = context.stop().run_until_cancelled(handshake).await else { return };
             // Drop the connection if the handshake timed out or failed.
             let Ok(Ok((stream, has_certificate))) = timed_result else { return };
             let permits = Arc::clone(permit.semaphore());
-            requests.run(serve_connection(stream, has_certificate, context, permits)).await;
+            requests.run(serve_connection(stream, has_certificate, context, permits, overflow)).await;
             drop(permit);
         });
     }
@@ -219,14 +225,14 @@ async fn serve_connection<S: Service>(
     has_certificate: bool,
     context: Arc<S>,
     permits: Arc<Semaphore>,
+    overflow: Arc<Overflow>,
 ) {
-    let crowded_below = S::connections_max() / 8;
+    let is_crowded = || permits.available_permits() < S::connections_max() / 8;
     let context = &context;
-    let holds_memory = &Notify::new();
     let is_spooling = &watch::Sender::new(false);
     let service = service_fn(|request: Request<Incoming>| {
         // Near the connection limit, close after the response: idle keep-alive connections would make new clients wait.
-        let is_crowded = permits.available_permits() < crowded_below;
+        let is_crowded = is_crowded();
         // Only probes stay on the tokio worker. Nearly every other route does work that grows with the broker's state
         // or with the request's body.
         let is_probe = routes::is_probe(request.uri().path());
@@ -237,9 +243,6 @@ async fn serve_connection<S: Service>(
             if is_crowded {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            if response.extensions().get::<HoldsMemory>().is_some() {
-                holds_memory.notify_one();
-            }
             Ok::<_, Infallible>(response)
         }
     });
@@ -247,13 +250,9 @@ async fn serve_connection<S: Service>(
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(S::BUFFER_BYTES)
-        .serve_connection(TokioIo::new(SpoolingStream::new(stream, context.state(), is_spooling)), service);
+        .serve_connection(TokioIo::new(SpoolingStream::new(stream, context.state(), overflow, is_spooling)), service);
     let mut connection = pin!(connection);
-    // This timer is never reset, because a response that holds memory is the last one of its connection.
-    let mut send_timeout = pin!(async {
-        holds_memory.notified().await;
-        tokio::time::sleep(record_reads::SEND_TIMEOUT).await;
-    });
+    let mut send_timeout = pin!(slow_while_crowded(is_spooling.subscribe(), is_crowded));
     let grace_period = tokio::select! {
         // Connection errors only concern the client and are ignored.
         _ = connection.as_mut() => return,
@@ -265,6 +264,16 @@ async fn serve_connection<S: Service>(
     tokio::select! {
         _ = tokio::time::timeout(grace_period, connection) => {}
         () = send_timeout => {}
+    }
+}
+
+/// Completes when the client has been slow to read a response, and its connection is needed for others.
+async fn slow_while_crowded(mut is_spooling: watch::Receiver<bool>, is_crowded: impl Fn() -> bool) {
+    while is_spooling.wait_for(|is_spooling| *is_spooling).await.is_ok() {
+        let sent = is_spooling.wait_for(|is_spooling| !is_spooling);
+        if tokio::time::timeout(CROWDED_SEND_TIMEOUT, sent).await.is_err() && is_crowded() {
+            return;
+        }
     }
 }
 
@@ -308,7 +317,7 @@ mod tests {
         })
     }
 
-    /// Responds with whether it runs on a worker, or at `/records` and `/large` with `records`.
+    /// Responds with whether it runs on a worker, or at `/large` with `records`.
     struct PlaceService {
         auth: Arc<HttpAuth>,
         stop: CancellationToken,
@@ -344,9 +353,6 @@ mod tests {
         }
 
         async fn respond(&self, request: Request<Incoming>, _: bool) -> HttpResponse {
-            if request.uri() == "/records" {
-                return record_reads::with_send_timeout(HttpResponse::new(self.records.clone().into()));
-            }
             if request.uri() == "/large" {
                 return HttpResponse::new(self.records.clone().into());
             }
@@ -354,6 +360,10 @@ mod tests {
             let is_on_worker = crate::server::offload::is_on_worker();
             responses::text(hyper::StatusCode::OK, if is_on_worker { "on the worker" } else { "off the worker" })
         }
+    }
+
+    async fn serve_plain(stream: tokio::io::DuplexStream, service: Arc<PlaceService>, free_connections: usize) {
+        serve_connection(stream, false, service, Arc::new(Semaphore::new(free_connections)), Arc::default()).await;
     }
 
     #[tokio::test]
@@ -378,8 +388,7 @@ mod tests {
             let headers = "Connection: close\r\n".repeat(header_count);
             let request = format!("GET {} HTTP/1.1\r\n{headers}\r\n", "/".repeat(url_bytes));
             client.write_all(request.as_bytes()).await.unwrap();
-            serve_connection(server, false, PlaceService::new(ServerState::Loading), Arc::new(Semaphore::new(64)))
-                .await;
+            serve_plain(server, PlaceService::new(ServerState::Loading), CONNECTIONS_MAX).await;
             let mut response = String::new();
             client.read_to_string(&mut response).await.unwrap();
             assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{response:?}");
@@ -387,16 +396,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_does_not_read_its_records_is_disconnected() {
-        let (mut client, server) = tokio::io::duplex(1024);
-        client.write_all(b"GET /records HTTP/1.1\r\nHost: here\r\n\r\n").await.unwrap();
-        let start = tokio::time::Instant::now();
-        serve_connection(server, false, PlaceService::new(ServerState::Loading), Arc::new(Semaphore::new(64))).await;
-        assert_eq!(start.elapsed().as_secs(), record_reads::SEND_TIMEOUT.as_secs());
+    async fn a_client_that_does_not_read_is_disconnected_early_only_near_the_connection_limit() {
+        for (free_connections, expected) in [(7, CROWDED_SEND_TIMEOUT), (8, CONNECTION_AGE_MAX + LAST_RESPONSE_TIMEOUT)]
+        {
+            let (mut client, server) = tokio::io::duplex(1024);
+            client.write_all(b"GET /large HTTP/1.1\r\nHost: here\r\n\r\n").await.unwrap();
+            let start = tokio::time::Instant::now();
+            serve_plain(server, PlaceService::new(ServerState::Loading), free_connections).await;
+            assert_eq!(start.elapsed().as_secs(), expected.as_secs());
+        }
     }
 
     #[tokio::test]
-    async fn one_response_for_a_slow_client_leaves_the_memory_unless_the_spool_is_full() {
+    async fn one_response_for_a_slow_client_releases_its_body_even_if_the_spool_is_full() {
         for is_full in [false, true] {
             let fixture = Fixture::new();
             if is_full {
@@ -405,14 +417,14 @@ mod tests {
             let service = PlaceService::new(running(&fixture));
             // The stream takes all but the end of the first response.
             let (mut client, server) = tokio::io::duplex(service.records.len());
-            let requests =
-                ["/large", "/large", "/records"].map(|path| format!("GET {path} HTTP/1.1\r\nHost: here\r\n\r\n"));
+            let requests = ["keep-alive", "keep-alive", "close"]
+                .map(|connection| format!("GET /large HTTP/1.1\r\nHost: here\r\nConnection: {connection}\r\n\r\n"));
             client.write_all(requests.concat().as_bytes()).await.unwrap();
-            tokio::spawn(serve_connection(server, false, Arc::clone(&service), Arc::new(Semaphore::new(64))));
+            tokio::spawn(serve_plain(server, Arc::clone(&service), CONNECTIONS_MAX));
 
             // The only thread runs the connection until it has to wait.
             let mut responses = vec![client.read_u8().await.unwrap()];
-            assert_eq!(service.records.is_unique(), !is_full);
+            assert!(service.records.is_unique());
             assert!(fixture.spool().used_bytes() < 1_000);
             client.read_to_end(&mut responses).await.unwrap();
             let bodies = responses.windows(service.records.len()).filter(|window| *window == service.records);

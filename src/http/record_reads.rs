@@ -5,13 +5,11 @@
 //! would have to wait.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::body::Body;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::responses::{HttpError, HttpResponse, closing};
+use super::responses::HttpError;
 use crate::memory::{Budget, Purpose};
 use crate::runtime::Unavailable;
 
@@ -19,16 +17,10 @@ const ALLOWANCE_BYTES_MIN: usize = 2 * 1024 * 1024;
 const ALLOWANCE_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// A response up to this size counts as part of its connection, outside the budget.
 const UNRESERVED_RESPONSE_BYTES: usize = 64 * 1024;
-/// How long a client may take to receive a response larger than `UNRESERVED_RESPONSE_BYTES`.
-pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct RecordReads {
     turn: Arc<Semaphore>,
 }
-
-/// The extension of a response that must be sent within [`SEND_TIMEOUT`].
-#[derive(Clone, Copy)]
-pub(super) struct HoldsMemory;
 
 /// The body of a large response.
 struct ReservedBody {
@@ -47,8 +39,7 @@ impl RecordReads {
         Self { turn: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Runs `read` on a blocking thread, after all earlier reads. `read` gets its allowance in bytes. The response with
-    /// the result must pass through [`with_send_timeout`].
+    /// Runs `read` on a blocking thread, after all earlier reads. `read` gets its allowance in bytes.
     pub(super) async fn run(
         &self,
         budget: &Budget,
@@ -68,16 +59,6 @@ impl RecordReads {
         });
         task.await.map_err(|_| Unavailable::Panicked)?
     }
-}
-
-/// Limits the time for sending a large response. Otherwise a client that stops reading would keep its spool file, or
-/// its turn and its memory if the spool is full.
-pub(super) fn with_send_timeout(mut response: HttpResponse) -> HttpResponse {
-    if response.body().size_hint().lower() <= UNRESERVED_RESPONSE_BYTES as u64 {
-        return response;
-    }
-    response.extensions_mut().insert(HoldsMemory);
-    closing(response)
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Moves the rest of a response to the [spool](crate::server::spool) when its client does not keep up, so that the
-//! response releases its memory.
+//! Moves the rest of a response to the [spool](crate::server::spool), or else to the [overflow](super::overflow), when
+//! its client does not keep up. The response thus releases its memory.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -9,19 +9,23 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
+use super::overflow::{Overflow, OverflowQueue};
 use crate::server::spool::SpoolFile;
 use crate::server::{ServerState, offload};
 
-/// The most that one write takes from the file.
+/// The most that one write takes from the file or the queue.
 const CHUNK_BYTES: usize = 32 * 1024;
 
-/// A stream whose writes do not wait, unless the spool is full. Flushing waits instead.
+/// A stream whose writes do not wait. Flushing waits instead.
 pub(super) struct SpoolingStream<'a, S> {
     stream: S,
     state: &'a watch::Receiver<ServerState>,
+    overflow: Arc<Overflow>,
     /// The bytes that `stream` has not accepted yet.
     file: Option<SpoolFile>,
-    /// Whether `file` is set. The next response must wait meanwhile, or a client that pipelines could fill the spool.
+    /// The bytes after those, for which the spool had no space.
+    queue: Option<OverflowQueue>,
+    /// Whether there are any. The next response must wait meanwhile, or a client that pipelines could fill the spool.
     is_spooling: &'a watch::Sender<bool>,
 }
 
@@ -29,27 +33,50 @@ impl<'a, S: AsyncWrite + Unpin> SpoolingStream<'a, S> {
     pub(super) fn new(
         stream: S,
         state: &'a watch::Receiver<ServerState>,
+        overflow: Arc<Overflow>,
         is_spooling: &'a watch::Sender<bool>,
     ) -> Self {
-        Self { stream, state, file: None, is_spooling }
+        Self { stream, state, overflow, file: None, queue: None, is_spooling }
     }
 
-    /// Writes the file to the stream, and then removes it.
+    /// Writes the file and the queue to the stream, and then removes them.
     fn poll_drain(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Some(file) = &mut self.file else { return Poll::Ready(Ok(())) };
+        if self.file.is_none() && self.queue.is_none() {
+            return Poll::Ready(Ok(()));
+        }
         ready!(offload::poll_leave_worker());
-        let mut chunk = Vec::new();
-        while file.len() > 0 {
-            chunk.resize(file.len().min(CHUNK_BYTES), 0);
-            file.peek(&mut chunk)?;
-            match ready!(Pin::new(&mut self.stream).poll_write(context, &chunk))? {
-                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => file.skip(written),
+        let mut chunk = vec![0; CHUNK_BYTES];
+        let mut write = |bytes: &[u8]| match ready!(Pin::new(&mut self.stream).poll_write(context, bytes)) {
+            Ok(0) => Poll::Ready(Err(io::Error::from(io::ErrorKind::WriteZero))),
+            result => Poll::Ready(result),
+        };
+        if let Some(file) = &mut self.file {
+            while let len @ 1.. = file.len().min(CHUNK_BYTES) {
+                file.peek(&mut chunk[..len])?;
+                file.skip(ready!(write(&chunk[..len]))?);
             }
         }
         self.file = None;
+        if let Some(queue) = &self.queue {
+            let mut written = 0;
+            while let len @ 1.. = queue.skip_and_peek(written, &mut chunk)? {
+                written = ready!(write(&chunk[..len]))?;
+            }
+        }
+        self.queue = None;
         self.is_spooling.send_replace(false);
         Poll::Ready(Ok(()))
+    }
+
+    /// Stores the first slice that is not empty, or more. Returns the number of bytes.
+    fn store(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        let Some(first) = slices.iter().find(|slice| !slice.is_empty()) else { return Ok(0) };
+        self.is_spooling.send_replace(true);
+        let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
+        if self.queue.is_none() && spool.is_some_and(|spool| spool.append(&mut self.file, first).is_ok()) {
+            return Ok(first.len());
+        }
+        self.queue.get_or_insert_with(|| self.overflow.new_queue()).append(slices)
     }
 }
 
@@ -79,18 +106,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for SpoolingStream<'_, S> {
             return Poll::Ready(written);
         }
         // Even a small rest is spooled, because it keeps the whole response in memory.
-        let Some(spool) = self.state.borrow().running().map(|running| Arc::clone(&running.spool)) else {
-            return Poll::Pending;
-        };
-        let Some(first) = slices.iter().find(|slice| !slice.is_empty()) else { return Poll::Ready(Ok(0)) };
         ready!(offload::poll_leave_worker());
-        let appended = spool.append(&mut self.file, first);
-        self.is_spooling.send_replace(self.file.is_some());
-        match appended {
-            Ok(()) => Poll::Ready(Ok(first.len())),
-            // The stream wakes the task when it accepts more.
-            Err(_) => Poll::Pending,
-        }
+        Poll::Ready(self.store(slices))
     }
 
     /// Without vectored writes, hyper would copy each response to a buffer that is outside the memory budget.

@@ -64,7 +64,7 @@ fn explain(close: &CloseReason) -> Option<String> {
         ),
         CloseReason::OutOfMemory { .. } => format!("{close}; send smaller requests or raise that limit"),
         CloseReason::Stalled => {
-            format!("{close}; the spool has reached 2 GiB, or lacks disk space or open files")
+            format!("{close}; the spool is full, so check the free disk space and the open file limit")
         }
         CloseReason::Frame(FrameError::TooShort(_)) | CloseReason::Wire(WireError::Malformed(_)) => {
             "it sent data that is not a valid Kafka request".to_owned()

@@ -9,7 +9,6 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 
 use super::CONTENT_TYPE;
-use crate::http::record_reads::with_send_timeout;
 use crate::http::responses::{HttpResponse, with_content_type};
 use crate::memory::{Pool, Reservation, process_limit};
 use crate::schema::SchemaError;
@@ -119,6 +118,6 @@ impl BodyMemory {
     }
 
     pub(super) fn respond(self, body: Vec<u8>) -> HttpResponse {
-        with_send_timeout(with_content_type(CONTENT_TYPE, self.attach(body)))
+        with_content_type(CONTENT_TYPE, self.attach(body))
     }
 }

@@ -62,8 +62,8 @@ fn add_streams_metrics(out: &mut Exposition, sample: &Sample) {
     let mut series = out.family(sampled::RESTORE_LAG);
     for GroupSample { stats, .. } in &sample.groups {
         let mut lags = BTreeMap::new();
-        for restore in &stats.health.restores {
-            let highest = lags.entry((&restore.subtopology, restore.partition, restore.role)).or_insert(0);
+        for restore in stats.health.restores() {
+            let highest = lags.entry((restore.subtopology, restore.partition, restore.role)).or_insert(0);
             *highest = restore.lag.max(*highest);
         }
         for ((subtopology, partition, role), lag) in lags {

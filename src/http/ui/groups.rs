@@ -224,7 +224,7 @@ fn state_summary(group: &GroupSample, history: &SampleHistory) -> String {
 
 /// Counts the active tasks that are restoring state and therefore not processing records.
 fn restoring_count(group: &GroupSample) -> usize {
-    group.stats.health.restores.iter().filter(|restore| restore.role == Role::Active && restore.lag > 0).count()
+    group.stats.health.restores().filter(|restore| restore.role == Role::Active && restore.lag > 0).count()
 }
 
 fn needs_attention(group: &GroupSample, history: &SampleHistory) -> bool {

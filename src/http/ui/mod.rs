@@ -21,7 +21,6 @@ use hyper::StatusCode;
 use serde::Serialize;
 
 use super::call::{Call, Handler};
-use super::record_reads::with_send_timeout;
 use super::responses::{HttpError, HttpResult, with_content_type};
 use super::sampler::{Sample, Sampler};
 use super::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY};
@@ -105,8 +104,7 @@ pub(super) async fn serve(mut call: Call<'_>, rule: UiRule, handler: Handler) ->
     }
 
     ui.check_records_access()?;
-    let result = run_within(RECORDS_TIMEOUT, handler, &call).await;
-    Ok(with_send_timeout(result.unwrap_or_else(HttpError::into_response)))
+    run_within(RECORDS_TIMEOUT, handler, &call).await
 }
 
 fn running(state: ServerState) -> Result<Running, HttpError> {

@@ -137,8 +137,8 @@ fn topic_names<'a>(
 }
 
 fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<SubtopologyId, Vec<TaskReplica>> {
-    let restores = health.restores.iter().map(|progress| {
-        let key = (&progress.process_id, &progress.subtopology, progress.partition, progress.role);
+    let restores = health.restores().map(|progress| {
+        let key = (progress.process_id, progress.subtopology, progress.partition, progress.role);
         (key, Restore { lag: progress.lag, end: progress.end_offset })
     });
     let restores: BTreeMap<_, _> = restores.collect();

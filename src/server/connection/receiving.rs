@@ -50,20 +50,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             if self.reserve_mode() != ReserveMode::Wait {
                 return Err(Blocked::ByEarlierRequests);
             }
-            let is_complete = self.frames.missing_bytes(prefix) == 0;
-            let cost = if is_complete { self.cost_of_spooled(prefix).await } else { None };
-            let (frames, spool) = (&self.frames, &self.context.shared.spool);
-            let fits_in_spool = || frames.fits_in(spool, frames.missing_bytes(prefix));
-            // A paused client holds up the queue for seconds, so leave the queue when the spool has space again.
-            let spool_drains = async {
-                while !fits_in_spool() {
-                    sleep(SPOOL_CHECK_INTERVAL).await;
-                }
-            };
-            tokio::select! {
-                biased;
-                reserved = self.admission.reserve_frame(prefix, is_complete, cost) => break reserved?,
-                () = spool_drains, if !is_complete && !fits_in_spool() => {}
+            if self.reserve_unless_spool_drains(prefix).await? {
+                break;
             }
             self.admission.start_deadline(self.frames.received_bytes());
         }
@@ -77,6 +65,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.last_activity = Instant::now();
         self.admission.start_deadline(self.frames.received_bytes());
         Ok(())
+    }
+
+    /// Waits for the memory of the whole frame. Returns `false` if the spool has space for the rest of it first. A paused
+    /// client holds up the queue for seconds, so it is worth leaving.
+    async fn reserve_unless_spool_drains(&mut self, prefix: &FramePrefix) -> Result<bool, Blocked> {
+        let is_complete = self.frames.missing_bytes(prefix) == 0;
+        let cost = if is_complete { self.cost_of_spooled(prefix).await } else { None };
+        let (frames, spool) = (&self.frames, &self.context.shared.spool);
+        let fits_in_spool = || frames.fits_in(spool, frames.missing_bytes(prefix));
+        let spool_drains = async {
+            while !fits_in_spool() {
+                sleep(SPOOL_CHECK_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            reserved = self.admission.reserve_frame(prefix, is_complete, cost) => reserved.map(|()| true),
+            () = spool_drains, if !is_complete && !fits_in_spool() => Ok(false),
+        }
     }
 
     /// Reads a complete frame just to find the memory that it needs. Returns `None` if the frame is invalid, too large for
