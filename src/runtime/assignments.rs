@@ -104,6 +104,7 @@ impl AssignorRunner {
 
         let work = move || {
             let outcome = catch_unwind(AssertUnwindSafe(|| assignors.plan(&assignor, &input.into_spec())));
+            merge_freed_memory();
             drop(token);
             let outcome = outcome.unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_message(&*panic))));
             // After a timeout the receiver has been dropped.
@@ -115,6 +116,13 @@ impl AssignorRunner {
             Err(error) => Err(format!("its thread could not be spawned: {error}")),
         }
     }
+}
+
+/// glibc merges the small blocks that a thread has freed only on the next large allocation or deallocation in its arena.
+/// After a large assignment that takes about 10 ms, which the sequencer would spend when it frees the result.
+fn merge_freed_memory() {
+    const LARGE_ALLOCATION_BYTES: usize = 4096;
+    std::hint::black_box(Vec::<u8>::with_capacity(LARGE_ALLOCATION_BYTES));
 }
 
 async fn wait_for_outcome(receiver: oneshot::Receiver<Outcome>, timeout: Duration) -> Outcome {

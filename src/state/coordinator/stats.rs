@@ -74,8 +74,9 @@ pub(crate) struct Position {
 impl GroupStats {
     /// The estimated cost of collecting these statistics, where one offset costs 1.
     pub(crate) fn weight(&self) -> usize {
-        let costly_items = 1 + self.positions.len() + self.membership.member_count + self.health.restores.len();
-        let cheap_items = self.findings.assigned_count + self.findings.missing_topics.count;
+        let costly_items = 1 + self.positions.len() + self.membership.member_count;
+        let cheap_items =
+            self.findings.assigned_count + self.findings.missing_topics.count + self.health.offset_count();
         let offset_count: usize = self.positions.iter().map(|(_, positions)| positions.len()).sum();
         10 * costly_items + cheap_items + offset_count
     }

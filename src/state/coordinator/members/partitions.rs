@@ -75,11 +75,7 @@ impl<K: PartitionKey> PartitionSet<K> {
 
     /// Adds a partition. Returns `true` if it was not already present.
     pub fn insert(&mut self, key: &K, partition: i32) -> bool {
-        if let Some(partitions) = self.0.to_mut().get_mut(key.borrow()) {
-            return partitions.insert(partition);
-        }
-        self.0.to_mut().insert(key.clone(), BTreeSet::from([partition]));
-        true
+        self.0.to_mut().entry(key.clone()).or_default().insert(partition)
     }
 
     /// Adds partitions of one key.
@@ -88,10 +84,11 @@ impl<K: PartitionKey> PartitionSet<K> {
         if added.is_empty() {
             return;
         }
-        if let Some(partitions) = self.0.to_mut().get_mut(key.borrow()) {
+        let by_key = self.0.to_mut();
+        if let Some(partitions) = by_key.get_mut(key.borrow()) {
             partitions.extend(added);
         } else {
-            self.0.to_mut().insert(key.clone(), added);
+            by_key.insert(key.clone(), added);
         }
     }
 
@@ -104,10 +101,11 @@ impl<K: PartitionKey> PartitionSet<K> {
 
     /// Removes a partition. Returns `true` if it was present.
     pub fn remove(&mut self, key: &K::Borrowed, partition: i32) -> bool {
-        let Some(partitions) = self.0.to_mut().get_mut(key) else { return false };
+        let by_key = self.0.to_mut();
+        let Some(partitions) = by_key.get_mut(key) else { return false };
         let was_present = partitions.remove(&partition);
         if partitions.is_empty() {
-            self.0.to_mut().remove(key);
+            by_key.remove(key);
         }
         was_present
     }
@@ -196,11 +194,7 @@ impl<K: PartitionKey> PartitionEpochs<K> {
 
     /// Adds a partition, or updates its epoch if it is already present.
     pub(crate) fn insert(&mut self, key: &K, partition: i32, epoch: i32) {
-        if let Some(partitions) = self.0.to_mut().get_mut(key.borrow()) {
-            partitions.insert(partition, epoch);
-        } else {
-            self.0.to_mut().insert(key.clone(), BTreeMap::from([(partition, epoch)]));
-        }
+        self.0.to_mut().entry(key.clone()).or_default().insert(partition, epoch);
     }
 
     /// The epoch at which the partition was assigned, if it is in the set.

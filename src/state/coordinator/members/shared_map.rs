@@ -44,9 +44,9 @@ impl<K: Ord, V> FromIterator<(K, V)> for SharedMap<K, V> {
     }
 }
 
-impl<K: PartialEq, V: PartialEq> PartialEq for SharedMap<K, V> {
+impl<K: Eq, V: Eq> PartialEq for SharedMap<K, V> {
     fn eq(&self, other: &Self) -> bool {
-        **self == **other
+        std::ptr::eq(&raw const **self, &raw const **other) || **self == **other
     }
 }
 

@@ -81,7 +81,7 @@ fn records(group_id: &GroupId, group: &StreamsGroup, assignment: Assignment, wal
     };
     let bumped = target.bumped_group.take();
     let bumped = bumped.map(|metadata| Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
-    bumped.into_iter().chain(target::records(group_id, target, stored)).collect()
+    bumped.into_iter().chain(target::records(group_id, &target, stored)).collect()
 }
 
 /// Whether the result still applies to the group. Member ids are compared too, because a static member can rejoin with

@@ -2,6 +2,7 @@
 //! progress.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::records::{
     StreamsGroupMemberMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue, Subtopology,
@@ -28,17 +29,25 @@ pub(crate) struct Health {
     pub(crate) stale_member_count: usize,
     /// Whether a join was rejected recently, for example because the application's topology changed.
     pub(crate) has_rejected_join: bool,
-    /// The restoration progress that members have reported.
-    pub(crate) restores: Vec<Restore>,
+    reports: Vec<Report>,
+}
+
+/// A member's reported offsets. They are shared with its soft state, so that the sequencer does no work per task.
+#[derive(Debug)]
+struct Report {
+    process_id: ProcessId,
+    assigned: AssignedTasks,
+    /// Has only the offsets and their corrections.
+    progress: SoftMember,
 }
 
 /// A member's last reported progress in restoring an assigned task from its changelogs.
 #[derive(Debug)]
-pub(crate) struct Restore {
-    pub(crate) subtopology: SubtopologyId,
+pub(crate) struct Restore<'a> {
+    pub(crate) subtopology: &'a SubtopologyId,
     pub(crate) partition: i32,
     pub(crate) role: Role,
-    pub(crate) process_id: ProcessId,
+    pub(crate) process_id: &'a ProcessId,
     pub(crate) end_offset: i64,
     pub(crate) lag: i64,
 }
@@ -114,19 +123,27 @@ pub(in crate::state::coordinator) fn health(
         _ => None,
     };
 
-    let mut all_restores = Vec::new();
-    for (member_id, soft_member) in soft.into_iter().flat_map(|soft| &soft.members) {
-        let Some(metadata) = group.members.get(member_id) else { continue };
-        let Some(current) = group.current.get(member_id) else { continue };
-        all_restores.extend(restores(soft_member, &metadata.process_id, &current.assigned));
-    }
+    let members = soft.into_iter().flat_map(|soft| &soft.members);
+    let restoring = members.filter(|(_, member)| !member.task_end_offsets.is_empty());
+    let reports = restoring.filter_map(|(member_id, member)| {
+        Some(Report {
+            process_id: group.members.get(member_id)?.process_id.clone(),
+            assigned: group.current.get(member_id)?.assigned.clone(),
+            progress: SoftMember {
+                task_offsets: Arc::clone(&member.task_offsets),
+                task_end_offsets: Arc::clone(&member.task_end_offsets),
+                restores: member.restores.clone(),
+                ..SoftMember::default()
+            },
+        })
+    });
 
     let rejected = soft.and_then(|soft| soft.history.rejected_join.as_ref());
     Health {
         not_ready,
         has_rejected_join: rejected.is_some_and(|rejected| env.now < rejected.at.plus_ms(RECENT_REJECTION_MS)),
         stale_member_count: group.members.values().filter(|member| member.topology_epoch < topology.epoch).count(),
-        restores: all_restores,
+        reports: reports.collect(),
     }
 }
 
@@ -141,25 +158,24 @@ fn not_ready_reason(soft: Option<&SoftGroup>, topology: &StreamsGroupTopologyVal
     }
 }
 
-fn restores(
-    soft_member: &SoftMember,
-    process_id: &ProcessId,
-    assigned: &AssignedTasks,
-) -> impl Iterator<Item = Restore> {
-    soft_member.task_end_offsets.keys().filter_map(move |task| {
-        let (subtopology, partition) = task;
-        let role = assigned.role_of(subtopology, *partition)?;
-        let (offset, end_offset) = soft_member.progress(task).filter(|_| !soft_member.restores.is_timed(task))?;
-        let lag = assignor::lag(offset, end_offset)?;
-        Some(Restore {
-            role,
-            lag,
-            subtopology: SubtopologyId::clone(subtopology),
-            partition: *partition,
-            process_id: process_id.clone(),
-            end_offset,
+impl Health {
+    /// The restoration progress that members have reported.
+    pub(crate) fn restores(&self) -> impl Iterator<Item = Restore<'_>> {
+        self.reports.iter().flat_map(|Report { process_id, assigned, progress }| {
+            progress.task_end_offsets.keys().filter_map(move |task| {
+                let (subtopology, partition) = task;
+                let role = assigned.role_of(subtopology, *partition)?;
+                let (offset, end_offset) = progress.progress(task).filter(|_| !progress.restores.is_timed(task))?;
+                let lag = assignor::lag(offset, end_offset)?;
+                Some(Restore { subtopology, partition: *partition, role, process_id, end_offset, lag })
+            })
         })
-    })
+    }
+
+    /// The number of offsets from which `restores` is computed.
+    pub(crate) fn offset_count(&self) -> usize {
+        self.reports.iter().map(|report| report.progress.task_end_offsets.len()).sum()
+    }
 }
 
 pub(in crate::state::coordinator) fn details(

@@ -104,7 +104,6 @@ pub(super) fn candidates<'a>(
 }
 
 /// A new target assignment.
-#[derive(Clone)]
 pub(super) struct Target {
     pub(super) assignment: Assignment,
     pub(super) metadata: StreamsGroupTargetAssignmentMetadataValue,
@@ -220,12 +219,13 @@ pub(super) fn input(
 /// looks up a member's previous target.
 pub(super) fn records<'a>(
     group_id: &GroupId,
-    target: Target,
+    target: &Target,
     stored: impl Fn(&MemberId) -> Option<&'a Tasks>,
 ) -> Vec<Record> {
-    let changed = target.assignment.into_iter().filter(|(member_id, tasks)| stored(member_id) != Some(tasks));
-    let mut records: Vec<_> = changed.map(|(member_id, tasks)| member_record(group_id, &member_id, tasks)).collect();
-    let value = Some(target.metadata);
+    let changed = target.assignment.iter().filter(|(member_id, tasks)| stored(member_id) != Some(tasks));
+    let mut records: Vec<_> =
+        changed.map(|(member_id, tasks)| member_record(group_id, member_id, tasks.clone())).collect();
+    let value = Some(target.metadata.clone());
     records.push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value });
     records
 }

@@ -118,5 +118,5 @@ fn first_assignment(
     let Ok(Some(plan)) = target::compute(&candidates, configured, metadata, &config) else { return None };
     let stored = |member_id: &MemberId| group.target_of(member_id);
     let target = target::to_store(plan.assignment, (group, metadata), stored, env.wall())?;
-    Some(target::records(group_id, target, stored))
+    Some(target::records(group_id, &target, stored))
 }

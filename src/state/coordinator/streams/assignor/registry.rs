@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::validate::validate;
-use super::{BuiltIn, GroupSpec, Plan, TaskAssignor, built_in};
+use super::{Assignment, BuiltIn, GroupSpec, Plan, TaskAssignor, built_in};
 use crate::config::{BALANCED, Config};
 
 /// The custom assignors by name.
@@ -29,7 +29,8 @@ impl Assignors {
             (None, None) => return Err("there is no such assignor".to_owned()),
         };
         let plan = plan.map_err(|error| error.to_string())?;
-        let assignment = validate(group, plan.assignment).map_err(|error| error.to_string())?;
+        let mut assignment = validate(group, plan.assignment).map_err(|error| error.to_string())?;
+        share_unchanged(&mut assignment, group);
         Ok(Plan { assignment, ..plan })
     }
 
@@ -65,6 +66,16 @@ impl Assignors {
     }
 }
 
+/// Replaces each unchanged target by the stored one, which the sequencer then neither compares nor frees.
+fn share_unchanged(assignment: &mut Assignment, group: &GroupSpec) {
+    for (member_id, tasks) in assignment {
+        let stored = group.members.get(member_id).and_then(|member| member.target.as_ref());
+        if let Some(stored) = stored.filter(|stored| *stored == tasks) {
+            tasks.clone_from(stored);
+        }
+    }
+}
+
 impl FromIterator<Arc<dyn TaskAssignor>> for Assignors {
     fn from_iter<I: IntoIterator<Item = Arc<dyn TaskAssignor>>>(custom: I) -> Self {
         let mut assignors = Self::default();
@@ -84,7 +95,7 @@ impl fmt::Debug for Assignors {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::coordinator::streams::assignor::{Assignment, AssignorError};
+    use crate::state::coordinator::streams::assignor::AssignorError;
 
     struct StubAssignor(&'static str);
 

@@ -29,7 +29,7 @@ pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Rec
             let is_own = *member_id == plan.member.member_id;
             if is_own { plan.member.target } else { plan.group.target_of(member_id) }
         };
-        records.extend(target::records(group_id, target.clone(), stored));
+        records.extend(target::records(group_id, target, stored));
     }
     if let Some(current) = &plan.next_current {
         let member = plan.member.member_id.clone();
