@@ -13,7 +13,7 @@ pub(super) fn waits(moves: &ExplainedMoves, now: TimestampMs) -> Vec<String> {
     }
     if moves.queued_count > 0 {
         waits.push(format!(
-            "earlier restores to finish, before {} can warm up: {} at a time (streams.num.warmup.replicas)",
+            "earlier restores to finish, before {} can start: {} can warm up at a time (streams.num.warmup.replicas)",
             pluralize(moves.queued_count, "more move"),
             moves.warmup_limit
         ));

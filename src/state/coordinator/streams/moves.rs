@@ -17,7 +17,7 @@ pub(crate) struct ExplainedMoves {
     pub(crate) under_way: Vec<Move>,
     /// The number of further such moves.
     pub(crate) unlisted_count: usize,
-    /// The number of moves whose warm-up has not started.
+    /// The number of moves that wait for others.
     pub(crate) queued_count: usize,
     /// The number of moves to processes that cannot warm up.
     pub(crate) blocked_count: usize,

@@ -117,7 +117,7 @@ pub(crate) struct PendingMoves {
     pub(crate) promotions: BTreeMap<ProcessId, TaskSet>,
     /// The number of warm-up tasks.
     pub(crate) warmup_count: usize,
-    /// The number of moves whose warm-up has not started.
+    /// The number of moves that wait for others.
     pub(crate) queued_count: usize,
     /// The number of moves to processes that cannot warm up. They happen when a member joins.
     pub(crate) blocked_count: usize,

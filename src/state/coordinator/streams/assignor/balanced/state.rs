@@ -113,6 +113,16 @@ impl<'a> GroupState<'a> {
         self.replicas(task).iter().find(|replica| replica.process == process)
     }
 
+    /// Returns the replica that is active in the target assignment.
+    pub(super) fn active_replica(&self, task: TaskIdx) -> Option<&Replica> {
+        self.replicas(task).iter().find(|replica| replica.role == Some(Role::Active))
+    }
+
+    /// Whether the replica's member has stopped sending heartbeats.
+    pub(super) fn is_away(&self, replica: &Replica) -> bool {
+        replica.member.is_some_and(|member| self.index.members[member].spec.is_unresponsive)
+    }
+
     pub(super) fn worth(&self, task: TaskIdx, process: ProcessIdx) -> u8 {
         self.replica(task, process).map_or(0, |replica| replica.worth)
     }

@@ -24,6 +24,14 @@ pub(super) struct Goal {
     pub(super) placement: Placement,
     /// The locations over which the replicas are spread.
     pub(super) locations: Locations,
+    /// The shares of the stateful active tasks.
+    pub(super) shares: Shares,
+}
+
+impl Goal {
+    pub(super) fn active(&self, task: TaskIdx) -> ProcessIdx {
+        *self.placement[task].first().expect("every task has an active replica")
+    }
 }
 
 pub(super) fn compute(state: &GroupState<'_>) -> Goal {
@@ -66,7 +74,7 @@ fn compute_with_tags(state: &GroupState<'_>, tags: &[String]) -> Option<Goal> {
         }
         balance::run(state, &locations, &shares, &mut placement, loads, (&stateful, 1));
     }
-    Some(Goal { placement, locations })
+    Some(Goal { placement, locations, shares: stateful_shares })
 }
 
 /// Places the active replica of each task on its best replica, without regard to load.

@@ -3,6 +3,7 @@
 //! A step never lowers a task's number of caught-up copies or of zones, and moves a running task only to a copy that has
 //! caught up. The exceptions are in [`pace`]. What cannot be done yet is prepared by [`warmups`].
 
+mod active;
 mod pace;
 mod restores;
 mod warmups;
@@ -23,6 +24,8 @@ use crate::state::coordinator::streams::tasks::Role;
 pub(super) struct Step {
     pub(super) placement: Placement,
     pub(super) warmups: IndexVec<TaskIdx, Option<ProcessIdx>>,
+    /// The tasks whose standby has caught up, and is promoted after other moves.
+    is_deferred: IndexVec<TaskIdx, bool>,
     /// The processes that can be given warm-up tasks.
     can_warm_up: IndexVec<ProcessIdx, bool>,
 }
@@ -31,12 +34,14 @@ pub(super) fn toward(state: &GroupState<'_>, goal: &Goal, pace: Pace) -> Step {
     let shortcuts = Shortcuts::new(state, pace);
     let mut chooser = Chooser { state, goal, shortcuts: &shortcuts, coverage: Coverage::new(&goal.locations) };
     let mut placement = goal.placement.clone();
-    for task in state.index.tasks(true) {
-        chooser.choose(task, &mut placement[task]);
+    let mut is_deferred = state.index.per_task(|| false);
+    for choice in active::choose(state, goal, &shortcuts) {
+        chooser.choose(choice.task, choice.process, &mut placement[choice.task]);
+        is_deferred[choice.task] = choice.is_deferred;
     }
     let restore_counts = restores::spread_out(state, &goal.locations, &shortcuts, &mut placement);
     let warmups = warmups::choose(state, goal, &placement, &shortcuts.can_warm_up, restore_counts);
-    Step { placement, warmups, can_warm_up: shortcuts.can_warm_up }
+    Step { placement, warmups, is_deferred, can_warm_up: shortcuts.can_warm_up }
 }
 
 impl Step {
@@ -65,7 +70,7 @@ impl Step {
                     moves.blocked_count += 1;
                     // The standbys move after the active replica.
                     is_blocked |= position == 0;
-                } else if role.is_some() {
+                } else if role.is_some() && !self.is_deferred[task] {
                     promotions[*process].push(task);
                 } else {
                     moves.queued_count += 1;
@@ -79,7 +84,7 @@ impl Step {
     }
 }
 
-/// Chooses the active and standby replicas of one task at a time.
+/// Chooses the standbys of one task at a time.
 struct Chooser<'a> {
     state: &'a GroupState<'a>,
     goal: &'a Goal,
@@ -107,9 +112,8 @@ struct Suitability {
 
 impl Chooser<'_> {
     /// Replaces the goal of `task` in `processes` with the next step.
-    fn choose(&mut self, task: TaskIdx, processes: &mut Vec<ProcessIdx>) {
+    fn choose(&mut self, task: TaskIdx, active: ProcessIdx, processes: &mut Vec<ProcessIdx>) {
         let goal = &self.goal.placement[task];
-        let active = self.active(task);
         if self.state.replicas(task).iter().all(|replica| goal.contains(&replica.process)) {
             let position = goal.iter().position(|process| *process == active);
             processes.swap(0, position.expect("the active replica is in the goal or has state"));
@@ -142,39 +146,6 @@ impl Chooser<'_> {
             self.coverage.push_process(best);
         }
         processes
-    }
-
-    fn active(&self, task: TaskIdx) -> ProcessIdx {
-        let wanted = *self.goal.placement[task].first().expect("every task has an active replica");
-        let Some(best) = self.proven_copy(task).or_else(|| self.state.best_replica(task)) else { return wanted };
-        let replica = self.state.replica(task, wanted);
-        let is_caught_up = replica.is_some_and(|replica| replica.progress == Progress::CaughtUp);
-        // If the task must be restored anyway, a small head start is not worth a second move.
-        let must_restore = !best.is_running() && best.progress != Progress::CaughtUp;
-        let head_start = best.offset - replica.map_or(0, |replica| replica.offset);
-        let is_as_far = must_restore && head_start <= self.state.settings.acceptable_recovery_lag;
-        if is_caught_up || self.shortcuts.skips_warmup[wanted] {
-            return wanted;
-        }
-
-        // The task does not leave a member that sends heartbeats for one that does not.
-        let next = if is_as_far { wanted } else { best.process };
-        let is_away = |replica: &Replica| {
-            replica.member.is_some_and(|member| self.state.index.members[member].spec.is_unresponsive)
-        };
-        let active = self.state.replicas(task).iter().find(|replica| replica.role == Some(Role::Active));
-        let stays = |active: &&Replica| !is_away(active) && self.state.replica(task, next).is_some_and(is_away);
-        active.filter(stays).map_or(next, |active| active.process)
-    }
-
-    /// Returns a replica that is known to have caught up, if the task has more standbys than it may keep. That replica
-    /// must not be given up for an active one that has not started, and so may have no state.
-    fn proven_copy(&self, task: TaskIdx) -> Option<&Replica> {
-        let replicas = self.state.replicas(task);
-        let standby_count = replicas.iter().filter(|replica| replica.role == Some(Role::Standby)).count();
-        let has_started = replicas.iter().any(|replica| replica.role == Some(Role::Active) && replica.is_active_now);
-        let is_at_risk = standby_count > self.state.standby_count() && !has_started;
-        replicas.iter().find(|replica| is_at_risk && replica.progress == Progress::CaughtUp)
     }
 
     fn suitability(&mut self, task: TaskIdx, process: ProcessIdx, widens_at_once: bool) -> Suitability {

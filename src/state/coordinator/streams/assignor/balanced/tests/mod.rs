@@ -1,5 +1,6 @@
 //! Tests of the goal and of the steps toward it.
 
+mod chains;
 mod examples;
 mod oracle;
 mod properties;
