@@ -4,7 +4,7 @@
 //! oldest responses make way for new ones.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{self, IoSlice, Read};
+use std::io::{self, IoSlice};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -29,7 +29,7 @@ struct Queues {
     next_id: u64,
 }
 
-/// A queue of bytes that can be evicted. All operations on it then fail.
+/// A queue of bytes that can be evicted. It can then be neither read nor extended.
 pub(super) struct OverflowQueue {
     overflow: Arc<Overflow>,
     id: u64,
@@ -71,13 +71,19 @@ impl OverflowQueue {
         Ok(added)
     }
 
-    /// Removes the first `skipped` bytes, and then copies the next ones to `chunk`. Returns how many it has copied, which
-    /// is zero only if none are left.
-    pub(super) fn skip_and_peek(&self, skipped: usize, chunk: &mut [u8]) -> io::Result<usize> {
-        let by_id = &mut self.overflow.queues.lock().by_id;
-        let queue = by_id.get_mut(&self.id).ok_or_else(evicted)?;
-        queue.drain(..skipped);
-        queue.as_slices().0.read(chunk)
+    /// Replaces `chunk` by some of the next bytes, and leaves them in the queue. Returns whether there are any.
+    pub(super) fn peek(&self, chunk: &mut Vec<u8>, bytes_max: usize) -> io::Result<bool> {
+        let by_id = &self.overflow.queues.lock().by_id;
+        let (front, _) = by_id.get(&self.id).ok_or_else(evicted)?.as_slices();
+        front.chunks(bytes_max).next().unwrap_or_default().clone_into(chunk);
+        Ok(!chunk.is_empty())
+    }
+
+    /// Removes the next bytes from the queue.
+    pub(super) fn skip(&self, bytes: usize) {
+        if let Some(queue) = self.overflow.queues.lock().by_id.get_mut(&self.id) {
+            queue.drain(..bytes);
+        }
     }
 }
 
@@ -103,7 +109,7 @@ mod tests {
             let queue = overflow.new_queue();
             assert_eq!(queue.append(&[IoSlice::new(&vec![0; bytes])]).unwrap(), bytes);
             queues.push(queue);
-            let mark = |queue: &OverflowQueue| if queue.skip_and_peek(0, &mut [0]).is_ok() { '+' } else { '-' };
+            let mark = |queue: &OverflowQueue| if queue.peek(&mut Vec::new(), 1).is_ok() { '+' } else { '-' };
             assert_eq!(queues.iter().map(mark).collect::<String>(), expected);
         }
         assert!(queues[0].append(&[IoSlice::new(b"after a gap")]).is_err());

@@ -45,22 +45,22 @@ impl<'a, S: AsyncWrite + Unpin> SpoolingStream<'a, S> {
             return Poll::Ready(Ok(()));
         }
         ready!(offload::poll_leave_worker());
-        let mut chunk = vec![0; CHUNK_BYTES];
+        let mut chunk = Vec::new();
         let mut write = |bytes: &[u8]| match ready!(Pin::new(&mut self.stream).poll_write(context, bytes)) {
             Ok(0) => Poll::Ready(Err(io::Error::from(io::ErrorKind::WriteZero))),
             result => Poll::Ready(result),
         };
         if let Some(file) = &mut self.file {
-            while let len @ 1.. = file.len().min(CHUNK_BYTES) {
-                file.peek(&mut chunk[..len])?;
-                file.skip(ready!(write(&chunk[..len]))?);
+            while file.len() > 0 {
+                chunk.resize(file.len().min(CHUNK_BYTES), 0);
+                file.peek(&mut chunk)?;
+                file.skip(ready!(write(&chunk))?);
             }
         }
         self.file = None;
         if let Some(queue) = &self.queue {
-            let mut written = 0;
-            while let len @ 1.. = queue.skip_and_peek(written, &mut chunk)? {
-                written = ready!(write(&chunk[..len]))?;
+            while queue.peek(&mut chunk, CHUNK_BYTES)? {
+                queue.skip(ready!(write(&chunk))?);
             }
         }
         self.queue = None;

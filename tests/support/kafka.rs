@@ -213,6 +213,11 @@ impl Member {
 
 /// Commits `offsets[i]` for partition `i` of a topic without joining the group, as an admin tool does.
 pub async fn commit_offsets(client: &mut Client, group: &str, topic: &str, offsets: &[i64]) {
+    assert_eq!(try_commit_offsets(client, group, topic, offsets).await, 0);
+}
+
+/// Like [`commit_offsets`], but returns the first error code, or 0.
+pub async fn try_commit_offsets(client: &mut Client, group: &str, topic: &str, offsets: &[i64]) -> i16 {
     use streamkeeper::protocol::messages::OffsetCommitRequest;
     use streamkeeper::protocol::messages::offset_commit_request::{
         OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -226,5 +231,6 @@ pub async fn commit_offsets(client: &mut Client, group: &str, topic: &str, offse
     let request = message!(OffsetCommitRequest { group_id: group.into(), topics: topics });
 
     let response = call!(client, OffsetCommit 8, request);
-    assert!(response.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.error_code == 0));
+    let mut codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
+    codes.find(|code| *code != 0).unwrap_or(0)
 }

@@ -11,11 +11,10 @@ use serde_json::{Value, json};
 use streamkeeper::Clock;
 use streamkeeper::protocol::batch::{BatchBuilder, BatchHeader, NewRecord};
 use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use streamkeeper::protocol::messages::{FetchRequest, OffsetCommitRequest};
 
-use crate::support::kafka::{Member, call, connect, create_topic, produce, produce_request};
+use crate::support::kafka::{Member, call, connect, create_topic, produce, produce_request, try_commit_offsets};
 use crate::support::tools::require;
 use crate::support::{Launcher, Process, http};
 
@@ -139,10 +138,7 @@ async fn leaked_groups_and_waiting_consumers_with_maximal_client_ids_fit_togethe
     let mut healthy = connect(server.bootstrap()).await;
     create_topic(&mut healthy, "t", 100).await;
     for number in 0.. {
-        let partitions = (0..100).map(|index| message!(OffsetCommitRequestPartition { partition_index: index }));
-        let topics = vec![message!(OffsetCommitRequestTopic { name: "t".into(), partitions: partitions.collect() })];
-        let request = message!(OffsetCommitRequest { group_id: format!("g{number}").into(), topics: topics });
-        let error_code = call!(healthy, OffsetCommit 8, request).topics[0].partitions[0].error_code;
+        let error_code = try_commit_offsets(&mut healthy, &format!("g{number}"), "t", &[0; 100]).await;
         if error_code != 0 {
             assert_eq!(error_code, POLICY_VIOLATION);
             break;

@@ -22,7 +22,6 @@ use super::HttpContext;
 use super::body::JsonBody;
 use super::call::{Call, Handler};
 use super::responses::{HttpError, HttpResult, ok};
-use crate::memory::Purpose;
 use crate::server::{ConnectionRegistry, Faults};
 use crate::types::TimestampMs;
 pub(crate) use commands::{Command, CommandRequest};
@@ -101,7 +100,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     }
 
     call.body = match rule {
-        ControlRule::Records => receive_records(&call, body).await?,
+        ControlRule::Records => JsonBody::receive_records(body, call.running().ok()).await?,
         ControlRule::Exclusive | ControlRule::PausesChaos | ControlRule::Shared | ControlRule::Fixture => {
             JsonBody::receive(body).await?
         }
@@ -139,10 +138,4 @@ pub(super) fn disconnect(call: &Call<'_>) -> HttpResult {
 fn enabled(context: &HttpContext) -> Result<&Control, HttpError> {
     let message = "test control is disabled; start the server with --test-control or test.control.enable=true";
     context.control.as_ref().ok_or_else(|| HttpError::not_found(message))
-}
-
-/// Reads a body that may have records, with its memory from the produce pool.
-async fn receive_records(call: &Call<'_>, body: Incoming) -> Result<JsonBody, HttpError> {
-    let pool = call.running().ok().map(|running| running.handle.memory().pool(Purpose::Produce).clone());
-    JsonBody::receive_records(body, pool).await
 }

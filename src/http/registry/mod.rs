@@ -106,7 +106,8 @@ impl RegistryApi {
         // wait for a reset, while the reset waits for another request that needs the memory.
         let _no_replacement = self.replacement.read().await;
         let registry = self.running().await?;
-        let call = Call::receive(request, registry.memory()).await?;
+        let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
+        let call = Call::receive(request, registry.memory(), spool.as_ref()).await?;
         routes::dispatch(&registry, call).await
     }
 

@@ -1,9 +1,10 @@
 //! The parts of a registry request: path segments, query parameters and the JSON body.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use hyper::body::{Body, Incoming};
+use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Method, Request};
 use serde::de::DeserializeOwned;
@@ -16,6 +17,7 @@ use super::errors::{BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION,
 use super::limits::{BodyMemory, check_parsed_size};
 use crate::memory::Pool;
 use crate::schema::{SCHEMA_BYTES_MAX, memory};
+use crate::server::spool::Spool;
 use crate::state::registry::{Deleted, RegistryError, Subject, VersionSelector, without_default_context};
 
 /// Maximum size of a request body. Escaping a schema as a JSON string can double its size.
@@ -39,7 +41,11 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) async fn receive(request: Request<Incoming>, pool: &Pool) -> Result<Self, RegistryError> {
+    pub(super) async fn receive(
+        request: Request<Incoming>,
+        pool: &Pool,
+        spool: Option<&Arc<Spool>>,
+    ) -> Result<Self, RegistryError> {
         let (head, body) = request.into_parts();
         let segments = head.uri.path().trim_matches('/').split_terminator('/').map(percent_decode);
         let invalid_url = |_| RegistryError::new(BAD_REQUEST, "The URL contains invalid UTF-8");
@@ -47,11 +53,8 @@ impl Call {
         let raw_query = head.uri.query().unwrap_or_default().to_owned();
         let query = parameter_map(&raw_query).map_err(invalid_url)?;
 
-        let length = body.size_hint().upper().and_then(|length| usize::try_from(length).ok());
-        let expected_bytes = length.unwrap_or(usize::MAX).min(BODY_BYTES_MAX);
-        // Reserve twice the size, because a body is received in pieces that are then copied into one buffer.
-        let memory = BodyMemory::reserve(pool, 2 * expected_bytes).await;
-        let body = read_body(body, BODY_BYTES_MAX).await.map_err(|error| match error {
+        let reserve = |bytes| BodyMemory::reserve(pool, bytes);
+        let (body, memory) = read_body(body, BODY_BYTES_MAX, spool, reserve).await.map_err(|error| match error {
             BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
             BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
         })?;
@@ -62,7 +65,7 @@ impl Call {
         }
 
         let method = if head.method == Method::HEAD { Method::GET } else { head.method };
-        Ok(Self { method, segments, query, raw_query, body: memory.attach(body.into()) })
+        Ok(Self { method, segments, query, raw_query, body: memory.attach(body) })
     }
 
     /// A POST request without a path or a query, for a body that was received on another listener.

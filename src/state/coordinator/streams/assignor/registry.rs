@@ -96,6 +96,7 @@ impl fmt::Debug for Assignors {
 mod tests {
     use super::*;
     use crate::state::coordinator::streams::assignor::AssignorError;
+    use crate::state::coordinator::streams::assignor::testing::Group;
 
     struct StubAssignor(&'static str);
 
@@ -145,6 +146,17 @@ mod tests {
             let outcome = registry.plan("balanced", &GroupSpec::default());
             assert_eq!(outcome, Err("the stub assignor always fails".to_owned()));
         }
+    }
+
+    #[test]
+    fn unchanged_target_shares_its_memory_with_the_stored_one() {
+        let mut group = Group::default();
+        group.subtopology("0", 1, true);
+        group.join("A", "a");
+        let stored = Assignors::default().plan("sticky", &group.0).unwrap().assignment;
+        group.apply(&stored);
+        let next = Assignors::default().plan("sticky", &group.0).unwrap().assignment;
+        assert!(std::ptr::eq(next["A"].active.of_key("0"), stored["A"].active.of_key("0")));
     }
 
     #[test]
