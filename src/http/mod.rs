@@ -4,6 +4,7 @@
 //! connections and their lifetime are limited. Only the health checks run on a tokio worker.
 
 mod auth;
+mod backlog;
 mod backup;
 mod body;
 mod call;
@@ -13,7 +14,6 @@ pub(crate) mod explain;
 mod hosts;
 mod members;
 mod offsets_topic;
-mod overflow;
 mod parameters;
 mod query;
 mod record_reads;
@@ -53,7 +53,6 @@ use control::Control;
 pub(crate) use control::expire::{end_transaction, fence};
 pub use control_error::ControlError;
 pub use members::GroupMember;
-use overflow::Overflow;
 use record_reads::RecordReads;
 #[cfg(feature = "registry")]
 use registry::RegistryApi;
@@ -194,7 +193,6 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
     connections.spawn(stop.clone().run_until_cancelled_owned(reloading));
     let handshakes = Offload::default();
     let requests = Offload::default();
-    let overflow = Arc::default();
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener, &permits) => accepted,
@@ -204,14 +202,13 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
         let context = Arc::clone(&context);
         let handshakes = handshakes.clone();
         let requests = requests.clone();
-        let overflow = Arc::clone(&overflow);
         connections.spawn(async move {
             let handshake = tokio::time::timeout(HEADER_TIMEOUT, context.auth().handshake(stream, &handshakes));
             let Some(timed_result) = context.stop().run_until_cancelled(handshake).await else { return };
             // Drop the connection if the handshake timed out or failed.
             let Ok(Ok((stream, has_certificate))) = timed_result else { return };
             let permits = Arc::clone(permit.semaphore());
-            requests.run(serve_connection(stream, has_certificate, context, permits, overflow)).await;
+            requests.run(serve_connection(stream, has_certificate, context, permits)).await;
             drop(permit);
         });
     }
@@ -225,7 +222,6 @@ async fn serve_connection<S: Service>(
     has_certificate: bool,
     context: Arc<S>,
     permits: Arc<Semaphore>,
-    overflow: Arc<Overflow>,
 ) {
     let is_crowded = || permits.available_permits() < S::connections_max() / 8;
     let context = &context;
@@ -250,7 +246,7 @@ async fn serve_connection<S: Service>(
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(S::BUFFER_BYTES)
-        .serve_connection(TokioIo::new(SpoolingStream::new(stream, context.state(), overflow, is_spooling)), service);
+        .serve_connection(TokioIo::new(SpoolingStream::new(stream, context.state(), is_spooling)), service);
     let mut connection = pin!(connection);
     let mut send_timeout = pin!(slow_while_crowded(is_spooling.subscribe(), is_crowded));
     let grace_period = tokio::select! {
@@ -363,7 +359,7 @@ mod tests {
     }
 
     async fn serve_plain(stream: tokio::io::DuplexStream, service: Arc<PlaceService>, free_connections: usize) {
-        serve_connection(stream, false, service, Arc::new(Semaphore::new(free_connections)), Arc::default()).await;
+        serve_connection(stream, false, service, Arc::new(Semaphore::new(free_connections))).await;
     }
 
     #[tokio::test]

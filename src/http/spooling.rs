@@ -1,5 +1,5 @@
-//! Moves the rest of a response to the [spool](crate::server::spool), or else to the [overflow](super::overflow), when
-//! its client does not keep up. The response thus releases its memory.
+//! Moves the rest of a response to a [`Backlog`] when its client does not keep up, so that the response releases its
+//! memory.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -9,22 +9,15 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
-use super::overflow::{Overflow, OverflowQueue};
-use crate::server::spool::SpoolFile;
+use super::backlog::Backlog;
 use crate::server::{ServerState, offload};
-
-/// The most that one write takes from the file or the queue.
-const CHUNK_BYTES: usize = 32 * 1024;
 
 /// A stream whose writes do not wait. Flushing waits instead.
 pub(super) struct SpoolingStream<'a, S> {
     stream: S,
     state: &'a watch::Receiver<ServerState>,
-    overflow: Arc<Overflow>,
     /// The bytes that `stream` has not accepted yet.
-    file: Option<SpoolFile>,
-    /// The bytes after those, for which the spool had no space.
-    queue: Option<OverflowQueue>,
+    backlog: Backlog,
     /// Whether there are any. The next response must wait meanwhile, or a client that pipelines could fill the spool.
     is_spooling: &'a watch::Sender<bool>,
 }
@@ -33,50 +26,27 @@ impl<'a, S: AsyncWrite + Unpin> SpoolingStream<'a, S> {
     pub(super) fn new(
         stream: S,
         state: &'a watch::Receiver<ServerState>,
-        overflow: Arc<Overflow>,
         is_spooling: &'a watch::Sender<bool>,
     ) -> Self {
-        Self { stream, state, overflow, file: None, queue: None, is_spooling }
+        Self { stream, state, backlog: Backlog::default(), is_spooling }
     }
 
-    /// Writes the file and the queue to the stream, and then removes them.
+    /// Writes the backlog to the stream, and then releases its space.
     fn poll_drain(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.file.is_none() && self.queue.is_none() {
+        if self.backlog.len() == 0 {
             return Poll::Ready(Ok(()));
         }
         ready!(offload::poll_leave_worker());
-        let mut chunk = Vec::new();
-        let mut write = |bytes: &[u8]| match ready!(Pin::new(&mut self.stream).poll_write(context, bytes)) {
-            Ok(0) => Poll::Ready(Err(io::Error::from(io::ErrorKind::WriteZero))),
-            result => Poll::Ready(result),
-        };
-        if let Some(file) = &mut self.file {
-            while file.len() > 0 {
-                chunk.resize(file.len().min(CHUNK_BYTES), 0);
-                file.peek(&mut chunk)?;
-                file.skip(ready!(write(&chunk))?);
+        while self.backlog.len() > 0 {
+            let chunk = self.backlog.peek()?;
+            match ready!(Pin::new(&mut self.stream).poll_write(context, &chunk))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => self.backlog.skip(written),
             }
         }
-        self.file = None;
-        if let Some(queue) = &self.queue {
-            while queue.peek(&mut chunk, CHUNK_BYTES)? {
-                queue.skip(ready!(write(&chunk))?);
-            }
-        }
-        self.queue = None;
+        self.backlog = Backlog::default();
         self.is_spooling.send_replace(false);
         Poll::Ready(Ok(()))
-    }
-
-    /// Stores the first slice that is not empty, or more. Returns the number of bytes.
-    fn store(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        let Some(first) = slices.iter().find(|slice| !slice.is_empty()) else { return Ok(0) };
-        self.is_spooling.send_replace(true);
-        let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
-        if self.queue.is_none() && spool.is_some_and(|spool| spool.append(&mut self.file, first).is_ok()) {
-            return Ok(first.len());
-        }
-        self.queue.get_or_insert_with(|| self.overflow.new_queue()).append(slices)
     }
 }
 
@@ -106,8 +76,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for SpoolingStream<'_, S> {
             return Poll::Ready(written);
         }
         // Even a small rest is spooled, because it keeps the whole response in memory.
+        let Some(first) = slices.iter().find(|slice| !slice.is_empty()) else { return Poll::Ready(Ok(0)) };
         ready!(offload::poll_leave_worker());
-        Poll::Ready(self.store(slices))
+        let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
+        self.backlog.append(spool.as_ref(), first)?;
+        self.is_spooling.send_replace(true);
+        Poll::Ready(Ok(first.len()))
     }
 
     /// Without vectored writes, hyper would copy each response to a buffer that is outside the memory budget.
