@@ -144,7 +144,7 @@ mod tests {
                 assert_eq!(overflow.add_queue(), id);
             }
             assert_eq!(overflow.append(id, &vec![0; bytes]).is_ok(), expected.contains(&id));
-            assert_eq!(Vec::from_iter(overflow.queues.keys().copied()), expected);
+            assert_eq!(overflow.queues.keys().copied().collect::<Vec<_>>(), expected);
         }
     }
 }
