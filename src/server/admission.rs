@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::frames::FramePrefix;
-use crate::memory::{Budget, Lane, Pool, Purpose, Reservation};
+use crate::memory::{Budget, Lane, Purpose, Reservation};
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
 
@@ -50,6 +50,11 @@ const PROGRESS_BYTES: usize = 512 * 1024;
 const PROGRESS_TIME: Duration = Duration::from_secs(30);
 /// How long a transfer may hold memory of a crowded pool before it counts as slow.
 pub(super) const PATIENCE: Duration = Duration::from_millis(100);
+/// If the spool is full, a transfer may keep memory that other clients wait for this long.
+pub(super) const STALL_TIME: Duration = Duration::from_secs(5);
+/// A partial frame's own wait for that memory counts too, or the turns of paused clients would add up. It always gets this
+/// much time.
+pub(super) const TURN_MIN: Duration = Duration::from_millis(250);
 
 /// The memory that a fully received request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,6 +126,8 @@ pub(super) struct Admission {
     /// The memory for a frame that left the receive pool: in the produce pool for Produce, and otherwise in the request
     /// pool. Set only while nothing is in flight.
     whole: Option<Reservation>,
+    /// When a partial frame must give up `whole` if other clients wait for that memory.
+    turn_ends: Instant,
     progress: Option<Progress>,
     /// When to check next whether a partial frame must leave the receive pool.
     crowding_check: Option<Instant>,
@@ -135,7 +142,16 @@ struct Progress {
 
 impl Admission {
     pub(super) fn new(budget: Budget, stop: CancellationToken) -> Self {
-        Self { budget, stop, unreserved_bytes: 0, receive: None, whole: None, progress: None, crowding_check: None }
+        Self {
+            budget,
+            stop,
+            unreserved_bytes: 0,
+            receive: None,
+            whole: None,
+            turn_ends: Instant::now(),
+            progress: None,
+            crowding_check: None,
+        }
     }
 
     /// Reserves memory for more of a frame, of which `buffered` bytes have arrived. Returns how many of its bytes may
@@ -208,7 +224,9 @@ impl Admission {
         };
         // A partial frame waits for its client, so it must not take the memory that is kept for small requests.
         let lane = if is_complete { self.budget.pool(purpose).lane_of(bytes) } else { Lane::Large };
+        let asked_at = Instant::now();
         self.whole = Some(self.reserve(purpose, lane, bytes, ReserveMode::Wait).await?);
+        self.turn_ends = (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN);
         self.release_partial();
         Ok(())
     }
@@ -268,9 +286,15 @@ impl Admission {
         self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
     }
 
-    /// The produce or request pool, if the partial frame holds memory in it. Other connections may be waiting for that memory.
-    pub(super) fn shared_pool(&self) -> Option<&Pool> {
-        self.whole.as_ref().map(Reservation::pool)
+    /// The end of the partial frame's turn, if it holds memory in the produce or request pool.
+    pub(super) fn turn_ends(&self) -> Option<Instant> {
+        self.whole.as_ref().map(|_| self.turn_ends)
+    }
+
+    /// Extends the turn unless other clients are waiting for its memory. Returns whether it did.
+    pub(super) fn extend_turn(&mut self) -> bool {
+        self.turn_ends = Instant::now() + TURN_MIN;
+        !self.whole.as_ref().is_some_and(|whole| whole.pool().is_contended())
     }
 
     /// When to call [`Admission::check_crowding`].

@@ -20,7 +20,7 @@ pub(super) enum CloseReason {
     FrameTimeout,
     #[error("the client is not reading its responses")]
     NotReading,
-    #[error("it stalled while holding memory that other clients need")]
+    #[error("it was too slow while holding memory that other clients need")]
     Stalled,
     #[error("a {} request needs more than the {max} bytes that the process's memory limit allows", api.name())]
     OutOfMemory { api: ApiKey, max: usize },

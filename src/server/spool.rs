@@ -2,11 +2,17 @@
 //!
 //! A file has no name and is never synced. The operating system removes it when it is closed, also after a crash. All
 //! file operations block, so the caller must [leave the worker](super::offload::leave_worker) first.
+//!
+//! Records take priority. When they need the disk space, the oldest files are evicted, and their transfers fail.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use super::limits::{self, ConnectionCounts};
 use crate::metrics::Metrics;
@@ -25,28 +31,44 @@ pub(crate) struct Spool {
     pub(super) connections: Arc<ConnectionCounts>,
     /// The number of file descriptors that connections and spool files share.
     descriptors_max: usize,
+    /// By id, and so by age.
+    files: Mutex<BTreeMap<u64, Weak<Evictable>>>,
+    next_id: AtomicU64,
     file_count: AtomicUsize,
     bytes: AtomicUsize,
     metrics: Arc<Metrics>,
 }
 
-/// A queue of bytes in a file.
+/// A queue of bytes in a file. Once it has been evicted, it can be neither read nor extended.
 pub(crate) struct SpoolFile {
-    spool: Arc<Spool>,
-    file: File,
+    file: Arc<Evictable>,
     written_bytes: usize,
     read_bytes: usize,
+}
+
+type Evictable = Mutex<Option<OpenFile>>;
+
+/// A file and its share of the spool.
+struct OpenFile {
+    spool: Arc<Spool>,
+    id: u64,
+    file: File,
+    bytes: usize,
 }
 
 impl Spool {
     /// The spool in the data directory of a runtime.
     pub(crate) fn of(handle: &Handle, metrics: Arc<Metrics>) -> Arc<Self> {
-        Self::new(handle.disk().cloned(), limits::connections_max(handle.config()), metrics)
+        let spool = Self::new(handle.disk().cloned(), limits::connections_max(handle.config()), metrics);
+        if let Some(disk) = &spool.disk {
+            tokio::spawn(make_way_for_records(Arc::downgrade(&spool), disk.near_floor_polls()));
+        }
+        spool
     }
 
     pub(super) fn new(disk: Option<Arc<DiskMonitor>>, descriptors_max: usize, metrics: Arc<Metrics>) -> Arc<Self> {
-        let [file_count, bytes] = [0, 0].map(AtomicUsize::new);
-        Arc::new(Self { disk, connections: Arc::default(), descriptors_max, file_count, bytes, metrics })
+        let (connections, files, next_id, file_count, bytes) = Default::default();
+        Arc::new(Self { disk, connections, descriptors_max, files, next_id, file_count, bytes, metrics })
     }
 
     pub(super) fn file_count(&self) -> usize {
@@ -57,14 +79,31 @@ impl Spool {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// How many more bytes the files may take. They take at most half of the disk space above the floor, so that slow
-    /// clients never cause writes to be rejected.
-    pub(super) fn free_bytes(&self) -> usize {
+    /// The files take at most half of the disk space above the floor, including their own.
+    fn capacity(&self) -> usize {
         let Some(disk) = &self.disk else { return 0 };
-        let used = self.used_bytes();
-        let above_floor = usize::try_from(disk.usable_bytes().saturating_sub(disk.floor_bytes())).unwrap_or(usize::MAX);
-        let capacity = (above_floor.saturating_add(used) / 2).min(BYTES_MAX);
-        capacity.saturating_sub(used)
+        let above_floor =
+            disk.usable_bytes().saturating_add(self.used_bytes() as u64).saturating_sub(disk.floor_bytes());
+        usize::try_from(above_floor / 2).unwrap_or(usize::MAX).min(BYTES_MAX)
+    }
+
+    /// How many more bytes the files may take.
+    pub(super) fn free_bytes(&self) -> usize {
+        self.capacity().saturating_sub(self.used_bytes())
+    }
+
+    /// Evicts the oldest files until the rest fits. Blocks.
+    fn evict_excess(&self) {
+        let capacity = self.capacity();
+        let mut count = 0;
+        while self.used_bytes() > capacity {
+            let Some((_, oldest)) = self.files.lock().pop_first() else { break };
+            count += usize::from(oldest.upgrade().is_some_and(|file| file.lock().take().is_some()));
+        }
+        if let Some(disk) = self.disk.as_ref().filter(|_| count > 0) {
+            tracing::warn!(count, "ended the transfers of slow clients, because records need the spool's disk space");
+            disk.poll();
+        }
     }
 
     /// Whether `bytes` more fit, in an existing file or in a new one. Does not block.
@@ -87,19 +126,40 @@ impl Spool {
         let file = if let Some(file) = file {
             file
         } else {
-            let created = tempfile::tempfile_in(disk.dir())?;
+            let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+            let open = OpenFile { file: tempfile::tempfile_in(disk.dir())?, spool: Arc::clone(self), id, bytes: 0 };
             self.file_count.fetch_add(1, Ordering::Relaxed);
-            file.insert(SpoolFile { spool: Arc::clone(self), file: created, written_bytes: 0, read_bytes: 0 })
+            let created = Arc::new(Mutex::new(Some(open)));
+            self.files.lock().insert(id, Arc::downgrade(&created));
+            file.insert(SpoolFile { file: created, written_bytes: 0, read_bytes: 0 })
         };
 
-        file.file.seek(SeekFrom::Start(file.written_bytes as u64))?;
-        file.file.write_all(bytes)?;
+        let mut open = file.file.lock();
+        let open = open.as_mut().ok_or_else(evicted)?;
+        open.file.seek(SeekFrom::Start(file.written_bytes as u64))?;
+        open.file.write_all(bytes)?;
+        open.bytes += bytes.len();
         file.written_bytes += bytes.len();
         self.bytes.fetch_add(bytes.len(), Ordering::Relaxed);
         self.metrics.disk.spool_grew(bytes.len());
         disk.record_write(bytes.len() as u64);
         Ok(())
     }
+}
+
+/// Shrinks the spool whenever the free space has been polled near the floor.
+async fn make_way_for_records(spool: Weak<Spool>, mut polls: watch::Receiver<()>) {
+    while polls.changed().await.is_ok()
+        && let Some(spool) = spool.upgrade()
+    {
+        if spool.used_bytes() > spool.capacity() {
+            let _ = tokio::task::spawn_blocking(move || spool.evict_excess()).await;
+        }
+    }
+}
+
+fn evicted() -> io::Error {
+    io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full, and the transfer has made way for records")
 }
 
 impl SpoolFile {
@@ -111,8 +171,10 @@ impl SpoolFile {
     /// Fills `buffer` with the next bytes, and leaves them in the queue.
     pub(crate) fn peek(&mut self, buffer: &mut [u8]) -> io::Result<()> {
         assert!(buffer.len() <= self.len(), "only written bytes are read");
-        self.file.seek(SeekFrom::Start(self.read_bytes as u64))?;
-        self.file.read_exact(buffer)
+        let mut open = self.file.lock();
+        let file = &mut open.as_mut().ok_or_else(evicted)?.file;
+        file.seek(SeekFrom::Start(self.read_bytes as u64))?;
+        file.read_exact(buffer)
     }
 
     /// Moves the next bytes into `buffer`.
@@ -128,11 +190,12 @@ impl SpoolFile {
     }
 }
 
-impl Drop for SpoolFile {
+impl Drop for OpenFile {
     fn drop(&mut self) {
+        self.spool.files.lock().remove(&self.id);
         self.spool.file_count.fetch_sub(1, Ordering::Relaxed);
-        self.spool.bytes.fetch_sub(self.written_bytes, Ordering::Relaxed);
-        self.spool.metrics.disk.spool_shrank(self.written_bytes);
+        self.spool.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.spool.metrics.disk.spool_shrank(self.bytes);
     }
 }
 
@@ -142,6 +205,7 @@ mod tests {
 
     use super::*;
     use crate::server::testing::{Fixture, Setup};
+    use crate::storage::disk::sim::SimDisk;
 
     #[tokio::test]
     async fn a_file_is_a_queue_and_releases_its_space_when_dropped() {
@@ -165,6 +229,35 @@ mod tests {
         let fixture = Fixture::new();
         fixture.fill_disk();
         assert_eq!(fixture.shared.spool.append(&mut None, b"a").unwrap_err().kind(), io::ErrorKind::StorageFull);
+    }
+
+    #[tokio::test]
+    async fn oldest_files_make_way_when_records_take_the_free_space() {
+        let (volume, metrics) = (SimDisk::new(), Arc::new(Metrics::new().unwrap()));
+        volume.set_capacity(100_000);
+        let disk = DiskMonitor::new(Arc::new(volume.clone()), std::env::temp_dir(), Some(1_000), Arc::clone(&metrics));
+        let disk = Arc::new(disk);
+        let spool = Spool::new(Some(Arc::clone(&disk)), 10, metrics);
+        tokio::spawn(make_way_for_records(Arc::downgrade(&spool), disk.near_floor_polls()));
+        let mut files = [None, None];
+        for file in &mut files {
+            spool.append(file, &[7; 400]).unwrap();
+        }
+        // 800 bytes in files and 200 above the floor leave the spool 500.
+        volume.set_free_bytes(1_200);
+        disk.poll();
+        let evicted = async {
+            while spool.file_count() == 2 {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(std::time::Duration::from_mins(1), evicted).await.unwrap();
+
+        let [oldest, newest] = &mut files;
+        assert!(oldest.as_mut().unwrap().peek(&mut [0]).is_err() && newest.as_mut().unwrap().peek(&mut [0]).is_ok());
+        volume.set_free_bytes(50_000);
+        disk.poll();
+        assert!(spool.append(oldest, b"after a gap").is_err());
     }
 
     #[tokio::test]

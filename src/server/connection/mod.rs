@@ -31,7 +31,8 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use self::output::Output;
 use super::admission::{
-    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES,
+    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, STALL_TIME,
+    UNRESERVED_FRAME_BYTES,
 };
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
@@ -55,9 +56,6 @@ use crate::runtime::Slot;
 const IN_FLIGHT_MAX: usize = 32;
 /// A request in flight keeps its frame alive. If the header is larger than this and than the body, the body is copied.
 const HEADER_BYTES_KEPT: usize = 1024;
-/// A client that transfers nothing for this long is disconnected if other clients are waiting for memory that it holds.
-/// That happens only if the spool is full.
-const STALL_TIME: Duration = Duration::from_secs(5);
 /// How long a long poll may hold request memory before it can be interrupted. After this time it completes early if
 /// other requests are waiting for that memory.
 const LONG_POLL_MIN: Duration = Duration::from_millis(10);
@@ -670,9 +668,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             if let Some(check) = self.admission.crowding_check().filter(|check| *check < frame_deadline) {
                 return Some((check, Event::FrameIsSlow));
             }
-            let holds_memory = self.admission.shared_pool().is_some();
-            if holds_memory && self.last_activity + STALL_TIME < frame_deadline {
-                return Some((self.last_activity + STALL_TIME, Event::Close(CloseReason::Stalled)));
+            if let Some(turn_ends) = self.admission.turn_ends().filter(|turn_ends| *turn_ends < frame_deadline) {
+                return Some((turn_ends, Event::Close(CloseReason::Stalled)));
             }
             return Some((frame_deadline, Event::Close(CloseReason::FrameTimeout)));
         }
@@ -687,10 +684,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn extend_deadline(&mut self, event: &Event) -> bool {
         match event {
             Event::Close(CloseReason::FrameTimeout) => self.admission.renew_deadline(self.frames.received_bytes()),
-            Event::Close(CloseReason::Stalled) if !self.admission.shared_pool().is_some_and(Pool::is_contended) => {
-                self.last_activity = Instant::now();
-                true
-            }
+            Event::Close(CloseReason::Stalled) => self.admission.extend_turn(),
             _ => false,
         }
     }

@@ -231,6 +231,21 @@ async fn without_a_spool_paused_writers_do_not_hold_up_a_small_produce() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn without_a_spool_paused_writers_in_the_queue_get_short_turns() {
+    let mut fixture = Fixture::with_budget(32_000_000);
+    fixture.topic("orders", 2, &[]);
+    fixture.fill_disk();
+    let beginning = produce(500 * KB)[..400 * KB].to_vec();
+    let _paused: Vec<_> = (0..60).map(|_| send(&fixture, beginning.clone())).collect();
+    idle().await;
+    let started_at = Instant::now();
+    let _healthy = send(&fixture, produce(500 * KB));
+    fail(fixture.inbox.next().await.remove(0));
+    // Six of them fit into the produce pool at a time.
+    assert!(started_at.elapsed() <= STALL_TIME + 10 * crate::server::admission::TURN_MIN, "{:?}", started_at.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn paused_writers_leave_the_queue_when_the_spool_has_space_again() {
     let mut fixture = Fixture::with_budget(32_000_000);
     fixture.topic("orders", 2, &[]);
