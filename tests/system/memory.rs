@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -40,7 +41,7 @@ async fn produce_backlog(bootstrap: &str, partition: i32) {
     let mut request = produce_request("t", partition, 1);
     request.topic_data[0].partition_data[0].records = Some(batch.build().expect("the batch builds").freeze());
     let mut client = connect(bootstrap).await;
-    client.set_timeout(std::time::Duration::from_mins(2));
+    client.set_timeout(Duration::from_mins(2));
     for _ in 0..BATCHES {
         client.submit(request.clone(), 9).await.expect("the broker keeps reading");
     }
@@ -50,18 +51,20 @@ async fn produce_backlog(bootstrap: &str, partition: i32) {
 }
 
 /// Reads all partitions with the default limits of Java's consumer. Returns the number of batches.
+///
+/// An empty response does not end the loop, because a fetch that gets no memory in time is empty.
 async fn consume_all(bootstrap: &str) -> i64 {
     let mut client = connect(bootstrap).await;
-    client.set_timeout(std::time::Duration::from_mins(2));
+    client.set_timeout(Duration::from_mins(2));
     let mut offsets = vec![0; PRODUCERS as usize];
-    loop {
+    let mut progress_at = Instant::now();
+    while progress_at.elapsed() < Duration::from_mins(2) {
         let partitions = (0..).zip(&offsets).map(|(partition, offset)| {
             message!(FetchPartition { partition: partition, fetch_offset: *offset, partition_max_bytes: 1 << 20 })
         });
         let topic = message!(FetchTopic { topic: "t".into(), partitions: partitions.collect() });
         let request = message!(FetchRequest { max_bytes: 50 << 20, topics: vec![topic] });
         let response = call!(client, Fetch 12, request);
-        let before = offsets.clone();
         for (data, offset) in response.responses[0].partitions.iter().zip(&mut offsets) {
             assert_eq!(data.error_code, 0);
             let records = data.records.as_deref().unwrap_or_default();
@@ -69,12 +72,14 @@ async fn consume_all(bootstrap: &str) -> i64 {
             {
                 assert_eq!(header.base_offset.0, *offset);
                 *offset += 1;
+                progress_at = Instant::now();
             }
         }
-        if offsets == before {
-            return offsets.iter().sum();
+        if offsets.iter().all(|offset| *offset >= BATCHES) {
+            break;
         }
     }
+    offsets.iter().sum()
 }
 
 #[tokio::test]
@@ -90,7 +95,7 @@ async fn load_larger_than_the_memory_limit_is_throttled_and_completes() {
     };
     let heartbeats = async {
         while member.heartbeat().await.error_code == 0 {
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+            tokio::time::sleep(Duration::from_millis(200)).await;
         }
     };
     tokio::select! {
