@@ -43,12 +43,21 @@ pub(crate) struct LowDiskSpace {
 impl fmt::Display for LowDiskSpace {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let usable = self.usable_bytes / MIB;
-        let floor = self.floor_bytes / MIB;
+        let floor = self.floor_bytes.div_ceil(MIB);
         write!(
             out,
             "the disk is nearly full: {usable} MiB are free and {floor} MiB must stay free (disk.free.min.bytes)"
-        )
+        )?;
+        if self.usable_bytes >= self.floor_bytes {
+            write!(out, "; writes resume at {} MiB", recovery_bytes(self.floor_bytes).div_ceil(MIB))?;
+        }
+        Ok(())
     }
+}
+
+/// A nearly full disk recovers only once this much is free, so that the state does not flap with every batch.
+fn recovery_bytes(floor_bytes: u64) -> u64 {
+    floor_bytes.saturating_add(floor_bytes / 8)
 }
 
 /// The amount of disk space that must stay free.
@@ -75,11 +84,10 @@ impl Floor {
         floor_bytes > 0 && volume.usable_bytes < floor_bytes.saturating_add(margin)
     }
 
-    /// Checks whether the disk is nearly full. A nearly full disk recovers only once free space exceeds the floor by an
-    /// eighth, so that the state does not flap with every batch.
+    /// Checks whether the disk is nearly full.
     fn check(&self, volume: Volume, was_below: bool) -> Option<LowDiskSpace> {
         let floor_bytes = self.bytes(volume);
-        let enough_bytes = if was_below { floor_bytes.saturating_add(floor_bytes / 8) } else { floor_bytes };
+        let enough_bytes = if was_below { recovery_bytes(floor_bytes) } else { floor_bytes };
         let Volume { usable_bytes, .. } = volume;
         if usable_bytes >= enough_bytes {
             return None;
@@ -284,7 +292,8 @@ mod tests {
             low_space.to_string(),
             "the disk is nearly full: 79 MiB are free and 80 MiB must stay free (disk.free.min.bytes)"
         );
-        assert!(floor.check(volume(1000, 89), true).is_some());
+        let recovering = floor.check(volume(1000, 89), true).unwrap().to_string();
+        assert!(recovering.ends_with("(disk.free.min.bytes); writes resume at 90 MiB"), "{recovering}");
         assert_eq!(floor.check(volume(1000, 90), true), None);
     }
 
