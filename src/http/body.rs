@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A body moves to its backlog in pieces of at least this size.
 const SPOOLED_BYTES_MIN: usize = 16 * 1024;
 /// Maximum size of a JSON body without records. Valid requests are far smaller.
-const JSON_BYTES_MAX: usize = 64 * 1024;
+pub(super) const JSON_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a JSON body with records.
 pub(crate) const RECORDS_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// A body's records are in memory four times: as raw JSON, parsed, as batches, and as validated batches.
@@ -34,6 +34,9 @@ pub(super) enum BodyError {
     TooLarge(usize),
     #[error("{0}")]
     Incomplete(String),
+    /// The backlog was evicted, or its file failed.
+    #[error("cannot buffer the request body: {0}")]
+    Unavailable(#[from] std::io::Error),
 }
 
 /// Reads a body. When it is complete, `reserve` provides the memory for its size. Must run off the worker.
@@ -50,10 +53,10 @@ pub(super) async fn read_body<M, Reserving: Future<Output = M>>(
             match frame {
                 Ok(frame) => tail.extend_from_slice(&frame.into_data().unwrap_or_default()),
                 Err(error) if error.is::<LengthLimitError>() => return Err(BodyError::TooLarge(bytes_max)),
-                Err(error) => return Err(unreadable(error)),
+                Err(error) => return Err(BodyError::Incomplete(format!("cannot read the request body: {error}"))),
             }
             if tail.len() >= SPOOLED_BYTES_MIN {
-                backlog.append(spool, &std::mem::take(&mut tail)).map_err(unreadable)?;
+                backlog.append(spool, &std::mem::take(&mut tail))?;
             }
         }
         Ok(())
@@ -65,16 +68,12 @@ pub(super) async fn read_body<M, Reserving: Future<Output = M>>(
     let memory = reserve(size).await;
     let mut bytes = Vec::with_capacity(size);
     while backlog.len() > 0 {
-        let chunk = backlog.peek().map_err(unreadable)?;
+        let chunk = backlog.peek()?;
         bytes.extend_from_slice(&chunk);
         backlog.skip(chunk.len());
     }
     bytes.append(&mut tail);
     Ok((bytes, memory))
-}
-
-fn unreadable(error: impl std::fmt::Display) -> BodyError {
-    BodyError::Incomplete(format!("cannot read the request body: {error}"))
 }
 
 /// The body of a test control request.
@@ -90,21 +89,15 @@ pub(super) struct JsonBody {
 pub(super) struct NoFields {}
 
 impl JsonBody {
-    /// Reads the whole body, subject to the size and time limits.
-    pub(super) async fn receive(body: Incoming) -> Result<Self, HttpError> {
-        let (json, ()) = read_body(body, JSON_BYTES_MAX, None, |_| async {}).await?;
-        Ok(Self { json: json.into(), _memory: None })
-    }
-
-    /// Reads a body that may have records. A large one takes its memory from the produce pool.
-    pub(super) async fn receive_records(body: Incoming, running: Option<Running>) -> Result<Self, HttpError> {
+    /// Reads the whole body. One above [`JSON_BYTES_MAX`] has records, and takes its memory from the produce pool.
+    pub(super) async fn receive(body: Incoming, bytes_max: usize, running: Option<Running>) -> Result<Self, HttpError> {
         let (pool, spool) =
             running.map(|running| (running.handle.memory().pool(Purpose::Produce).clone(), running.spool)).unzip();
         let reserve = |bytes: usize| async move {
             let pool = pool.filter(|_| bytes > JSON_BYTES_MAX)?;
             Some(pool.reserve(bytes * RECORD_COPIES).await)
         };
-        let (json, memory) = read_body(body, RECORDS_BYTES_MAX, spool.as_ref(), reserve).await?;
+        let (json, memory) = read_body(body, bytes_max, spool.as_ref(), reserve).await?;
         Ok(Self { json: json.into(), _memory: memory })
     }
 
@@ -118,7 +111,10 @@ impl JsonBody {
 
 impl From<BodyError> for HttpError {
     fn from(error: BodyError) -> Self {
-        Self::bad_request(error.to_string())
+        match error {
+            BodyError::TooLarge(_) | BodyError::Incomplete(_) => Self::bad_request(error.to_string()),
+            BodyError::Unavailable(_) => Self::unavailable(error.to_string()),
+        }
     }
 }
 
@@ -156,5 +152,18 @@ mod tests {
             assert_eq!(reading.await.unwrap().0, pieces.concat());
             assert_eq!((reserved.get(), spool.used_bytes()), (40_012, 0));
         }
+    }
+
+    #[tokio::test]
+    async fn a_body_that_is_evicted_from_the_spool_gets_status_503() {
+        let fixture = Fixture::new();
+        let spool = fixture.spool();
+        let body = http_body_util::Full::new(Bytes::from(vec![7; 20_000]));
+        let evict = |_| async {
+            fixture.fill_disk();
+            spool.evict_excess();
+        };
+        let error = read_body(body, 99_999, Some(&spool), evict).await.unwrap_err();
+        assert_eq!(HttpError::from(error).into_response().status(), 503);
     }
 }

@@ -93,7 +93,7 @@ impl Spool {
     }
 
     /// Evicts the oldest files until the rest fits. Blocks.
-    fn evict_excess(&self) {
+    pub(crate) fn evict_excess(&self) {
         let capacity = self.capacity();
         let mut count = 0;
         while self.used_bytes() > capacity {
@@ -101,7 +101,7 @@ impl Spool {
             count += usize::from(oldest.upgrade().is_some_and(|file| file.lock().take().is_some()));
         }
         if let Some(disk) = self.disk.as_ref().filter(|_| count > 0) {
-            tracing::warn!(count, "ended the transfers of slow clients, because records need the spool's disk space");
+            tracing::warn!(count, "ended the oldest transfers in the spool, because records need its disk space");
             disk.poll();
         }
     }
@@ -159,7 +159,10 @@ async fn make_way_for_records(spool: Weak<Spool>, mut polls: watch::Receiver<()>
 }
 
 fn evicted() -> io::Error {
-    io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full, and the transfer has made way for records")
+    io::Error::new(
+        io::ErrorKind::StorageFull,
+        "the disk is nearly full, and the transfer has made way for records; try again",
+    )
 }
 
 impl SpoolFile {

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{RwLock, mpsc};
 
 use super::HttpContext;
-use super::body::JsonBody;
+use super::body::{JSON_BYTES_MAX, JsonBody, RECORDS_BYTES_MAX};
 use super::call::{Call, Handler};
 use super::responses::{HttpError, HttpResult, ok};
 use crate::server::{ConnectionRegistry, Faults};
@@ -99,12 +99,13 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
         shared::reject_prefix(call.head.uri.path())?;
     }
 
-    call.body = match rule {
-        ControlRule::Records => JsonBody::receive_records(body, call.running().ok()).await?,
+    let bytes_max = match rule {
+        ControlRule::Records => RECORDS_BYTES_MAX,
         ControlRule::Exclusive | ControlRule::PausesChaos | ControlRule::Shared | ControlRule::Fixture => {
-            JsonBody::receive(body).await?
+            JSON_BYTES_MAX
         }
     };
+    call.body = JsonBody::receive(body, bytes_max, call.running().ok()).await?;
     if rule.waits_for_chaos() {
         control.faults.chaos.recovered().await;
     }

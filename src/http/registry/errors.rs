@@ -17,6 +17,7 @@ pub(super) const INVALID_COMPATIBILITY: u16 = 42203;
 pub(super) const INVALID_MODE: u16 = 42204;
 pub(super) const INVALID_SUBJECT: u16 = 42208;
 pub(super) const INVALID_RULE_SET: u16 = 42210;
+pub(super) const SERVICE_UNAVAILABLE: u16 = 503;
 pub(super) const STORE_ERROR: u16 = 50001;
 pub(super) const OPERATION_TIMED_OUT: u16 = 50002;
 

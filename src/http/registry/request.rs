@@ -13,7 +13,9 @@ use serde_json::Value;
 use super::super::body::{BodyError, read_body};
 use super::super::query::parameter_map;
 use super::super::responses::percent_decode;
-use super::errors::{BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION, UNSUPPORTED_MEDIA_TYPE};
+use super::errors::{
+    BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION, SERVICE_UNAVAILABLE, UNSUPPORTED_MEDIA_TYPE,
+};
 use super::limits::{BodyMemory, check_parsed_size};
 use crate::memory::Pool;
 use crate::schema::{SCHEMA_BYTES_MAX, memory};
@@ -57,6 +59,7 @@ impl Call {
         let (body, memory) = read_body(body, BODY_BYTES_MAX, spool, reserve).await.map_err(|error| match error {
             BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
             BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
+            BodyError::Unavailable(_) => RegistryError::new(SERVICE_UNAVAILABLE, error.to_string()),
         })?;
         if !body.is_empty()
             && let Some(content_type) = head.headers.get(CONTENT_TYPE)

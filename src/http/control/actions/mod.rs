@@ -8,7 +8,7 @@ use hyper::body::Incoming;
 use hyper::{Method, StatusCode};
 
 use super::{NO_QUERY, enabled, origin};
-use crate::http::body::JsonBody;
+use crate::http::body::{JsonBody, RECORDS_BYTES_MAX};
 use crate::http::call::{Call, Handler};
 use crate::http::responses::{HttpError, HttpResult};
 
@@ -24,7 +24,7 @@ pub(in crate::http) async fn serve(mut call: Call<'_>, body: Incoming, handler: 
         return Err(HttpError::bad_request(NO_QUERY));
     }
 
-    call.body = JsonBody::receive_records(body, call.running().ok()).await?;
+    call.body = JsonBody::receive(body, RECORDS_BYTES_MAX, call.running().ok()).await?;
     control.faults.chaos.recovered().await;
     // Wait for any restart in progress, and block further restarts until the handler has finished.
     let _no_restart = control.replacement.read().await;
