@@ -170,6 +170,19 @@ fn task_does_not_move_to_a_member_that_has_missed_heartbeats_until_it_is_back() 
 }
 
 #[test]
+fn restoring_task_moves_to_its_caught_up_standby_as_soon_as_that_member_is_back() {
+    let mut script = start(1, &["streams.num.standby.replicas=1", "streams.task.offset.interval.ms=15000"]);
+    heartbeat(&mut script, "B", &["offsets=0:0:100", "ends=0:0:100"]);
+    for offset in [5, 6] {
+        script.command("wait 20000");
+        heartbeat(&mut script, "A", &[&format!("offsets=0:0:{offset}"), "ends=0:0:100"]);
+        assert_eq!(active_count(&script, "B"), 0);
+    }
+    heartbeat(&mut script, "B", &[]);
+    assert_eq!(active_count(&script, "B"), 1);
+}
+
+#[test]
 fn changing_the_assignor_takes_effect_without_a_join() {
     let mut script = start(2, &[]);
     script.command("config streams.assignor.name=sticky");
