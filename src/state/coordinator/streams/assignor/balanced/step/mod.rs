@@ -39,8 +39,8 @@ pub(super) fn toward(state: &GroupState<'_>, goal: &Goal, pace: Pace) -> Step {
         chooser.choose(choice.task, choice.process, &mut placement[choice.task]);
         is_deferred[choice.task] = choice.is_deferred;
     }
-    let restore_counts = restores::spread_out(state, &goal.locations, &shortcuts, &mut placement);
-    let warmups = warmups::choose(state, goal, &placement, &shortcuts.can_warm_up, restore_counts);
+    restores::spread_out(state, &goal.locations, &shortcuts, &mut placement);
+    let warmups = warmups::choose(state, goal, &placement, &shortcuts.can_warm_up);
     Step { placement, warmups, is_deferred, can_warm_up: shortcuts.can_warm_up }
 }
 

@@ -11,17 +11,22 @@ use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx};
 use crate::state::coordinator::streams::tasks::Role;
 
 /// The number of replicas that each process restores.
-pub(super) type RestoreCounts = IndexVec<ProcessIdx, usize>;
+type RestoreCounts = IndexVec<ProcessIdx, usize>;
 
 /// Moves new standbys off the processes that have more than their share of restores. A standby stays in its location, so
-/// the spread does not change. Returns the resulting counts, which include the warm-ups in progress.
+/// the spread does not change.
 pub(super) fn spread_out(
     state: &GroupState<'_>,
     locations: &Locations,
     shortcuts: &Shortcuts,
     placement: &mut Placement,
-) -> RestoreCounts {
+) {
     let mut counts = count(state, placement);
+    for task in state.index.tasks(true) {
+        for replica in state.replicas(task).iter().filter(|replica| replica.role == Some(Role::Warmup)) {
+            counts[replica.process] += usize::from(!is_ready(replica) && !placement[task].contains(&replica.process));
+        }
+    }
     let mut limits = counts.map(|_| 0);
     for location in locations.all.items() {
         let restore_count: usize = location.processes.iter().map(|process| counts[*process]).sum();
@@ -48,19 +53,19 @@ pub(super) fn spread_out(
             counts[to] += 1;
         }
     }
-    counts
 }
 
-fn count(state: &GroupState<'_>, placement: &Placement) -> RestoreCounts {
-    let is_ready = |replica: &Replica| replica.is_running() || replica.progress == Progress::CaughtUp;
+/// Counts the active and standby replicas of `placement` that must be restored.
+pub(super) fn count(state: &GroupState<'_>, placement: &Placement) -> RestoreCounts {
     let mut counts = state.index.processes.map(|_| 0);
     for task in state.index.tasks(true) {
         for process in &placement[task] {
             counts[*process] += usize::from(!state.replica(task, *process).is_some_and(is_ready));
         }
-        for replica in state.replicas(task).iter().filter(|replica| replica.role == Some(Role::Warmup)) {
-            counts[replica.process] += usize::from(!is_ready(replica) && !placement[task].contains(&replica.process));
-        }
     }
     counts
+}
+
+fn is_ready(replica: &Replica) -> bool {
+    replica.is_running() || replica.progress == Progress::CaughtUp
 }

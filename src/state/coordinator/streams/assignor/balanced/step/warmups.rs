@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::restores::RestoreCounts;
+use super::restores;
 use crate::state::coordinator::streams::assignor::balanced::Placement;
 use crate::state::coordinator::streams::assignor::balanced::goal::Goal;
 use crate::state::coordinator::streams::assignor::balanced::spread::Coverage;
@@ -37,7 +37,6 @@ pub(super) fn choose(
     goal: &Goal,
     placement: &Placement,
     can_warm_up: &IndexVec<ProcessIdx, bool>,
-    mut restore_counts: RestoreCounts,
 ) -> IndexVec<TaskIdx, Option<ProcessIdx>> {
     let mut coverage = Coverage::new(&goal.locations);
     let mut by_process = state.index.processes.map(|_| Vec::new());
@@ -88,8 +87,9 @@ pub(super) fn choose(
     candidates.sort_unstable();
 
     // A new warm-up must not delay the active and standby replicas that its process is still restoring.
+    let mut restore_counts = restores::count(state, placement);
     let mut has_room = |urgency: Urgency, process: ProcessIdx| {
-        restore_counts[process] += usize::from(!urgency.is_in_progress);
+        restore_counts[process] += 1;
         urgency.is_in_progress || restore_counts[process] <= limit
     };
     let chosen = candidates.into_iter().filter(|(Reverse(urgency), .., process)| has_room(*urgency, *process));

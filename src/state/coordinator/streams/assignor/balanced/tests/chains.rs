@@ -50,8 +50,10 @@ fn come_to_rest(world: &mut World) -> Result<(), TestCaseError> {
     let mut history: Vec<Assignment> = Vec::new();
     while !matches!(&history[..], [.., first, second] if first == second) {
         world.report(|| false);
-        let (assignment, _) = world.plan();
+        let (assignment, moves) = world.plan();
         world.apply(&assignment);
+        let is_restoring = || world.holders().keys().any(|(process, task)| !world.is_caught_up(process, task));
+        prop_assert!(moves.queued_count == 0 || moves.warmup_count > 0 || is_restoring(), "moves wait for nothing");
         let repeats = history.iter().filter(|earlier| **earlier == assignment).count();
         prop_assert!(repeats < 3 && history.len() < 100, "no rest after {} assignments", history.len());
         history.push(assignment);

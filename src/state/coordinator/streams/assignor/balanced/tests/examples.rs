@@ -44,6 +44,21 @@ fn task_moves_once_caught_up_and_the_next_task_warms_up() {
 }
 
 #[test]
+fn canceled_warmup_makes_way_for_another_in_the_same_step() {
+    check(
+        "subtopology 0 of 6 stateful
+         member A on p1 active 0_2 0_3 0_4 0_5
+         member B on p2 warmup 0_0 0_1
+         member C on p3 active 0_0 0_1",
+        expect![[r#"
+            A active 0_2 0_3 0_4 0_5
+            B warmup 0_4 0_5
+            C active 0_0 0_1
+        "#]],
+    );
+}
+
+#[test]
 fn last_standby_takes_over_from_an_active_replica_that_has_not_started() {
     check(
         "subtopology 0 of 2 stateful
