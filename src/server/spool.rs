@@ -101,7 +101,10 @@ impl Spool {
             count += usize::from(oldest.upgrade().is_some_and(|file| file.lock().take().is_some()));
         }
         if let Some(disk) = self.disk.as_ref().filter(|_| count > 0) {
-            tracing::warn!(count, "ended the oldest transfers in the spool, because records need its disk space");
+            tracing::warn!(
+                count,
+                "ended the oldest transfers in the spool, because it exceeded its share of the free disk space"
+            );
             disk.poll();
         }
     }

@@ -102,12 +102,16 @@ impl RegistryApi {
                 "The schema registry does not accept changes from web pages",
             ));
         }
-        // Take the lock before reserving memory. The opposite order could deadlock: this request would hold memory and
-        // wait for a reset, while the reset waits for another request that needs the memory.
-        let _no_replacement = self.replacement.read().await;
-        let registry = self.running().await?;
+        // The lock is taken when the body has arrived, so that a slow client does not delay a reset. Memory is reserved
+        // after that. Otherwise this request could hold memory and wait for a reset, while the reset waits for another
+        // request that needs the memory.
+        let admit = async {
+            let no_replacement = self.replacement.read().await;
+            let registry = self.running().await?;
+            Ok((registry.memory().clone(), (no_replacement, registry)))
+        };
         let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
-        let call = Call::receive(request, registry.memory(), spool.as_ref()).await?;
+        let (call, (_no_replacement, registry)) = Call::receive(request, spool, admit).await?;
         routes::dispatch(&registry, call).await
     }
 

@@ -43,11 +43,12 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) async fn receive(
+    /// Reads a request. Once its body has arrived, `admit` provides the pool for it, and a value that is passed through.
+    pub(super) async fn receive<Admitted>(
         request: Request<Incoming>,
-        pool: &Pool,
-        spool: Option<&Arc<Spool>>,
-    ) -> Result<Self, RegistryError> {
+        spool: Option<Arc<Spool>>,
+        admit: impl Future<Output = Result<(Pool, Admitted), RegistryError>>,
+    ) -> Result<(Self, Admitted), RegistryError> {
         let (head, body) = request.into_parts();
         let segments = head.uri.path().trim_matches('/').split_terminator('/').map(percent_decode);
         let invalid_url = |_| RegistryError::new(BAD_REQUEST, "The URL contains invalid UTF-8");
@@ -55,12 +56,17 @@ impl Call {
         let raw_query = head.uri.query().unwrap_or_default().to_owned();
         let query = parameter_map(&raw_query).map_err(invalid_url)?;
 
-        let reserve = |bytes| BodyMemory::reserve(pool, bytes);
-        let (body, memory) = read_body(body, BODY_BYTES_MAX, spool, reserve).await.map_err(|error| match error {
-            BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
-            BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
-            BodyError::Unavailable(_) => RegistryError::new(SERVICE_UNAVAILABLE, error.to_string()),
-        })?;
+        let reserve = |bytes| async move {
+            let (pool, admitted) = admit.await?;
+            Ok::<_, RegistryError>((BodyMemory::reserve(&pool, bytes).await, admitted))
+        };
+        let (body, reserved) =
+            read_body(body, BODY_BYTES_MAX, spool.as_ref(), reserve).await.map_err(|error| match error {
+                BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
+                BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
+                BodyError::Unavailable(_) => RegistryError::new(SERVICE_UNAVAILABLE, error.to_string()),
+            })?;
+        let (memory, admitted) = reserved?;
         if !body.is_empty()
             && let Some(content_type) = head.headers.get(CONTENT_TYPE)
         {
@@ -68,7 +74,7 @@ impl Call {
         }
 
         let method = if head.method == Method::HEAD { Method::GET } else { head.method };
-        Ok(Self { method, segments, query, raw_query, body: memory.attach(body) })
+        Ok((Self { method, segments, query, raw_query, body: memory.attach(body) }, admitted))
     }
 
     /// A POST request without a path or a query, for a body that was received on another listener.

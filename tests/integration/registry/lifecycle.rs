@@ -119,6 +119,22 @@ fn resets_complete_while_large_requests_wait_for_memory() {
 }
 
 #[test]
+fn reset_does_not_wait_for_a_paused_upload() {
+    let registry = Registry::start_in(tempfile::tempdir().unwrap(), "data", &[]);
+    let body = order(&["a"]).to_string();
+    let mut upload = TcpStream::connect(registry.address()).unwrap();
+    let mut lines = BufReader::new(upload.try_clone().unwrap()).lines().map(Result::unwrap);
+    let headers = format!("Host: localhost\r\nExpect: 100-continue\r\nContent-Length: {}", body.len());
+    write!(upload, "POST /subjects/s/versions HTTP/1.1\r\n{headers}\r\n\r\n").unwrap();
+    assert_eq!(lines.next().unwrap(), "HTTP/1.1 100 Continue");
+
+    registry.control("reset");
+    upload.write_all(body.as_bytes()).unwrap();
+    assert_eq!(lines.nth(1).unwrap(), "HTTP/1.1 200 OK");
+    assert_eq!(registry.get("/subjects"), json!(["s"]));
+}
+
+#[test]
 fn token_is_accepted_as_a_bearer_token_or_a_password() {
     const TOKEN: &str = "0123456789abcdef";
     let registry = Registry::start_in(tempfile::tempdir().unwrap(), "data", &[("http.token", TOKEN)]);
