@@ -249,8 +249,8 @@ mod tests {
         for file in &mut files {
             spool.append(file, &[7; 400]).unwrap();
         }
-        // 800 bytes in files and 200 above the floor leave the spool 500.
-        volume.set_free_bytes(1_200);
+        // That leaves the spool 650 bytes. After an eviction it has 450, because this volume gains nothing from it.
+        volume.set_free_bytes(1_500);
         disk.poll();
         let evicted = async {
             while spool.file_count() == 2 {
