@@ -241,7 +241,7 @@ mod tests {
     async fn oldest_files_make_way_when_records_take_the_free_space() {
         let (volume, metrics) = (SimDisk::new(), Arc::new(Metrics::new().unwrap()));
         volume.set_capacity(100_000);
-        let disk = DiskMonitor::new(Arc::new(volume.clone()), std::env::temp_dir(), Some(1_000), Arc::clone(&metrics));
+        let disk = DiskMonitor::new(Arc::new(volume.clone()), std::env::temp_dir(), Some(9_000), Arc::clone(&metrics));
         let disk = Arc::new(disk);
         let spool = Spool::new(Some(Arc::clone(&disk)), 10, metrics);
         tokio::spawn(make_way_for_records(Arc::downgrade(&spool), disk.near_floor_polls()));
@@ -250,7 +250,7 @@ mod tests {
             spool.append(file, &[7; 400]).unwrap();
         }
         // That leaves the spool 650 bytes. After an eviction it has 450, because this volume gains nothing from it.
-        volume.set_free_bytes(1_500);
+        volume.set_free_bytes(9_500);
         disk.poll();
         let evicted = async {
             while spool.file_count() == 2 {
