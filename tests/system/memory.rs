@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -57,8 +57,7 @@ async fn consume_all(bootstrap: &str) -> i64 {
     let mut client = connect(bootstrap).await;
     client.set_timeout(Duration::from_mins(2));
     let mut offsets = vec![0; PRODUCERS as usize];
-    let mut progress_at = Instant::now();
-    while progress_at.elapsed() < Duration::from_mins(2) {
+    while offsets.iter().any(|offset| *offset < BATCHES) {
         let partitions = (0..).zip(&offsets).map(|(partition, offset)| {
             message!(FetchPartition { partition: partition, fetch_offset: *offset, partition_max_bytes: 1 << 20 })
         });
@@ -72,11 +71,7 @@ async fn consume_all(bootstrap: &str) -> i64 {
             {
                 assert_eq!(header.base_offset.0, *offset);
                 *offset += 1;
-                progress_at = Instant::now();
             }
-        }
-        if offsets.iter().all(|offset| *offset >= BATCHES) {
-            break;
         }
     }
     offsets.iter().sum()
@@ -101,6 +96,7 @@ async fn load_larger_than_the_memory_limit_is_throttled_and_completes() {
     tokio::select! {
         batches = load => assert_eq!(batches, [i64::from(PRODUCERS) * BATCHES; 6]),
         () = heartbeats => panic!("the member was fenced"),
+        () = tokio::time::sleep(Duration::from_mins(10)) => panic!("the load did not complete"),
     }
 
     if cfg!(target_env = "gnu") && std::env::var_os("MALLOC_ARENA_MAX").is_none() {
