@@ -36,7 +36,7 @@ impl Steps {
         self.moves.as_ref().is_some_and(|moves| *moves != PendingMoves::default())
     }
 
-    /// Whether a probe is due. While moves are pending, one runs every task offset interval even without news.
+    /// Whether a probe is due. While moves are pending, probes also run without news.
     pub(in crate::state::coordinator::streams) fn is_probe_due(
         &self,
         works_in_steps: bool,
@@ -44,9 +44,18 @@ impl Steps {
         now: TimestampMs,
     ) -> bool {
         let is_outdated = self.moves.is_some() != works_in_steps;
-        let is_stale =
-            self.settings != settings(config) || self.is_older_than(config.streams_task_offset_interval_ms, now);
+        let is_stale = self.settings != settings(config) || self.is_older_than(self.probe_interval_ms(config), now);
         self.has_news || is_outdated || (is_stale && self.has_pending_moves())
+    }
+
+    /// Moves that are queued although more warm-ups are allowed may wait for the restore of an active task. Its end is no
+    /// news if it was short, so the probes have to find it.
+    fn probe_interval_ms(&self, config: &GroupConfig) -> i32 {
+        let limit = usize::try_from(config.streams_num_warmup_replicas).unwrap_or(0);
+        match &self.moves {
+            Some(moves) if moves.queued_count > 0 && moves.warmup_count < limit => config.streams_heartbeat_interval_ms,
+            _ => config.streams_task_offset_interval_ms,
+        }
     }
 
     pub(in crate::state::coordinator::streams) fn is_older_than(&self, ms: i32, now: TimestampMs) -> bool {

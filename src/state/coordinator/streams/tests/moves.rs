@@ -183,6 +183,25 @@ fn restoring_task_moves_to_its_caught_up_standby_as_soon_as_that_member_is_back(
 }
 
 #[test]
+fn warmup_waits_for_an_active_restore_only_until_the_next_heartbeat_after_it() {
+    for (is_restoring, warmup_count) in [(false, 1), (true, 0)] {
+        let mut script = start(6, &["streams.num.warmup.replicas=1"]);
+        let (_, moved) = moves(&script).under_way[0].task;
+        heartbeat(&mut script, "B", &[&format!("offsets=0:{moved}:100"), &format!("ends=0:{moved}:100")]);
+        heartbeat(&mut script, "A", &[]);
+        let kept: Vec<_> = (0..6).filter(|task| *task != moved).map(|task| task.to_string()).collect();
+        heartbeat(&mut script, "A", &[&format!("own=0:{}", kept.join(","))]);
+        run(&mut script, "H B -1; J C pC offsets= ends=");
+        assert_eq!((active_count(&script, "C"), moves(&script).under_way.len()), (1, 0));
+
+        script.command("wait 5000");
+        let ends = if is_restoring { format!("ends=0:{moved}:100") } else { "ends=".to_owned() };
+        heartbeat(&mut script, "C", &[&format!("offsets=0:{moved}:5"), &ends]);
+        assert_eq!(script.streams_group().target_of("C").unwrap().warmup.len(), warmup_count);
+    }
+}
+
+#[test]
 fn changing_the_assignor_takes_effect_without_a_join() {
     let mut script = start(2, &[]);
     script.command("config streams.assignor.name=sticky");
