@@ -39,41 +39,53 @@ pub(super) enum BodyError {
     Unavailable(#[from] std::io::Error),
 }
 
-/// Reads a body. When it is complete, `reserve` provides the memory for its size. Must run off the worker.
-pub(super) async fn read_body<M, Reserving: Future<Output = M>>(
-    body: impl Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
-    bytes_max: usize,
-    spool: Option<&Arc<Spool>>,
-    reserve: impl FnOnce(usize) -> Reserving,
-) -> Result<(Vec<u8>, M), BodyError> {
-    let mut body = Limited::new(body, bytes_max);
-    let (mut backlog, mut tail) = (Backlog::default(), Vec::new());
-    let receiving = async {
-        while let Some(frame) = body.frame().await {
-            match frame {
-                Ok(frame) => tail.extend_from_slice(&frame.into_data().unwrap_or_default()),
-                Err(error) if error.is::<LengthLimitError>() => return Err(BodyError::TooLarge(bytes_max)),
-                Err(error) => return Err(BodyError::Incomplete(format!("cannot read the request body: {error}"))),
-            }
-            if tail.len() >= SPOOLED_BYTES_MIN {
-                backlog.append(spool, &std::mem::take(&mut tail))?;
-            }
-        }
-        Ok(())
-    };
-    let timed_out = |_| BodyError::Incomplete("timed out reading the request body".to_owned());
-    tokio::time::timeout(TIMEOUT, receiving).await.map_err(timed_out)??;
+/// A body that has arrived, and is not in memory yet. Its operations must run off the worker.
+pub(super) struct ReceivedBody {
+    backlog: Backlog,
+    tail: Vec<u8>,
+}
 
-    let size = backlog.len() + tail.len();
-    let memory = reserve(size).await;
-    let mut bytes = Vec::with_capacity(size);
-    while backlog.len() > 0 {
-        let chunk = backlog.peek()?;
-        bytes.extend_from_slice(&chunk);
-        backlog.skip(chunk.len());
+impl ReceivedBody {
+    pub(super) async fn receive(
+        body: impl Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
+        bytes_max: usize,
+        spool: Option<&Arc<Spool>>,
+    ) -> Result<Self, BodyError> {
+        let mut body = Limited::new(body, bytes_max);
+        let (mut backlog, mut tail) = (Backlog::default(), Vec::new());
+        let receiving = async {
+            while let Some(frame) = body.frame().await {
+                match frame {
+                    Ok(frame) => tail.extend_from_slice(&frame.into_data().unwrap_or_default()),
+                    Err(error) if error.is::<LengthLimitError>() => return Err(BodyError::TooLarge(bytes_max)),
+                    Err(error) => return Err(BodyError::Incomplete(format!("cannot read the request body: {error}"))),
+                }
+                if tail.len() >= SPOOLED_BYTES_MIN {
+                    backlog.append(spool, &std::mem::take(&mut tail))?;
+                }
+            }
+            Ok(())
+        };
+        let timed_out = |_| BodyError::Incomplete("timed out reading the request body".to_owned());
+        tokio::time::timeout(TIMEOUT, receiving).await.map_err(timed_out)??;
+        Ok(Self { backlog, tail })
     }
-    bytes.append(&mut tail);
-    Ok((bytes, memory))
+
+    pub(super) fn len(&self) -> usize {
+        self.backlog.len() + self.tail.len()
+    }
+
+    /// Reads the body into memory, which the caller has reserved.
+    pub(super) fn load(mut self) -> Result<Vec<u8>, BodyError> {
+        let mut bytes = Vec::with_capacity(self.len());
+        while self.backlog.len() > 0 {
+            let chunk = self.backlog.peek()?;
+            bytes.extend_from_slice(&chunk);
+            self.backlog.skip(chunk.len());
+        }
+        bytes.append(&mut self.tail);
+        Ok(bytes)
+    }
 }
 
 /// The body of a test control request.
@@ -93,12 +105,12 @@ impl JsonBody {
     pub(super) async fn receive(body: Incoming, bytes_max: usize, running: Option<Running>) -> Result<Self, HttpError> {
         let (pool, spool) =
             running.map(|running| (running.handle.memory().pool(Purpose::Produce).clone(), running.spool)).unzip();
-        let reserve = |bytes: usize| async move {
-            let pool = pool.filter(|_| bytes > JSON_BYTES_MAX)?;
-            Some(pool.reserve(bytes * RECORD_COPIES).await)
+        let body = ReceivedBody::receive(body, bytes_max, spool.as_ref()).await?;
+        let memory = match pool.filter(|_| body.len() > JSON_BYTES_MAX) {
+            Some(pool) => Some(pool.reserve(body.len() * RECORD_COPIES).await),
+            None => None,
         };
-        let (json, memory) = read_body(body, bytes_max, spool.as_ref(), reserve).await?;
-        Ok(Self { json: json.into(), _memory: memory })
+        Ok(Self { json: body.load()?.into(), _memory: memory })
     }
 
     /// Parses the body as JSON. An empty body is treated as `{}`.
@@ -120,8 +132,6 @@ impl From<BodyError> for HttpError {
 
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
-
     use futures_util::{FutureExt, stream};
     use http_body_util::StreamBody;
     use hyper::body::Frame;
@@ -130,16 +140,14 @@ mod tests {
     use crate::server::testing::Fixture;
 
     #[tokio::test]
-    async fn a_slow_body_has_no_reservation_until_it_is_complete_even_if_the_spool_is_full() {
+    async fn a_slow_body_arrives_in_the_spool_and_is_complete_even_if_the_spool_fills_up() {
         let pieces = [(1, 20_000), (2, 5), (3, 20_000), (4, 7)].map(|(byte, count)| vec![byte; count]);
         for (full_from_piece, spooled_bytes) in [(0, 0), (2, 20_000), (4, 40_005)] {
             let fixture = Fixture::new();
             let spool = fixture.spool();
             let (sender, mut receiver) = tokio::sync::mpsc::channel::<Result<_, std::io::Error>>(1);
             let body = StreamBody::new(stream::poll_fn(|context| receiver.poll_recv(context)));
-            let reserved = &Cell::new(0);
-            let mut reading =
-                Box::pin(read_body(body, 99_999, Some(&spool), |bytes| async move { reserved.set(bytes) }));
+            let mut reading = Box::pin(ReceivedBody::receive(body, 99_999, Some(&spool)));
             for (number, piece) in pieces.iter().enumerate() {
                 if number == full_from_piece {
                     fixture.fill_disk();
@@ -147,10 +155,12 @@ mod tests {
                 sender.try_send(Ok(Frame::data(Bytes::from(piece.clone())))).unwrap();
                 assert!(reading.as_mut().now_or_never().is_none());
             }
-            assert_eq!((reserved.get(), spool.used_bytes()), (0, spooled_bytes));
+            assert_eq!(spool.used_bytes(), spooled_bytes);
             drop(sender);
-            assert_eq!(reading.await.unwrap().0, pieces.concat());
-            assert_eq!((reserved.get(), spool.used_bytes()), (40_012, 0));
+            let body = reading.await.unwrap();
+            assert_eq!(body.len(), 40_012);
+            assert_eq!(body.load().unwrap(), pieces.concat());
+            assert_eq!(spool.used_bytes(), 0);
         }
     }
 
@@ -159,11 +169,10 @@ mod tests {
         let fixture = Fixture::new();
         let spool = fixture.spool();
         let body = http_body_util::Full::new(Bytes::from(vec![7; 20_000]));
-        let evict = |_| async {
-            fixture.fill_disk();
-            spool.evict_excess();
-        };
-        let error = read_body(body, 99_999, Some(&spool), evict).await.unwrap_err();
+        let body = ReceivedBody::receive(body, 99_999, Some(&spool)).await.unwrap();
+        fixture.fill_disk();
+        spool.evict_excess();
+        let error = body.load().unwrap_err();
         assert_eq!(HttpError::from(error).into_response().status(), 503);
     }
 }

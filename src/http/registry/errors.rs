@@ -1,6 +1,7 @@
 //! The error codes of the registry's HTTP layer, which are those of Confluent's API. A code starts with its HTTP status.
 //! The errors that the state machine also returns are constructors of [`RegistryError`].
 
+use crate::http::body::BodyError;
 use crate::state::registry::RegistryError;
 
 pub(super) const BAD_REQUEST: u16 = 400;
@@ -17,7 +18,7 @@ pub(super) const INVALID_COMPATIBILITY: u16 = 42203;
 pub(super) const INVALID_MODE: u16 = 42204;
 pub(super) const INVALID_SUBJECT: u16 = 42208;
 pub(super) const INVALID_RULE_SET: u16 = 42210;
-pub(super) const SERVICE_UNAVAILABLE: u16 = 503;
+const SERVICE_UNAVAILABLE: u16 = 503;
 pub(super) const STORE_ERROR: u16 = 50001;
 pub(super) const OPERATION_TIMED_OUT: u16 = 50002;
 
@@ -36,4 +37,14 @@ pub(super) fn unsupported_feature() -> RegistryError {
 
 pub(super) fn invalid_field(name: &str, reason: impl std::fmt::Display) -> RegistryError {
     RegistryError::new(INVALID_BODY, format!("Invalid request body: the field '{name}' is invalid: {reason}"))
+}
+
+impl From<BodyError> for RegistryError {
+    fn from(error: BodyError) -> Self {
+        match error {
+            BodyError::TooLarge(_) => Self::too_large(format!("Schema is too large: {error}")),
+            BodyError::Incomplete(_) => Self::new(BAD_REQUEST, error.to_string()),
+            BodyError::Unavailable(_) => Self::new(SERVICE_UNAVAILABLE, error.to_string()),
+        }
+    }
 }

@@ -33,6 +33,7 @@ pub(crate) use contract::has_rules;
 pub(crate) use limits::Work;
 pub(crate) use parsed::ParsedSchemas;
 
+use super::body::ReceivedBody;
 use super::responses::{HttpResponse, with_content_type};
 use super::{HttpAuth, Service};
 use crate::memory::{Pool, Purpose};
@@ -44,7 +45,7 @@ use crate::state::registry::{Change, CompatibilityLevel, Outcome, RegistryError,
 use crate::storage::disk::DescriptorBudget;
 use fingerprints::Fingerprints;
 use parsed::Parsed;
-use request::Call;
+use request::{BODY_BYTES_MAX, Call};
 
 const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
@@ -102,16 +103,15 @@ impl RegistryApi {
                 "The schema registry does not accept changes from web pages",
             ));
         }
+        let (head, body) = request.into_parts();
+        let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
+        let body = ReceivedBody::receive(body, BODY_BYTES_MAX, spool.as_ref()).await?;
         // The lock is taken when the body has arrived, so that a slow client does not delay a reset. Memory is reserved
         // after that. Otherwise this request could hold memory and wait for a reset, while the reset waits for another
         // request that needs the memory.
-        let admit = async {
-            let no_replacement = self.replacement.read().await;
-            let registry = self.running().await?;
-            Ok((registry.memory().clone(), (no_replacement, registry)))
-        };
-        let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
-        let (call, (_no_replacement, registry)) = Call::receive(request, spool, admit).await?;
+        let _no_replacement = self.replacement.read().await;
+        let registry = self.running().await?;
+        let call = Call::load(head, body, registry.memory()).await?;
         routes::dispatch(&registry, call).await
     }
 

@@ -1,29 +1,25 @@
 //! The parts of a registry request: path segments, query parameters and the JSON body.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
-use hyper::body::Incoming;
+use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use hyper::{Method, Request};
+use hyper::http::request::Parts;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::super::body::{BodyError, read_body};
+use super::super::body::ReceivedBody;
 use super::super::query::parameter_map;
 use super::super::responses::percent_decode;
-use super::errors::{
-    BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION, SERVICE_UNAVAILABLE, UNSUPPORTED_MEDIA_TYPE,
-};
+use super::errors::{BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION, UNSUPPORTED_MEDIA_TYPE};
 use super::limits::{BodyMemory, check_parsed_size};
 use crate::memory::Pool;
 use crate::schema::{SCHEMA_BYTES_MAX, memory};
-use crate::server::spool::Spool;
 use crate::state::registry::{Deleted, RegistryError, Subject, VersionSelector, without_default_context};
 
 /// Maximum size of a request body. Escaping a schema as a JSON string can double its size.
-const BODY_BYTES_MAX: usize = 2 * SCHEMA_BYTES_MAX + (1 << 20);
+pub(super) const BODY_BYTES_MAX: usize = 2 * SCHEMA_BYTES_MAX + (1 << 20);
 /// Maximum length of a subject or of a reference's name.
 pub(super) const NAME_BYTES_MAX: usize = 1024;
 pub(super) const NO_CONTEXTS: &str = "schema contexts are not supported, except for the default context";
@@ -43,30 +39,16 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// Reads a request. Once its body has arrived, `admit` provides the pool for it, and a value that is passed through.
-    pub(super) async fn receive<Admitted>(
-        request: Request<Incoming>,
-        spool: Option<Arc<Spool>>,
-        admit: impl Future<Output = Result<(Pool, Admitted), RegistryError>>,
-    ) -> Result<(Self, Admitted), RegistryError> {
-        let (head, body) = request.into_parts();
+    /// Parses the URL, and loads the body into memory from `pool`.
+    pub(super) async fn load(head: Parts, body: ReceivedBody, pool: &Pool) -> Result<Self, RegistryError> {
         let segments = head.uri.path().trim_matches('/').split_terminator('/').map(percent_decode);
         let invalid_url = |_| RegistryError::new(BAD_REQUEST, "The URL contains invalid UTF-8");
         let segments = segments.collect::<Result<_, _>>().map_err(invalid_url)?;
         let raw_query = head.uri.query().unwrap_or_default().to_owned();
         let query = parameter_map(&raw_query).map_err(invalid_url)?;
 
-        let reserve = |bytes| async move {
-            let (pool, admitted) = admit.await?;
-            Ok::<_, RegistryError>((BodyMemory::reserve(&pool, bytes).await, admitted))
-        };
-        let (body, reserved) =
-            read_body(body, BODY_BYTES_MAX, spool.as_ref(), reserve).await.map_err(|error| match error {
-                BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
-                BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
-                BodyError::Unavailable(_) => RegistryError::new(SERVICE_UNAVAILABLE, error.to_string()),
-            })?;
-        let (memory, admitted) = reserved?;
+        let memory = BodyMemory::reserve(pool, body.len()).await;
+        let body = body.load()?;
         if !body.is_empty()
             && let Some(content_type) = head.headers.get(CONTENT_TYPE)
         {
@@ -74,7 +56,7 @@ impl Call {
         }
 
         let method = if head.method == Method::HEAD { Method::GET } else { head.method };
-        Ok((Self { method, segments, query, raw_query, body: memory.attach(body) }, admitted))
+        Ok(Self { method, segments, query, raw_query, body: memory.attach(body) })
     }
 
     /// A POST request without a path or a query, for a body that was received on another listener.
@@ -89,7 +71,7 @@ impl Call {
 
     /// All values of a query parameter, in order.
     pub(super) fn parameters(&self, name: &str) -> Vec<String> {
-        // `form_urlencoded` would replace invalid UTF-8, but `receive` has rejected such a query.
+        // `form_urlencoded` would replace invalid UTF-8, but `load` has rejected such a query.
         let pairs = form_urlencoded::parse(self.raw_query.as_bytes());
         pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()).collect()
     }
