@@ -65,7 +65,7 @@ async fn consume_all(bootstrap: &str) -> i64 {
         let request = message!(FetchRequest { max_bytes: 50 << 20, topics: vec![topic] });
         let response = call!(client, Fetch 12, request);
         for (data, offset) in response.responses[0].partitions.iter().zip(&mut offsets) {
-            assert_eq!(data.error_code, 0);
+            assert_eq!((data.error_code, data.high_watermark), (0, BATCHES));
             let records = data.records.as_deref().unwrap_or_default();
             if let Some(header) = BatchHeader::parse(records).ok().filter(|header| header.total_len() <= records.len())
             {
