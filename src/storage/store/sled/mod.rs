@@ -9,11 +9,12 @@
 //! - Large values and long keys are split into parts ([`overflow`]), so that no tree node outgrows its segment. sled
 //!   would move such a node to a blob file, which it does not fsync and deletes before the replacement is durable.
 //! - Each checkpoint stores a checksum of all contents ([`digest`]), because sled can silently lose a segment.
-//! - The first error poisons the store.
+//! - The first error poisons the store. A panic in the middle of a batch aborts the process ([`no_unwind`]).
 
 mod builder;
 mod copies;
 mod digest;
+mod no_unwind;
 mod overflow;
 mod page;
 mod pages;
@@ -31,6 +32,7 @@ pub(crate) use self::builder::StoreBuilder;
 use self::copies::WorkingCopy;
 pub(super) use self::copies::sync_all;
 use self::digest::Digest;
+use self::no_unwind::abort_on_panic;
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
@@ -188,7 +190,7 @@ impl SledStore {
                 None => batch.remove(&key[..]),
             }
         }
-        call_sled(&self.dir, || self.db.apply_batch(batch))
+        call_sled(&self.dir, || abort_on_panic(|| self.db.apply_batch(batch)))
     }
 
     fn scan(&self, visit: Visit<'_>) -> Result<Lsn, StoreError> {
