@@ -7,6 +7,10 @@ use crate::config::GroupConfig;
 use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::types::TimestampMs;
 
+/// The heartbeat intervals after a step by which a member has reported a long restore: one to receive the task, one to
+/// open its stores, and one to report. An active task without a report counts as restored.
+const HEARTBEATS_UNTIL_REPORT: i32 = 3;
+
 /// The last run of a group's assignor.
 #[derive(Debug, Default)]
 pub(in crate::state::coordinator::streams) struct Steps {
@@ -52,8 +56,11 @@ impl Steps {
     /// news if it was short, so the probes have to find it.
     fn probe_interval_ms(&self, config: &GroupConfig) -> i32 {
         let limit = usize::try_from(config.streams_num_warmup_replicas).unwrap_or(0);
+        let report_ms = config.streams_heartbeat_interval_ms.saturating_mul(HEARTBEATS_UNTIL_REPORT);
         match &self.moves {
-            Some(moves) if moves.queued_count > 0 && moves.warmup_count < limit => config.streams_heartbeat_interval_ms,
+            Some(moves) if moves.queued_count > 0 && moves.warmup_count < limit => {
+                report_ms.min(config.streams_task_offset_interval_ms)
+            }
             _ => config.streams_task_offset_interval_ms,
         }
     }

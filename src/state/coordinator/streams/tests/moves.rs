@@ -183,7 +183,7 @@ fn restoring_task_moves_to_its_caught_up_standby_as_soon_as_that_member_is_back(
 }
 
 #[test]
-fn warmup_waits_for_an_active_restore_only_until_the_next_heartbeat_after_it() {
+fn warmup_waits_three_heartbeats_for_the_report_of_an_active_restore() {
     for (is_restoring, warmup_count) in [(false, 1), (true, 0)] {
         let mut script = start(6, &["streams.num.warmup.replicas=1"]);
         let (_, moved) = moves(&script).under_way[0].task;
@@ -194,7 +194,13 @@ fn warmup_waits_for_an_active_restore_only_until_the_next_heartbeat_after_it() {
         run(&mut script, "H B -1; J C pC offsets= ends=");
         assert_eq!((active_count(&script, "C"), moves(&script).under_way.len()), (1, 0));
 
-        script.command("wait 5000");
+        for _ in 0..3 {
+            for member in ["A", "C"] {
+                heartbeat(&mut script, member, &[]);
+            }
+            assert!(script.streams_group().target_of("C").unwrap().warmup.is_empty());
+            script.command("wait 5000");
+        }
         let ends = if is_restoring { format!("ends=0:{moved}:100") } else { "ends=".to_owned() };
         heartbeat(&mut script, "C", &[&format!("offsets=0:{moved}:5"), &ends]);
         assert_eq!(script.streams_group().target_of("C").unwrap().warmup.len(), warmup_count);
