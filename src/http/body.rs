@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::backlog::Backlog;
 use super::responses::HttpError;
-use crate::memory::{Purpose, Reservation};
+use crate::memory::{Purpose, Reservation, count_json_values, items_max};
 use crate::server::Running;
 use crate::server::spool::Spool;
 
@@ -25,6 +25,10 @@ pub(super) const JSON_BYTES_MAX: usize = 64 * 1024;
 pub(crate) const RECORDS_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// A body's records are in memory four times: as raw JSON, parsed, as batches, and as validated batches.
 const RECORD_COPIES: usize = 4;
+/// The memory for each key and value of a parsed body.
+const PARSED_VALUE_BYTES: usize = 64;
+/// A parsed body may take the memory limit divided by this.
+const PARSED_DIVISOR: usize = 8;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -116,6 +120,13 @@ impl JsonBody {
     /// Parses the body as JSON. An empty body is treated as `{}`.
     pub(super) fn parse<'a, T: Deserialize<'a>>(&'a self) -> Result<T, HttpError> {
         let text = if self.json.trim_ascii().is_empty() { &b"{}"[..] } else { &self.json[..] };
+        let (count, count_max) = (count_json_values(text), items_max(PARSED_VALUE_BYTES, PARSED_DIVISOR));
+        if count > count_max {
+            return Err(HttpError::bad_request(format!(
+                "the request body has {count} JSON keys and values, but the broker's memory limit allows {count_max}; \
+                 send fewer records or headers at a time"
+            )));
+        }
         let result = serde_json::from_slice(text);
         result.map_err(|error| HttpError::bad_request(format!("invalid request body: {error}")))
     }

@@ -9,14 +9,16 @@
 //!
 //! An operation that needs more than [`Budget::operation_bytes_max`] is rejected, because it could exhaust the process's memory.
 
+mod json;
 mod limit;
 mod pool;
 mod state;
 mod wait;
 
+pub(crate) use json::count_json_values;
 pub(crate) use limit::{items_max, process_limit};
 pub(crate) use pool::{Lane, Pool, Reservation, Usage};
-pub(crate) use state::{StateKind, StateShare};
+pub(crate) use state::{StateKind, StateShare, overflow_bytes};
 
 const MIB: usize = 1024 * 1024;
 

@@ -8,6 +8,28 @@ const OWNER_FACTOR: usize = 3;
 /// A larger addition is treated like a new owner, so that the end of a share is left for small changes.
 const SMALL_ADDITION_BYTES_MAX: usize = 64 * 1024;
 
+/// The most that the names in a key, and those names with the value, may take in an entry that the KV store packs into a
+/// page. The rest of the page's limits is for the fixed fields.
+const PACKED_NAMES_BYTES_MAX: usize = 232;
+const PACKED_BYTES_MAX: usize = 4_000;
+/// The KV store's memory for a larger entry is this much, plus a multiple of its size.
+const OVERFLOW_ENTRY_BYTES: usize = 8 * 1024;
+const OVERFLOW_FACTOR: usize = 4;
+
+/// The memory that the KV store takes for an entry that is too large for a page, or 0 for any other entry. Its key has
+/// `name` and `other_key_bytes` of further names.
+///
+/// sled keeps such entries in memory. It also keeps old copies of its nodes until the end of a checkpoint, which may
+/// rewrite or delete all entries.
+pub(crate) fn overflow_bytes(name: &str, other_key_bytes: usize, value_bytes: usize) -> usize {
+    // A NUL takes two bytes in a key. Short names are not searched for one.
+    let may_overflow = 2 * name.len() + other_key_bytes > PACKED_NAMES_BYTES_MAX;
+    let names_bytes = name.len() + other_key_bytes + if may_overflow { name.matches('\0').count() } else { 0 };
+    let bytes = names_bytes + value_bytes;
+    let is_packed = names_bytes <= PACKED_NAMES_BYTES_MAX && bytes <= PACKED_BYTES_MAX;
+    if is_packed { 0 } else { OVERFLOW_ENTRY_BYTES + OVERFLOW_FACTOR * bytes }
+}
+
 /// The kinds of stored state that clients can add to. Schemas have their own limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StateKind {

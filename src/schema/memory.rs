@@ -2,6 +2,7 @@
 //! would exhaust the memory can be rejected before it is parsed.
 
 use super::{Dependency, SchemaType, protobuf};
+use crate::memory::count_json_values;
 
 /// The memory for each byte of text, which exists in several copies.
 const TEXT_COPIES: usize = 8;
@@ -25,28 +26,7 @@ pub(crate) fn of_schema(schema_type: SchemaType, text: &str, dependencies: &[Dep
 
 /// An upper bound on the memory for the values of a JSON document, without the text of its strings.
 pub(crate) fn of_json_values(json: &[u8]) -> usize {
-    JSON_VALUE_BYTES * count_values(json)
-}
-
-/// At least the number of keys and values.
-fn count_values(json: &[u8]) -> usize {
-    let mut count = 1;
-    let mut is_in_string = false;
-    let mut bytes = json.iter();
-    // Avro allows comments, and a quote in a comment starts no string. So after the first comment, `is_in_string` is
-    // unreliable and every separator is counted.
-    let mut has_comments = false;
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'{' | b'[' | b',' | b':' if has_comments || !is_in_string => count += 1,
-            _ if has_comments => {}
-            b'/' if !is_in_string => has_comments = true,
-            b'"' => is_in_string = !is_in_string,
-            b'\\' => drop(bytes.next()),
-            _ => {}
-        }
-    }
-    count
+    JSON_VALUE_BYTES * count_json_values(json)
 }
 
 /// Each Avro name repeats its namespace, and each `$id` of a JSON Schema repeats its base URI.
@@ -58,7 +38,7 @@ fn of_full_names(json: &str) -> usize {
             longest_prefix = longest_prefix.max(next_string.len());
         }
     }
-    let repeated_bytes = count_values(json.as_bytes()) * longest_prefix;
+    let repeated_bytes = count_json_values(json.as_bytes()) * longest_prefix;
     (3 * repeated_bytes).min(NAME_BYTES_MAX)
 }
 

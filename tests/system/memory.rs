@@ -162,6 +162,47 @@ async fn leaked_groups_and_waiting_consumers_with_maximal_client_ids_fit_togethe
     }
 }
 
+#[tokio::test]
+async fn as_many_offsets_with_long_keys_as_are_accepted_can_be_rewritten_and_loaded() {
+    for (id_bytes, topic) in [(32_000, "t".to_owned()), (1_000, "t".to_owned()), (10, "t".repeat(249))] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let launcher = Launcher::on(dir.path()).quiet();
+        let server = start_limited(&launcher);
+        let mut client = connect(server.bootstrap()).await;
+        create_topic(&mut client, &topic, 50).await;
+        let group = |number: usize| format!("{number}{}", "g".repeat(id_bytes));
+        let mut count = 0;
+        while try_commit_offsets(&mut client, &group(count), &topic, &[1; 50]).await == 0 {
+            count += 1;
+        }
+        for number in (0..count).cycle().take(60) {
+            assert_eq!(try_commit_offsets(&mut client, &group(number), &topic, &[2; 50]).await, 0);
+        }
+        server.kill();
+
+        let server = start_limited(&launcher);
+        let mut client = connect(server.bootstrap()).await;
+        assert_eq!(try_commit_offsets(&mut client, &group(count - 1), &topic, &[2; 50]).await, 0);
+        assert_eq!(try_commit_offsets(&mut client, &group(count), &topic, &[2; 50]).await, POLICY_VIOLATION);
+    }
+}
+
+#[test]
+fn http_produce_rejects_more_json_values_than_fit_the_memory_limit() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::on(dir.path()).quiet().argument("--schema-registry=127.0.0.1:0");
+    let server = start_limited(&launcher.argument("--test-control"));
+    assert_eq!(register(&server, "t-value", &json!({"schema": r#"{"type": "array", "items": "int"}"#})), 0);
+    let array = |count| json!({"value_data": {"json": json!(vec![0; count]).to_string()}});
+    let headers = |count| json!({"headers": vec![json!({"key": ""}); count]});
+    for (record, status) in
+        [(array(2_000_000), 400), (headers(350_000), 400), (array(50_000), 200), (headers(80_000), 200)]
+    {
+        let (got, response) = http::post(server.http(), "/test/v1/topics/t/records", &json!({"records": [record]}));
+        assert_eq!((got, response.to_string().contains("memory limit")), (status, status == 400), "{response}");
+    }
+}
+
 /// Returns the error code, or 0 for success.
 fn register(server: &Process, subject: &str, body: &Value) -> u64 {
     let (_, response) = http::post(server.schema_registry(), &format!("/subjects/{subject}/versions"), body);

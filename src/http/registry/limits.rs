@@ -51,8 +51,8 @@ pub(super) fn listed_bytes_max() -> usize {
     share_of_memory(16).min(64 << 20)
 }
 
-/// Fails if `bytes`, the estimated memory for parsing a schema or a body, is more than one request may use.
-pub(super) fn check_parsed_size(bytes: usize) -> Result<(), SchemaError> {
+/// Fails if `bytes`, the estimated memory for parsing a schema, a body or a record, is more than one request may use.
+pub(crate) fn check_parsed_size(bytes: usize) -> Result<(), SchemaError> {
     if bytes <= parsed_bytes_max() {
         return Ok(());
     }

@@ -30,7 +30,7 @@ use tokio::sync::{Mutex, RwLock, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use contract::has_rules;
-pub(crate) use limits::Work;
+pub(crate) use limits::{Work, check_parsed_size};
 pub(crate) use parsed::ParsedSchemas;
 
 use super::body::ReceivedBody;

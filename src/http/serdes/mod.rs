@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HttpContext;
 #[cfg(feature = "registry")]
-use super::registry::{ParsedSchemas, Work, has_rules};
+use super::registry::{ParsedSchemas, Work, check_parsed_size, has_rules};
 use crate::runtime::Handle;
 use crate::schema::SchemaType;
 use crate::schema::wire::{self, KEY_HEADER, SchemaKey, VALUE_HEADER};
@@ -122,6 +122,8 @@ impl Schemas {
         {
             return Err(format!("schema {id} has data contract rules, which the broker cannot apply"));
         }
+        check_parsed_size(crate::schema::memory::of_json_values(input.json.as_bytes()))
+            .map_err(|error| error.to_string())?;
         let parsed = self.cache.get(&self.image, SchemaKey::Id(id), &Work::default());
         let schema = parsed.map_err(|error| error.to_string())?.schema;
         schema.encode(&input.json, input.message.as_deref()).map_err(|error| error.to_string())

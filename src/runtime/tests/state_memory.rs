@@ -137,6 +137,34 @@ fn leaked_members_leave_room_for_other_groups_and_their_own_group_can_shrink() {
 }
 
 #[test]
+fn long_group_id_counts_for_each_offset() {
+    for (group, offset_kib) in [("g".repeat(200), 0), ("g".repeat(1_024), 12), ("\0".repeat(128), 9)] {
+        let mut broker = small_broker();
+        assert!(broker.accepts(commit(TO, &group, 0..1)));
+        let before = broker.share(StateKind::Groups).used_bytes;
+        for _ in 0..2 {
+            assert!(broker.accepts(commit(TO, &group, 0..6)));
+            assert_eq!((broker.share(StateKind::Groups).used_bytes - before) / 5 / 1024, offset_kib);
+        }
+        broker.call(delete_group(TO, &group));
+        assert_eq!(broker.share(StateKind::Groups).used_bytes, 0);
+    }
+}
+
+#[test]
+fn long_group_id_counts_for_each_key_of_a_member_and_for_each_share_partition() {
+    let added_keys = |join: fn(ReplyTo, &str, &str) -> Input| {
+        let [short, long] = [200, 233].map(|id_bytes| {
+            let mut broker = small_broker();
+            assert!(broker.accepts(join(TO, &"g".repeat(id_bytes), "m")));
+            broker.share(StateKind::Groups).used_bytes
+        });
+        (long - short) / 9_000
+    };
+    assert!(added_keys(join_consumers) >= 3 && added_keys(join_shares) >= 3 + 20);
+}
+
+#[test]
 fn classic_member_whose_metadata_does_not_fit_is_rejected() {
     let mut broker = small_broker();
     assert_eq!(broker.error_of(join_classic(TO, 3, "g", 100_000)), ErrorCode::GroupMaxSizeReached.code());

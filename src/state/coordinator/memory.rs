@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::{Coordinator, Group, GroupError, GroupKind, Record, offsets};
-use crate::memory::{StateKind, StateShare};
+use crate::memory::{StateKind, StateShare, overflow_bytes};
 use crate::state::{Env, StoredSize};
 use crate::types::ErrorCode;
 
@@ -55,12 +55,15 @@ fn key_hash(record: &Record) -> Option<u64> {
 /// The memory that a record's key takes once the record is replayed. A pending offset counts as the committed offset that
 /// it will become.
 fn bytes_of(record: &Record) -> usize {
-    if let Record::OffsetCommit { value, .. } | Record::PendingOffset { value, .. } = record {
-        return value.as_ref().map_or(0, |value| offsets::offset_bytes(&value.metadata));
+    if let Record::OffsetCommit { group, topic, value, .. } | Record::PendingOffset { group, topic, value, .. } = record
+    {
+        return value.as_ref().map_or(0, |value| offsets::offset_bytes(group, topic, &value.metadata));
     }
     let Some((_, part)) = record.key_in_group().filter(|_| !record.is_tombstone()) else { return 0 };
     let factor = match record {
-        Record::ShareGroupStatePartitionMetadata { .. } => SHARE_PARTITIONS_FACTOR,
+        Record::ShareGroupStatePartitionMetadata { group, .. } => {
+            SHARE_PARTITIONS_FACTOR + overflow_bytes(group, 0, 0) / 4
+        }
         Record::ConsumerGroupTargetAssignmentMember { .. } | Record::StreamsGroupTargetAssignmentMember { .. } => {
             TARGET_FACTOR
         }
@@ -68,7 +71,9 @@ fn bytes_of(record: &Record) -> usize {
         _ => VALUE_FACTOR,
     };
     let (_, value_bytes) = record.key_and_value_bytes();
-    RECORD_BYTES + record.group().len() + 2 * part.len() + factor * value_bytes
+    // The factor covers the KV store's memory for a large value.
+    let key_bytes = record.group().len() + 2 * part.len() + overflow_bytes(record.group(), part.len(), 0);
+    RECORD_BYTES + key_bytes + factor * value_bytes
 }
 
 /// Whether the record may be rejected: it holds what a client has supplied, or a large part of what a client has subscribed
@@ -104,8 +109,9 @@ impl Group {
         match record {
             // Each transaction adds its own pending offset.
             Record::PendingOffset { topic, partition, .. } if self.pending.contains_by_name(topic, *partition) => 0,
-            Record::OffsetCommit { topic, partition, .. } | Record::PendingOffset { topic, partition, .. } => {
-                self.offsets.bytes_of(topic, *partition)
+            Record::OffsetCommit { group, topic, partition, .. }
+            | Record::PendingOffset { group, topic, partition, .. } => {
+                self.offsets.bytes_of((group, topic, *partition))
             }
             _ => key_hash(record).and_then(|key| self.record_sizes.by_key.get(&key).copied()).unwrap_or(0),
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::error::MetadataError;
 use super::{ClusterMetadata, Record};
-use crate::memory::{StateKind, StateShare};
+use crate::memory::{StateKind, StateShare, overflow_bytes};
 use crate::state::Env;
 use crate::types::{ErrorCode, TopicImage};
 
@@ -25,6 +25,10 @@ fn partition_bytes(count: i32) -> usize {
     usize::try_from(count).unwrap_or(0) * PARTITION_BYTES
 }
 
+fn group_bytes(group: &str, configs: &BTreeMap<String, String>) -> usize {
+    resource_bytes(group, configs) + overflow_bytes(group, 0, 0)
+}
+
 /// The memory of a topic without its partitions, or of a group's configs.
 fn resource_bytes(name: &str, configs: &BTreeMap<String, String>) -> usize {
     let config_bytes: usize = configs.iter().map(|(name, value)| CONFIG_BYTES + name.len() + value.len()).sum();
@@ -39,7 +43,7 @@ impl ClusterMetadata {
 
     /// The memory of a group's configs, or 0 if it has none.
     pub(super) fn group_config_bytes(&self, group: &str) -> usize {
-        self.image.group_configs.get(group).map_or(0, |configs| resource_bytes(group, configs))
+        self.image.group_configs.get(group).map_or(0, |configs| group_bytes(group, configs))
     }
 
     /// Adds the growth by `record` to `share`, which covers the decision's earlier records. Fails if it does not fit.
@@ -51,7 +55,7 @@ impl ClusterMetadata {
                 (old_bytes, resource_bytes(&value.name, &value.configs) + partition_bytes(value.partition_count))
             }
             Record::GroupConfig { group, value: Some(value) } => {
-                (self.group_config_bytes(group), resource_bytes(group, &value.configs))
+                (self.group_config_bytes(group), group_bytes(group, &value.configs))
             }
             Record::Topic { value: None, .. }
             | Record::GroupConfig { value: None, .. }

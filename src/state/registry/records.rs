@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::Subject;
 use crate::config::Config;
+use crate::memory::overflow_bytes;
 use crate::schema::SchemaType;
 
 /// An estimate of the memory that a record and its index entries use in addition to its text.
@@ -271,5 +272,5 @@ fn text_or(text: Option<&String>, fallback: Option<&String>) -> Option<String> {
 
 /// The bytes that one version or one config of `subject` counts toward `schema.registry.max.bytes`.
 pub(super) fn entry_bytes(subject: &str) -> usize {
-    RECORD_OVERHEAD_BYTES + subject.len()
+    RECORD_OVERHEAD_BYTES + subject.len() + overflow_bytes(subject, 0, 0)
 }

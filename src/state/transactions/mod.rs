@@ -27,7 +27,7 @@ pub(crate) use records::Producer;
 pub(crate) use records::{ProducerIdsValue, Record, State, TransactionalIdValue};
 pub(crate) use timers::TimerKey;
 
-use crate::memory::{StateKind, StateShare};
+use crate::memory::{StateKind, StateShare, overflow_bytes};
 use crate::protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, DescribeTransactionsRequest, EndTxnRequest,
     InitProducerIdRequest, ListTransactionsRequest,
@@ -40,7 +40,7 @@ const PARTITION_BYTES: usize = 64;
 
 /// The memory of a transactional id, including the timer and the first partitions of an open transaction.
 fn id_bytes(id: &str) -> usize {
-    640 + 2 * id.len()
+    640 + 2 * id.len() + overflow_bytes(id, 0, 0)
 }
 
 /// The transaction coordinator's hard state.

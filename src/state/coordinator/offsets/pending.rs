@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::memory::overflow_bytes;
 use crate::state::Limits;
 use crate::state::coordinator::{Coordinator, Group, OffsetCommitValue, Record};
 use crate::types::{GroupId, Lsn, MetadataImage, ProducerId, TopicImage, TopicName};
@@ -19,8 +20,8 @@ pub(crate) struct PendingOffsets {
 }
 
 /// The memory of a pending offset. Most of it is the first node of its partition's map.
-fn pending_bytes(value: &OffsetCommitValue) -> usize {
-    1_400 + value.metadata.len()
+fn pending_bytes(group: &GroupId, topic: &TopicName, value: &OffsetCommitValue) -> usize {
+    1_400 + value.metadata.len() + overflow_bytes(group, topic.len(), value.metadata.len())
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -86,7 +87,7 @@ impl OpenTransactions {
         let key = (topic.clone(), partition);
         let previous = if let Some(value) = value {
             self.add_offset(producer_id, group, completion_bytes(group, topic, value));
-            pending.bytes += pending_bytes(value);
+            pending.bytes += pending_bytes(group, topic, value);
             let new = Pending { lsn, value: value.clone() };
             pending.by_partition.entry(key).or_default().insert(producer_id, new)
         } else {
@@ -98,7 +99,7 @@ impl OpenTransactions {
             removed
         };
         if let Some(old) = previous {
-            pending.bytes -= pending_bytes(&old.value);
+            pending.bytes -= pending_bytes(group, topic, &old.value);
             self.remove_offset(producer_id, group, completion_bytes(group, topic, &old.value));
         }
     }

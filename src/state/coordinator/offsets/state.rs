@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, Range};
 
 use super::topic_offsets::{CommittedOffset, TopicOffsets, capacity_increment};
+use crate::memory::overflow_bytes;
 use crate::state::coordinator::OffsetCommitValue;
 use crate::state::coordinator::members::invariants::{Violation, require};
 use crate::types::{GroupId, Lsn, TopicId, TopicImage, TopicName};
@@ -14,9 +15,10 @@ use crate::types::{GroupId, Lsn, TopicId, TopicImage, TopicName};
 /// The memory of a group's entry for one topic, including the index, but without the offsets.
 const TOPIC_BYTES: usize = 192;
 
-/// The memory of a committed offset with this metadata, including spare capacity and the allocator's overhead.
-pub(in crate::state::coordinator) const fn offset_bytes(metadata: &str) -> usize {
-    if metadata.is_empty() { 64 } else { 96 + metadata.len() }
+/// The memory of a committed offset, including spare capacity and the allocator's overhead.
+pub(in crate::state::coordinator) fn offset_bytes(group: &str, topic: &str, metadata: &str) -> usize {
+    let bytes = if metadata.is_empty() { 64 } else { 96 + metadata.len() };
+    bytes + overflow_bytes(group, topic.len(), metadata.len())
 }
 
 /// A topic's name and id at the time of the commit.
@@ -71,9 +73,9 @@ impl GroupOffsets {
     }
 
     /// The estimated memory of the partition's offset under this topic name, or 0 if it has none.
-    pub(in crate::state::coordinator) fn bytes_of(&self, name: &TopicName, partition: i32) -> usize {
+    pub(in crate::state::coordinator) fn bytes_of(&self, (group, name, partition): OffsetKey<'_>) -> usize {
         let committed_offsets = self.by_name(name).filter_map(|(_, offsets)| offsets.get(partition));
-        committed_offsets.map(|offset| offset_bytes(offset.metadata())).sum()
+        committed_offsets.map(|offset| offset_bytes(group, name, offset.metadata())).sum()
     }
 
     /// Returns a partition's committed offset, ignoring offsets of a deleted topic that had the same name.
@@ -140,15 +142,19 @@ impl GroupOffsets {
     /// Checks the order of the topics, the count and the group's entries in `index`.
     pub(in crate::state::coordinator) fn check(&self, group: &GroupId, index: &OffsetIndex) -> Result<(), Violation> {
         require(self.topics.iter().is_sorted_by(|(key, _), (next, _)| key < next), "the topics are sorted")?;
-        let mut count = 0;
+        let (mut count, mut bytes) = (0, 0);
         for (key, offsets) in &self.topics {
             require(!offsets.is_empty(), "a topic without offsets is removed")?;
             let is_indexed = index.groups.get(&key.name).is_some_and(|groups| groups.contains(group));
             require(is_indexed, "the index has the group under each of its topics")?;
             count += offsets.as_slice().len();
+            bytes += offsets
+                .as_slice()
+                .iter()
+                .map(|offset| offset_bytes(group, &key.name, offset.metadata()))
+                .sum::<usize>();
         }
-        let bytes = self.iter().flat_map(|(_, offsets)| offsets).map(|offset| offset_bytes(offset.metadata()));
-        require(self.bytes == bytes.sum::<usize>(), "the size of every offset is counted")?;
+        require(self.bytes == bytes, "the size of every offset is counted")?;
         require(count == self.count, "every offset is counted")
     }
 
@@ -177,10 +183,10 @@ impl GroupOffsets {
         value: &OffsetCommitValue,
     ) {
         let offset = CommittedOffset::new(lsn, partition, value);
-        self.bytes += offset_bytes(&value.metadata);
+        self.bytes += offset_bytes(group, name, &value.metadata);
         if let Some(committed) = self.get_mut(name, value.topic_id, partition) {
             let replaced = std::mem::replace(committed, offset);
-            self.bytes -= offset_bytes(replaced.metadata());
+            self.bytes -= offset_bytes(group, name, replaced.metadata());
             return;
         }
         if self.by_name(name).any(|(key, _)| key.id != value.topic_id) {
@@ -207,7 +213,7 @@ impl GroupOffsets {
     }
 
     fn remove(&mut self, offset_index: &mut OffsetIndex, (group, name, partition): OffsetKey<'_>) {
-        self.bytes -= self.bytes_of(name, partition);
+        self.bytes -= self.bytes_of((group, name, partition));
         for index in self.index_range(name).rev() {
             let (_, offsets) =
                 self.topics.get_mut(index).expect("the index is valid, as only later entries were removed");
