@@ -32,7 +32,7 @@ pub(crate) use self::builder::StoreBuilder;
 use self::copies::WorkingCopy;
 pub(super) use self::copies::sync_all;
 use self::digest::Digest;
-use self::no_unwind::abort_on_panic;
+use self::no_unwind::{abort_on_panic, install_panic_hook};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
@@ -92,6 +92,7 @@ impl SledStore {
     }
 
     fn open_in(dir: PathBuf, copy: WorkingCopy) -> Result<Self, StoreError> {
+        install_panic_hook();
         let config = sled::Config::new()
             .path(copy.path())
             .cache_capacity(CACHE_BYTES)

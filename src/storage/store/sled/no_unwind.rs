@@ -1,30 +1,39 @@
-//! Aborts the process if sled panics in the middle of a batch, as it does when it cannot allocate a buffer.
+//! Aborts the process on the panics of sled that must not unwind. An abort is a crash like any other.
 //!
-//! Unwinding would drop the marker that makes the batch atomic, and sled would store the part that it has applied. An
-//! abort is a crash like any other. Only a panic hook runs before sled's destructors.
+//! - In the middle of a batch, unwinding would drop the marker that makes the batch atomic, and sled would store the part
+//!   that it has applied. Only a panic hook runs before sled's destructors.
+//! - sled panics when it cannot allocate a buffer. That would be reported as corruption, and printing a backtrace without
+//!   memory can deadlock.
 
 use std::cell::Cell;
 use std::io::Write;
 use std::sync::Once;
 
+/// The message of sled's panic when it is out of memory.
+const OUT_OF_MEMORY: &str = "failed to allocate critical IO buffer";
+
 thread_local! {
     static MUST_NOT_UNWIND: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `call`, and aborts the process if it panics. Other panics go to the previous hook.
-pub(super) fn abort_on_panic<T>(call: impl FnOnce() -> T) -> T {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
+/// Installs the hook, once for the process. It passes all other panics to the previous hook.
+pub(super) fn install_panic_hook() {
+    static INSTALLED: Once = Once::new();
+    INSTALLED.call_once(|| {
         let previous = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            if MUST_NOT_UNWIND.get() {
-                // The previous hook may print a backtrace, which can deadlock without memory.
-                let _ = writeln!(std::io::stderr(), "streamkeeper: aborting, because a write to the KV store {panic}");
+            let message = panic.payload().downcast_ref::<&str>();
+            if MUST_NOT_UNWIND.get() || message == Some(&OUT_OF_MEMORY) {
+                let _ = writeln!(std::io::stderr(), "streamkeeper: aborting, because the KV store {panic}");
                 std::process::abort();
             }
             previous(panic);
         }));
     });
+}
+
+/// Runs `call`. If it panics, the hook aborts the process.
+pub(super) fn abort_on_panic<T>(call: impl FnOnce() -> T) -> T {
     MUST_NOT_UNWIND.set(true);
     let result = call();
     MUST_NOT_UNWIND.set(false);
@@ -47,23 +56,27 @@ mod tests {
         }
     }
 
-    fn fail(name: &'static str) {
-        let _guard = ReportsDrop(name);
-        panic!("failure {name}");
+    fn fail(message: &'static str) {
+        let _guard = ReportsDrop(message);
+        std::panic::panic_any(message);
     }
 
     #[test]
-    fn only_a_panic_inside_the_call_aborts_before_any_destructor() {
-        if std::env::var_os(CHILD_VARIABLE).is_some() {
+    fn panic_in_a_batch_or_without_memory_aborts_before_any_destructor() {
+        const IN_BATCH: &str = "failure in a batch";
+        if let Ok(message) = std::env::var(CHILD_VARIABLE) {
+            install_panic_hook();
             abort_on_panic(|| ());
-            assert!(std::panic::catch_unwind(|| fail("outside")).is_err());
-            abort_on_panic(|| fail("inside"));
+            assert!(std::panic::catch_unwind(|| fail("elsewhere")).is_err());
+            return if message == IN_BATCH { abort_on_panic(|| fail(IN_BATCH)) } else { fail(OUT_OF_MEMORY) };
         }
-        let dir = tempfile::tempdir().unwrap();
-        let mut child = Command::new(std::env::current_exe().unwrap());
-        child.arg("only_a_panic_inside_the_call").env(CHILD_VARIABLE, "1").current_dir(dir.path());
-        let stderr = String::from_utf8(child.output().unwrap().stderr).unwrap();
-        assert!(stderr.contains("dropped outside") && stderr.contains("failure inside"), "{stderr}");
-        assert!(!stderr.contains("dropped inside"), "{stderr}");
+        for message in [IN_BATCH, OUT_OF_MEMORY] {
+            let dir = tempfile::tempdir().unwrap();
+            let mut child = Command::new(std::env::current_exe().unwrap());
+            child.arg("panic_in_a_batch_or_without_memory").env(CHILD_VARIABLE, message).current_dir(dir.path());
+            let stderr = String::from_utf8(child.output().unwrap().stderr).unwrap();
+            assert!(stderr.contains("dropped elsewhere") && stderr.contains(message), "{stderr}");
+            assert_eq!(stderr.matches("dropped").count(), 1, "{stderr}");
+        }
     }
 }
