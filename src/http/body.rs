@@ -2,13 +2,14 @@
 //!
 //! A large body arrives in a [`Backlog`], so that a slow client holds no memory that others wait for.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body, Incoming};
 use serde::Deserialize;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::backlog::Backlog;
 use super::responses::HttpError;
@@ -29,6 +30,12 @@ const RECORD_COPIES: usize = 4;
 const PARSED_VALUE_BYTES: usize = 64;
 /// A parsed body may take the memory limit divided by this.
 const PARSED_DIVISOR: usize = 8;
+
+/// The bytes by which schema defaults may enlarge the records of all requests in progress. One for the process, like the
+/// memory limit.
+static GROWTH: LazyLock<Semaphore> = LazyLock::new(|| {
+    Semaphore::new(items_max(RECORD_COPIES, PARSED_DIVISOR).clamp(RECORDS_BYTES_MAX, Semaphore::MAX_PERMITS))
+});
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -115,6 +122,13 @@ impl JsonBody {
             None => None,
         };
         Ok(Self { json: body.load()?.into(), _memory: memory })
+    }
+
+    /// Reserves the bytes by which the body's records exceed it. This does not wait, because they are in memory already.
+    pub(super) fn reserve_growth(&self, records_bytes: usize) -> Result<SemaphorePermit<'static>, HttpError> {
+        let growth = records_bytes.saturating_sub(self.json.len().max(JSON_BYTES_MAX)).min(RECORDS_BYTES_MAX);
+        let permit = u32::try_from(growth).ok().and_then(|growth| GROWTH.try_acquire_many(growth).ok());
+        permit.ok_or_else(|| HttpError::unavailable("other requests hold the memory for encoded records; try again"))
     }
 
     /// Parses the body as JSON. An empty body is treated as `{}`.

@@ -8,6 +8,8 @@ use crate::memory::count_json_values;
 const TEXT_COPIES: usize = 8;
 /// The memory for a JSON key or value, and for what is built from it.
 const JSON_VALUE_BYTES: usize = 300;
+/// The same in a Protobuf record, where one value can become two messages, as in a `google.protobuf.Value`.
+const PROTOBUF_VALUE_BYTES: usize = 2_048;
 /// The limit on the full names of Avro's types and on the URIs of a JSON Schema, with their copies.
 const NAME_BYTES_MAX: usize = 48 << 20;
 
@@ -22,6 +24,14 @@ pub(crate) fn of_schema(schema_type: SchemaType, text: &str, dependencies: &[Dep
         SchemaType::Protobuf => protobuf::memory(text, dependencies),
     };
     TEXT_COPIES * text_bytes + structure
+}
+
+/// An upper bound on the memory for encoding a record, without its text and the result.
+pub(crate) fn of_record(schema_type: SchemaType, json: &str) -> usize {
+    match schema_type {
+        SchemaType::Avro | SchemaType::Json => of_json_values(json.as_bytes()),
+        SchemaType::Protobuf => PROTOBUF_VALUE_BYTES * count_json_values(json.as_bytes()),
+    }
 }
 
 /// An upper bound on the memory for the values of a JSON document, without the text of its strings.

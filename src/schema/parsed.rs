@@ -115,6 +115,19 @@ impl Schema {
         }
         dispatch!(self, schema => schema.encode(json, message))
     }
+
+    /// Like `encode`, but fails as soon as Avro's defaults make the result larger than `bytes_max`.
+    pub(crate) fn encode_within(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, SchemaError> {
+        match (&self.0, message) {
+            (Parsed::Avro(schema), None) => schema.encode_within(json, bytes_max),
+            _ => self.encode(json, message),
+        }
+    }
 }
 
 impl SchemaType {

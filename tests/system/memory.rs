@@ -210,6 +210,40 @@ fn register(server: &Process, subject: &str, body: &Value) -> u64 {
 }
 
 #[test]
+fn http_produce_rejects_a_small_record_that_its_schema_makes_huge() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::on(dir.path()).quiet().argument("--schema-registry=127.0.0.1:0");
+    let server = start_limited(&launcher.argument("--test-control"));
+    let field = json!({"name": "f", "type": "string", "default": "d".repeat(3_000)});
+    let avro = json!({"type": "array", "items": {"type": "record", "name": "R", "fields": [field]}}).to_string();
+    let protobuf =
+        r#"syntax = "proto3"; import "google/protobuf/struct.proto"; message M { google.protobuf.Value v = 1; }"#;
+    let nested = (0..25).fold(json!(1), |inner, _| json!([inner]));
+    let cases = [
+        ("AVRO", &*avro, [json!([{}]), json!(vec![json!({}); 27_000])], "too large"),
+        ("PROTOBUF", protobuf, [1, 2_100].map(|count| json!({"v": vec![&nested; count]})), "memory limit"),
+    ];
+    for (topic, schema, [small, huge], reason) in cases {
+        assert_eq!(register(&server, &format!("{topic}-value"), &json!({"schemaType": topic, "schema": schema})), 0);
+        let produce = |data: Value| {
+            let body = json!({"records": [{"value_data": {"json": data.to_string()}}]});
+            http::post(server.http(), &format!("/test/v1/topics/{topic}/records"), &body)
+        };
+        let (status, response) = produce(huge);
+        assert!(status == 400 && response.to_string().contains(reason), "{response}");
+        assert_eq!(produce(small).0, 200);
+    }
+
+    let body = json!({"records": vec![json!({"value_data": {"json": "[{},{},{}]"}}); 400]});
+    let statuses: BTreeSet<_> = std::thread::scope(|scope| {
+        let produce = || http::post(server.http(), "/test/v1/topics/AVRO/records", &body).0;
+        let clients: Vec<_> = (0..50).map(|_| scope.spawn(produce)).collect();
+        clients.into_iter().map(|client| client.join().expect("the broker responds")).collect()
+    });
+    assert!(statuses.contains(&200) && statuses.is_subset(&[200, 503].into()), "{statuses:?}");
+}
+
+#[test]
 fn registry_rejects_what_would_exceed_the_memory_limit() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::on(dir.path()).quiet().argument("--schema-registry=127.0.0.1:0");

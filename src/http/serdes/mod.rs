@@ -9,9 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::HttpContext;
 #[cfg(feature = "registry")]
+use super::body::RECORDS_BYTES_MAX;
+#[cfg(feature = "registry")]
 use super::registry::{ParsedSchemas, Work, check_parsed_size, has_rules};
 use crate::runtime::Handle;
 use crate::schema::SchemaType;
+#[cfg(feature = "registry")]
+use crate::schema::memory;
 use crate::schema::wire::{self, KEY_HEADER, SchemaKey, VALUE_HEADER};
 use crate::state::registry::{Deleted, RegistryImage};
 pub(super) use decoder::SchemaDecoder;
@@ -122,11 +126,11 @@ impl Schemas {
         {
             return Err(format!("schema {id} has data contract rules, which the broker cannot apply"));
         }
-        check_parsed_size(crate::schema::memory::of_json_values(input.json.as_bytes()))
-            .map_err(|error| error.to_string())?;
         let parsed = self.cache.get(&self.image, SchemaKey::Id(id), &Work::default());
         let schema = parsed.map_err(|error| error.to_string())?.schema;
-        schema.encode(&input.json, input.message.as_deref()).map_err(|error| error.to_string())
+        check_parsed_size(memory::of_record(schema.schema_type(), &input.json))
+            .and_then(|()| schema.encode_within(&input.json, input.message.as_deref(), RECORDS_BYTES_MAX))
+            .map_err(|error| error.to_string())
     }
 
     #[cfg(not(feature = "registry"))]

@@ -11,7 +11,7 @@ use super::logical::{Logical, integer};
 use super::model::{Body, Field, Type, comparison_steps};
 use super::primitive::Primitive;
 use super::{AvroSchema, union};
-use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX, Value};
+use crate::schema::{DEPTH_MAX, Value};
 
 /// A record may take `STEPS_BASE` steps, plus `STEPS_PER_BYTE` for each byte of its JSON. Without this limit, the
 /// expansion of defaults and the search for the branches of nested unions could take exponential time.
@@ -19,13 +19,13 @@ const STEPS_BASE: usize = 1_000_000;
 const STEPS_PER_BYTE: usize = 100;
 
 /// `json_length` is the size of the text that `value` was parsed from.
-pub(super) fn encode(schema: &AvroSchema, value: &Value, json_length: usize) -> Result<Vec<u8>> {
+pub(super) fn encode(schema: &AvroSchema, value: &Value, json_length: usize, bytes_max: usize) -> Result<Vec<u8>> {
     if let Type::Primitive(Primitive::Bytes, logical, _) = schema.root {
         // Confluent's serializers write top-level bytes without a length.
         return bytes(value, logical, None, Origin::Record);
     }
     let steps_left = json_length.saturating_mul(STEPS_PER_BYTE).saturating_add(STEPS_BASE);
-    let mut encoder = Encoder { schema, out: Vec::new(), depth: 0, steps_left, origin: Origin::Record };
+    let mut encoder = Encoder { schema, out: Vec::new(), bytes_max, depth: 0, steps_left, origin: Origin::Record };
     let result = encoder.value(&schema.root, value);
     // Check the limit first: if it was exceeded, that is the real cause of any error in `result`.
     encoder.charge(0)?;
@@ -35,6 +35,7 @@ pub(super) fn encode(schema: &AvroSchema, value: &Value, json_length: usize) -> 
 struct Encoder<'a> {
     schema: &'a AvroSchema,
     out: Vec<u8>,
+    bytes_max: usize,
     depth: usize,
     steps_left: usize,
     origin: Origin,
@@ -251,7 +252,7 @@ impl Encoder<'_> {
 
     /// Deducts `steps`. Fails if no steps are left or the output is too large. After a failure, every later call fails.
     fn charge(&mut self, steps: usize) -> Result<()> {
-        self.steps_left = if self.out.len() > DECODED_BYTES_MAX { 0 } else { self.steps_left.saturating_sub(steps) };
+        self.steps_left = if self.out.len() > self.bytes_max { 0 } else { self.steps_left.saturating_sub(steps) };
         if self.steps_left == 0 {
             return Err(PathError::new(
                 "the record is too large or complex to encode; write union values as {\"TYPE\": value} and rely less \

@@ -17,7 +17,7 @@ mod tests;
 mod union;
 mod validate;
 
-use super::{Comparison, DecodedRecord, Dependency, Language, SchemaError};
+use super::{Comparison, DECODED_BYTES_MAX, DecodedRecord, Dependency, Language, SchemaError};
 use model::{Body, Definition, DefinitionId, Type};
 use print::Style;
 
@@ -32,6 +32,10 @@ pub(crate) struct AvroSchema {
 }
 
 impl AvroSchema {
+    pub(super) fn encode_within(&self, json: &str, bytes_max: usize) -> Result<Vec<u8>, SchemaError> {
+        Ok(encode::encode(self, &super::Value::parse(json)?, json.len(), bytes_max)?)
+    }
+
     fn definition(&self, id: DefinitionId) -> &Definition {
         self.definitions.get(id).expect("the parser defines every id")
     }
@@ -80,6 +84,6 @@ impl Language for AvroSchema {
     }
 
     fn encode(&self, json: &str, _message: Option<&str>) -> Result<Vec<u8>, SchemaError> {
-        Ok(encode::encode(self, &super::Value::parse(json)?, json.len())?)
+        self.encode_within(json, DECODED_BYTES_MAX)
     }
 }

@@ -6,6 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::http::body::RECORDS_BYTES_MAX;
 use crate::http::call::Call;
 use crate::http::control::fixtures::Record;
 use crate::http::control::fixtures::produce::{append_records, rejection};
@@ -45,16 +46,22 @@ pub(in crate::http) async fn one(call: &Call<'_>) -> HttpResult {
     let body: ProduceBody = call.body.parse()?;
     let schemas = Schemas::of(call.context, handle);
     let record = body.to_record(schemas.as_ref()).map_err(|reason| rejection(&body.topic, &reason))?;
-    let mut appended = append_records(handle, &body.topic, &[record]).await?;
+    let mut appended = append_records(handle, &body.topic, &call.body, &[record]).await?;
     let (partition, offset) = appended.pop().ok_or(Unavailable::Panicked)?;
     Ok(ok(&json!({ "partition": partition, "offset": offset.0 })))
 }
 
 impl ProduceBody {
     fn to_record(&self, schemas: Option<&Schemas>) -> Result<Record, String> {
-        let serialize = |name: &str, input: Option<&FieldInput>| {
+        let mut record_bytes = 0;
+        let mut serialize = |name: &str, input: Option<&FieldInput>| {
             let bytes = input.map(|input| input.serialize(schemas)).transpose();
-            bytes.map_err(|reason| format!("invalid {name}: {reason}"))
+            let bytes = bytes.map_err(|reason| format!("invalid {name}: {reason}"))?;
+            record_bytes += bytes.as_ref().map_or(0, Vec::len);
+            if record_bytes > RECORDS_BYTES_MAX {
+                return Err(format!("the encoded record exceeds {RECORDS_BYTES_MAX} bytes"));
+            }
+            Ok(bytes)
         };
         let key = serialize("key", self.key.as_ref())?;
         let value = serialize("value", self.value.as_ref())?;
