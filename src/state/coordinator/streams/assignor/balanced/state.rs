@@ -129,8 +129,16 @@ impl<'a> GroupState<'a> {
 
     /// Returns the replica that can process the task's records soonest. The active replica wins unless another is ahead
     /// of it by more than the acceptable lag.
+    ///
+    /// Members report at different times, so a standby that restores beside the active replica may only seem to be
+    /// ahead. It does not count until it has caught up.
     pub(super) fn best_replica(&self, task: TaskIdx) -> Option<&Replica> {
-        self.replicas(task).iter().min_by_key(|replica| {
+        let has_started =
+            || self.active_replica(task).is_some_and(|active| active.is_active_now && !self.is_away(active));
+        let restores_beside_active = |replica: &Replica| {
+            replica.role == Some(Role::Standby) && replica.progress == Progress::Behind && has_started()
+        };
+        self.replicas(task).iter().filter(|replica| !restores_beside_active(replica)).min_by_key(|replica| {
             let is_active = replica.role == Some(Role::Active);
             let head_start = if is_active { self.settings.acceptable_recovery_lag } else { 0 };
             let offset = replica.offset.saturating_add(head_start);

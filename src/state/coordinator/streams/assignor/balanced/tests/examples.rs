@@ -99,6 +99,20 @@ fn lagging_task_does_not_move_to_a_member_that_is_away() {
 }
 
 #[test]
+fn restoring_tasks_do_not_all_move_to_the_member_that_reported_last() {
+    check(
+        "standbys 1
+         subtopology 0 of 2 stateful
+         member A on p1 active 0_0 standby 0_1 offset 0_0=0/100 0_1=0/100
+         member B on p2 active 0_1 standby 0_0 offset 0_0=30/100 0_1=30/100",
+        expect![[r#"
+            A active 0_0 standby 0_1
+            B active 0_1 standby 0_0
+        "#]],
+    );
+}
+
+#[test]
 fn stateless_tasks_move_immediately() {
     check(
         "subtopology 0 of 4 stateless
