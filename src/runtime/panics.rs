@@ -3,6 +3,7 @@
 //! A panic in `replay` may leave hard state half changed, and a broker without one of its threads would hang. The
 //! process must exit instead of appearing healthy.
 
+use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -43,7 +44,18 @@ pub(super) fn spawn_thread(
         }
         drop(dir_lock);
     };
-    std::thread::Builder::new().name(name.to_owned()).spawn(run).expect("the OS can spawn a thread")
+    started_or_abort(name, std::thread::Builder::new().name(name.to_owned()).spawn(run))
+}
+
+/// Aborts the process if a thread could not start, as a failed allocation does. A panic could hang, because printing a
+/// backtrace needs memory, and closing the KV store needs threads.
+pub(super) fn started_or_abort<T>(name: &str, spawned: io::Result<T>) -> T {
+    spawned.unwrap_or_else(|error| {
+        let advice = "raise the limits on memory and threads";
+        let _ =
+            writeln!(io::stderr(), "streamkeeper: aborting, because the {name} thread cannot start: {error}; {advice}");
+        std::process::abort()
+    })
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::thread;
 
 use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::engine::Engine;
+use crate::runtime::panics::started_or_abort;
 use crate::runtime::persist::{PersistError, Record, read_value};
 use crate::storage::store::{Key, KvStore, StoreError};
 use crate::types::Lsn;
@@ -72,7 +73,8 @@ pub(super) fn replay(
 
     let (queue, chunks) = sync_channel::<Chunk>(CHUNKS_QUEUED_MAX);
     thread::scope(|scope| {
-        let replayer = scope.spawn(|| chunks.into_iter().try_for_each(|chunk| chunk.replay(engine)));
+        let work = || chunks.into_iter().try_for_each(|chunk| chunk.replay(engine));
+        let replayer = started_or_abort("replay", thread::Builder::new().spawn_scoped(scope, work));
         let keys = scan(store, journal, &mut |chunk| {
             // Ignore a closed queue. It means that the replayer has failed, and `join` below returns the error.
             let sent = queue.try_send(chunk);

@@ -133,3 +133,15 @@ fn port_in_use_fails_before_the_data_directory_is_created() {
         assert!(!dir.exists());
     }
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn thread_that_cannot_start_aborts_without_a_panic() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let mut command = Launcher::ephemeral(dir.path()).command();
+    command.current_dir(dir.path()).env("RUST_MIN_STACK", (1_u64 << 60).to_string());
+    let output = command.stderr(std::process::Stdio::piped()).output().expect("the binary runs");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), None, "{stderr}");
+    assert!(stderr.contains("the committer thread cannot start") && !stderr.contains("panicked"), "{stderr}");
+}
