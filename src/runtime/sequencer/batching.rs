@@ -33,6 +33,8 @@ use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
+/// Requests get their turn once expired timers have changed this many items. One timer can change thousands.
+const BATCH_TIMER_ITEMS_MAX: usize = 2_000;
 
 /// Maximum checkpoint interval after a topic was deleted, and while free disk space is near the floor (the free-space
 /// minimum). A checkpoint removes deleted segments and old journal files, and allows closed segments to be compacted.
@@ -187,6 +189,11 @@ impl Batcher {
         !self.later.is_empty() || self.has_backlog()
     }
 
+    /// Whether the last batch has left pending work or expired timers.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.has_more() || self.engine.has_due_timer()
+    }
+
     /// Whether requests from an earlier pass are still undecided.
     pub(crate) fn has_backlog(&self) -> bool {
         !self.backlog.is_empty()
@@ -322,11 +329,15 @@ impl Batcher {
     }
 
     fn fire_timers(&mut self, batch: &mut CommitBatch) {
+        let mut item_count = 0;
         for _ in 0..BATCH_TIMERS_MAX {
             let Some(input) = self.engine.pop_due() else { break };
+            let earlier_entries = batch.entries.len();
             self.step(input, None, batch);
+            item_count += batch.entries.iter().skip(earlier_entries).map(|entry| entry.items.len()).sum::<usize>();
             // Requests stop at `policy.batch_bytes`, but timers may fill the batch to twice that size.
-            if self.batch_bytes / 2 >= self.policy.batch_bytes {
+            let is_full = self.batch_bytes / 2 >= self.policy.batch_bytes;
+            if is_full || (item_count >= BATCH_TIMER_ITEMS_MAX && !self.is_catching_up) {
                 break;
             }
         }

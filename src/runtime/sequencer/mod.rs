@@ -82,6 +82,10 @@ impl Sequencer {
                 () = std::future::ready(()), if has_more => {}
             }
             self.process_batch(&mut requests).await;
+            if self.batcher.is_behind() {
+                // Tokio may poll the sockets only when this worker yields, even if other workers are idle.
+                tokio::task::yield_now().await;
+            }
         }
         self.shut_down().await;
     }

@@ -7,14 +7,21 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
+use super::harness::Harness;
+use super::transactions::submit;
 use super::workload::context;
 use crate::config::Config;
 use crate::metrics::Metrics;
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
+use crate::protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use crate::protocol::messages::create_topics_request::CreatableTopic;
+use crate::protocol::messages::{
+    AddPartitionsToTxnRequest, ConsumerGroupHeartbeatRequest, CreateTopicsRequest, InitProducerIdRequest,
+    ListTransactionsRequest,
+};
 use crate::protocol::{Response, message};
 use crate::runtime::remote::{RemoteJournal, RemoteRuntime, TopicChanges};
-use crate::runtime::{Clock, Handle, Input, Pending, Reply};
-use crate::state::coordinator;
+use crate::runtime::{Clock, Durability, Handle, Input, LoadedRuntime, Pending, Reply};
+use crate::state::{coordinator, metadata, transactions};
 use crate::storage::journal::Entry;
 use crate::types::{ErrorCode, TimestampMs};
 
@@ -71,4 +78,54 @@ async fn member_whose_heartbeat_is_queued_survives_a_stall() {
         _ = running => panic!("the runtime has stopped"),
         () = member => {}
     }
+}
+
+async fn open_transaction(handle: &Handle, id: &str, partition_count: i32) {
+    let request = message!(InitProducerIdRequest { transactional_id: Some(id.into()), transaction_timeout_ms: 10_000 });
+    let input = |to| Input::Transactions(transactions::Input::InitProducerId(context(to, 1, request)));
+    let Reply::Response(Response::InitProducerId(producer)) = submit(handle, input).await else { panic!() };
+    let topic = message!(AddPartitionsToTxnTopic { name: "wide".into(), partitions: (0..partition_count).collect() });
+    let request = message!(AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: id.into(),
+        v3_and_below_producer_id: producer.producer_id,
+        v3_and_below_producer_epoch: producer.producer_epoch,
+        v3_and_below_topics: vec![topic],
+    });
+    submit(handle, |to| Input::Transactions(transactions::Input::AddPartitionsToTxn(context(to, 3, request)))).await;
+}
+
+async fn open_transaction_count(handle: &Handle) -> usize {
+    let request = message!(ListTransactionsRequest { state_filters: vec!["Ongoing".into()] });
+    let input = |to| Input::Transactions(transactions::Input::ListTransactions(context(to, 0, request)));
+    let Reply::Response(Response::ListTransactions(response)) = submit(handle, input).await else { panic!() };
+    response.transaction_states.len()
+}
+
+#[tokio::test]
+async fn request_is_served_while_many_transactions_time_out() {
+    const TRANSACTIONS: usize = 100;
+    const PARTITIONS: i32 = 100;
+    let clock = Clock::manual(TimestampMs(1_700_000_000_000));
+    let settings = [("journal.max.bytes", "268435456"), ("checkpoint.interval.ms", "600000")];
+    let harness = Harness::new(1, Durability::Synced).with(clock.clone(), &settings);
+    let runtime = harness.start_without_images(&harness.disk()).unwrap();
+    let topic = message!(CreatableTopic { name: "wide".into(), num_partitions: PARTITIONS, replication_factor: 1 });
+    let request = message!(CreateTopicsRequest { topics: vec![topic] });
+    submit(runtime.handle(), |to| Input::Metadata(metadata::Input::CreateTopics(context(to, 7, request)))).await;
+    for number in 0..TRANSACTIONS {
+        open_transaction(runtime.handle(), &number.to_string(), PARTITIONS).await;
+    }
+    assert_eq!(open_transaction_count(runtime.handle()).await, TRANSACTIONS);
+    runtime.stop().await.unwrap();
+
+    // Before the start, a manual advance looks like time that has passed.
+    let loaded = LoadedRuntime::load(harness.options(), Arc::new(harness.disk())).unwrap();
+    clock.advance(Duration::from_mins(1));
+    let runtime = loaded.start();
+    // The sequencer runs until it yields.
+    tokio::task::yield_now().await;
+    let open_count = open_transaction_count(runtime.handle()).await;
+    assert!((1..TRANSACTIONS).contains(&open_count), "{open_count} transactions are open");
+    while open_transaction_count(runtime.handle()).await > 0 {}
+    runtime.stop().await.unwrap();
 }
