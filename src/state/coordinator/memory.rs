@@ -76,9 +76,9 @@ fn bytes_of(record: &Record) -> usize {
     RECORD_BYTES + key_bytes + factor * value_bytes
 }
 
-/// Whether the record may be rejected: it holds what a client has supplied, or a large part of what a client has subscribed
-/// to. All other records are always written, so that small groups can always rebalance.
-fn is_requested(record: &Record) -> bool {
+/// Returns the record's memory if it may be rejected: it holds what a client has supplied, or a large part of what a client
+/// has subscribed to. All other records are always written, so that small groups can always rebalance.
+fn requested_bytes(record: &Record) -> Option<usize> {
     use Record as R;
     match record {
         R::OffsetCommit { .. }
@@ -89,11 +89,11 @@ fn is_requested(record: &Record) -> bool {
         | R::ShareGroupStatePartitionMetadata { .. }
         | R::StreamsGroupMemberMetadata { .. }
         | R::StreamsGroupTopology { .. }
-        | R::StreamsGroupTopologyDescription { .. } => true,
+        | R::StreamsGroupTopologyDescription { .. } => Some(bytes_of(record)),
         R::ConsumerGroupTargetAssignmentMember { .. } | R::StreamsGroupTargetAssignmentMember { .. } => {
-            bytes_of(record) > SMALL_ASSIGNMENT_BYTES_MAX
+            Some(bytes_of(record)).filter(|bytes| *bytes > SMALL_ASSIGNMENT_BYTES_MAX)
         }
-        _ => false,
+        _ => None,
     }
 }
 
@@ -132,14 +132,14 @@ impl Coordinator {
     /// Fails if `records`, which belong to one group, make it larger than it may be.
     pub(super) fn check_memory(&self, env: &Env, records: &[Record]) -> Result<(), GroupError> {
         let Some(group_id) = records.first().map(Record::group) else { return Ok(()) };
-        let requested = || records.iter().filter(|record| is_requested(record));
-        let written_bytes: usize = requested().map(bytes_of).sum();
+        let written_bytes: usize = records.iter().filter_map(requested_bytes).sum();
         let share = self.memory(env);
         if share.is_ample(written_bytes) {
             return Ok(());
         }
         let group = self.groups.get(group_id);
-        let replaced_bytes = group.map_or(0, |group| requested().map(|record| group.replaced_bytes(record)).sum());
+        let requested = records.iter().filter(|record| requested_bytes(record).is_some());
+        let replaced_bytes = group.map_or(0, |group| requested.map(|record| group.replaced_bytes(record)).sum());
         if share.may_grow(self.memory_bytes_of(group_id), written_bytes.saturating_sub(replaced_bytes)) {
             return Ok(());
         }

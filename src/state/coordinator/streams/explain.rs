@@ -172,7 +172,8 @@ impl Explainer<'_> {
         }
 
         let soft = self.soft.streams.get(self.group_id);
-        match soft.and_then(|soft| soft.offload.delay_reason(self.group.epoch(), self.env.now)) {
+        let assignor = config::assignor_name(self.config);
+        match soft.and_then(|soft| soft.offload.delay_reason(assignor, self.group.epoch(), self.env.now)) {
             Some(reason) => StreamsGroupWait::Assignor { reason },
             None => StreamsGroupWait::Heartbeat,
         }

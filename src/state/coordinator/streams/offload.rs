@@ -28,7 +28,7 @@ pub(crate) struct AssignmentTask {
 
 /// Marks the assignment as in flight and returns the effect that computes it.
 pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>) -> Effect {
-    soft.streams.entry(task.group.clone()).or_default().offload.begin(task.epoch);
+    soft.streams.entry(task.group.clone()).or_default().offload.begin(&task.assignor, task.epoch);
     Effect::ComputeAssignment(task)
 }
 

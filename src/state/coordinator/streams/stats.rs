@@ -132,7 +132,7 @@ pub(in crate::state::coordinator) fn health(
             progress: SoftMember {
                 task_offsets: Arc::clone(&member.task_offsets),
                 task_end_offsets: Arc::clone(&member.task_end_offsets),
-                restores: member.restores.clone(),
+                restores: Arc::clone(&member.restores),
                 ..SoftMember::default()
             },
         })

@@ -45,7 +45,7 @@ pub(super) struct Candidate<'a> {
     pub(super) target: Option<&'a Tasks>,
     pub(super) task_offsets: Option<&'a Arc<TaskOffsets>>,
     pub(super) task_end_offsets: Option<&'a Arc<TaskOffsets>>,
-    pub(super) restores: Option<&'a Restores>,
+    pub(super) restores: Option<&'a Arc<Restores>>,
     pub(super) omits_offsets: bool,
     pub(super) is_unresponsive: bool,
 }
@@ -64,16 +64,18 @@ struct Uncopied {
     active: ActiveTasks,
     offsets: Arc<TaskOffsets>,
     end_offsets: Arc<TaskOffsets>,
+    restores: Arc<Restores>,
 }
 
 impl AssignorInput {
     pub(crate) fn into_spec(mut self) -> GroupSpec {
-        for (member, Uncopied { active, offsets, end_offsets }) in self.spec.members.values_mut().zip(self.uncopied) {
-            member.active = active.to_set();
-            for (list, reported) in [(&mut member.task_offsets, offsets), (&mut member.task_end_offsets, end_offsets)] {
-                // The spec already has the corrected offsets, which replace the reported ones.
-                let corrected = std::mem::replace(list, Arc::unwrap_or_clone(reported));
-                list.extend(corrected);
+        for (member, uncopied) in self.spec.members.values_mut().zip(self.uncopied) {
+            member.active = uncopied.active.to_set();
+            member.task_offsets = Arc::unwrap_or_clone(uncopied.offsets);
+            member.task_end_offsets = Arc::unwrap_or_clone(uncopied.end_offsets);
+            for (task, (offset, end_offset)) in &uncopied.restores.corrections {
+                member.task_offsets.insert(task.clone(), *offset);
+                member.task_end_offsets.insert(task.clone(), *end_offset);
             }
         }
         self.spec
@@ -255,13 +257,13 @@ impl Candidate<'_> {
             active: self.current.map(|current| current.assigned.active.clone()).unwrap_or_default(),
             offsets: self.task_offsets.cloned().unwrap_or_default(),
             end_offsets: self.task_end_offsets.cloned().unwrap_or_default(),
+            restores: self.restores.cloned().unwrap_or_default(),
         }
     }
 
     /// Returns the member's input without the [`Uncopied`] parts.
     fn spec(&self) -> MemberSpec {
         let assigned = self.current.map(|current| &current.assigned);
-        let corrections = || self.restores.into_iter().flat_map(|restores| &restores.corrections);
         MemberSpec {
             instance_id: self.metadata.instance_id.clone(),
             process_id: self.metadata.process_id.clone(),
@@ -270,8 +272,8 @@ impl Candidate<'_> {
             active: TaskSet::default(),
             standby: assigned.map(|tasks| tasks.standby.clone()).unwrap_or_default(),
             warmup: assigned.map(|tasks| tasks.warmup.clone()).unwrap_or_default(),
-            task_offsets: corrections().map(|(task, (offset, _))| (task.clone(), *offset)).collect(),
-            task_end_offsets: corrections().map(|(task, (_, end_offset))| (task.clone(), *end_offset)).collect(),
+            task_offsets: TaskOffsets::new(),
+            task_end_offsets: TaskOffsets::new(),
             is_silent: self.omits_offsets,
             target: self.target.cloned(),
             is_unresponsive: self.is_unresponsive,

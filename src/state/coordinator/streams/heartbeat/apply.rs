@@ -87,7 +87,7 @@ fn store_report(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>, request: &Strea
     let reported = &plan.offsets;
     let member_id = &plan.member.member_id;
     let has_lists = reported.offsets.is_some() || reported.end_offsets.is_some();
-    let has_state = has_lists || reported.omits_offsets || reported.restores != Restores::default();
+    let has_state = has_lists || reported.omits_offsets || *reported.restores != Restores::default();
     if !has_state && !group.members.contains_key(member_id) {
         return;
     }

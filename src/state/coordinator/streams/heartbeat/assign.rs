@@ -46,10 +46,8 @@ pub(super) fn update_target(
     let interval_ms = view.config.streams_assignment_interval_ms;
     let is_interval_over = is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall());
     if target::is_probe(group, metadata) {
-        if let Some(delay) = offload_delay(view, metadata.epoch).filter(|_| is_computing(view, metadata.epoch)) {
-            return Ok(TargetUpdate::delayed(delay));
-        }
-        if !is_interval_over || !should_probe(view, plan) {
+        let is_wanted = is_computing(view, metadata.epoch) || (is_interval_over && should_probe(view, plan));
+        if !is_wanted {
             return Ok(TargetUpdate::default());
         }
     } else if view.initial_delay_is_running || plan.starts_initial_delay {
@@ -58,6 +56,10 @@ pub(super) fn update_target(
         return Ok(TargetUpdate::delayed(Delay::Interval));
     }
 
+    // Listing a large group's members takes milliseconds, and all of them may send a heartbeat during one computation.
+    if let Some(delay) = offload_delay(view, metadata.epoch) {
+        return Ok(TargetUpdate::delayed(delay));
+    }
     let candidates = candidates(view, plan);
     let Some(result) = target::compute(&candidates, &plan.configured, metadata, &view.config)? else {
         return Ok(offload(view, plan, &candidates, metadata));
@@ -83,21 +85,18 @@ fn is_computing(view: &HeartbeatView<'_, '_>, epoch: i32) -> bool {
 
 /// Returns the delay if an offloaded assignment is being computed or has just failed.
 fn offload_delay(view: &HeartbeatView<'_, '_>, epoch: i32) -> Option<Delay> {
-    let reason = view.soft?.offload.delay_reason(epoch, view.env.now)?;
-    Some(Delay::Offload { assignor: config::assignor_name(&view.config).to_owned(), reason })
+    let offload = &view.soft?.offload;
+    let reason = offload.delay_reason(config::assignor_name(&view.config), epoch, view.env.now)?;
+    Some(Delay::Offload { assignor: offload.assignor.clone(), reason })
 }
 
-/// Offloads the assignment to a background thread, unless an assignment is already being computed or has just failed.
-/// The old target assignment stays in effect until the result arrives.
+/// Offloads the assignment to a background thread. The old target assignment stays in effect until the result arrives.
 fn offload(
     view: &HeartbeatView<'_, '_>,
     plan: &HeartbeatPlan<'_>,
     candidates: &BTreeMap<MemberId, Candidate<'_>>,
     metadata: &StreamsGroupMetadataValue,
 ) -> TargetUpdate {
-    if let Some(delay) = offload_delay(view, metadata.epoch) {
-        return TargetUpdate::delayed(delay);
-    }
     let assignor = config::assignor_name(&view.config).to_owned();
     let task = AssignmentTask {
         group: view.group_id.clone(),

@@ -26,7 +26,7 @@ pub(super) struct ReportedOffsets {
     /// Whether the member cannot report task offsets, like clients before Kafka 4.4.
     pub(super) omits_offsets: bool,
     /// The progress of the member's replicas after the heartbeat.
-    pub(super) restores: Restores,
+    pub(super) restores: Arc<Restores>,
     /// Whether the assignor may be able to take a step because of this heartbeat.
     pub(super) has_news: bool,
     /// Whether one of the member's replicas is not known to have caught up, and the assignor may be waiting for it.
@@ -107,7 +107,7 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
     let has_returned = view.is_unresponsive(&member.member_id);
     reported.has_news = (has_returned || restores.has_news(&before.restores, target)) && may_act();
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
-    reported.restores = restores;
+    reported.restores = Arc::new(restores);
 }
 
 /// Whether an active task is being restored, so that a replica which has caught up should take it over.

@@ -128,7 +128,7 @@ fn unchanged_member<'a>(
         !target.standby.is_empty() || soft_member.is_some_and(|member| !member.task_end_offsets.is_empty());
     let tracks_restores = !target.warmup.is_empty()
         || (settled.assignor != AssignorKind::Immediate && follows_changelogs)
-        || soft_member.is_some_and(|member| member.restores != Restores::default());
+        || soft_member.is_some_and(|member| *member.restores != Restores::default());
     let stored_omits_offsets = soft_member.is_some_and(|member| member.omits_offsets);
     if tracks_restores || report::lacks_offset_support(context, soft_member) != stored_omits_offsets {
         return None;
@@ -178,7 +178,7 @@ impl SoftSnapshot {
         let member = group.members.get(member_id);
         Self {
             omits_offsets: member.map(|member| member.omits_offsets),
-            restores: member.map(|member| member.restores.clone()),
+            restores: member.map(|member| Restores::clone(&member.restores)),
             has_news: group.steps.has_news,
             session_deadline: soft.timers.deadline(&timers::session(group_id, member_id)),
             rebalance_deadline: soft.timers.deadline(&timers::rebalance(group_id, member_id)),

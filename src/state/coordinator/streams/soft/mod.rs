@@ -131,7 +131,7 @@ pub(super) struct SoftMember {
     /// Whether the offsets are complete, or the member has been asked for them. False after a restart or an eviction.
     pub(super) knows_offsets: bool,
     /// The progress of the member's replicas. Empty if the assignor never waits for them.
-    pub(super) restores: Restores,
+    pub(super) restores: Arc<Restores>,
     /// The member epoch at which the rebalance timer was armed.
     pub(super) rebalance_epoch: Option<i32>,
     /// The values last sent to the member (draft dialect only).

@@ -2,12 +2,14 @@
 
 use crate::types::TimestampMs;
 
-/// The back-off after a failed assignment, in milliseconds. A new group epoch ends it early.
+/// The back-off after a failed assignment, in milliseconds. A new group epoch or another assignor ends it early.
 const RETRY_BACKOFF_MS: i64 = 10_000;
 
 /// The state of a group's offloaded assignment.
 #[derive(Debug, Default)]
 pub(in crate::state::coordinator::streams) struct Offload {
+    /// The name of the assignor of the latest computation.
+    pub(in crate::state::coordinator::streams) assignor: String,
     /// The group epoch of the assignment that is being computed.
     in_flight: Option<i32>,
     /// Set if the last computation failed.
@@ -22,13 +24,18 @@ struct Failure {
 }
 
 impl Offload {
-    /// Returns the reason not to request an assignment for `epoch` now, if there is one.
-    pub(in crate::state::coordinator::streams) fn delay_reason(&self, epoch: i32, now: TimestampMs) -> Option<String> {
+    /// Returns the reason not to request an assignment for `epoch` from `assignor` now, if there is one.
+    pub(in crate::state::coordinator::streams) fn delay_reason(
+        &self,
+        assignor: &str,
+        epoch: i32,
+        now: TimestampMs,
+    ) -> Option<String> {
         if self.in_flight.is_some() {
             return Some("the computation is in progress".to_owned());
         }
         let failure = self.failure.as_ref()?;
-        if failure.epoch != epoch || now >= failure.retry_at {
+        if self.assignor != assignor || failure.epoch != epoch || now >= failure.retry_at {
             return None;
         }
         Some(format!("{}; retrying after {} s or when the group changes", failure.text, RETRY_BACKOFF_MS / 1000))
@@ -39,7 +46,8 @@ impl Offload {
         self.in_flight == Some(epoch)
     }
 
-    pub(in crate::state::coordinator::streams) fn begin(&mut self, epoch: i32) {
+    pub(in crate::state::coordinator::streams) fn begin(&mut self, assignor: &str, epoch: i32) {
+        assignor.clone_into(&mut self.assignor);
         self.in_flight = Some(epoch);
     }
 

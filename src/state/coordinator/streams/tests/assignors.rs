@@ -115,6 +115,49 @@ fn failed_assignor_is_retried_after_a_delay_or_when_the_group_changes() {
 }
 
 #[test]
+fn another_assignor_waits_for_the_running_computation_but_not_for_its_retry() {
+    check(
+        "config streams.assignor.name=mine
+         topic in 2
+         J A pA
+         config streams.assignor.name=sticky
+         H A 1
+         fail-assign it panicked
+         H A 1",
+        expect![[r#"
+            J A pA
+              1; A{} S{} W{}; st[5 "Assignment delayed by assignor mine: the computation is in progress."]; eie 0 []
+            H A 1
+              1; -; st[5 "Assignment delayed by assignor mine: the computation is in progress."]
+            fail-assign it panicked
+              not applied
+            H A 1
+              2; A{0:[0,1]} S{} W{}
+        "#]],
+    );
+}
+
+#[test]
+fn heartbeat_during_a_computation_does_no_work_per_member() {
+    let [few, many] = [2, 60].map(|member_count| {
+        let mut script = Script::with_config(settings());
+        script.command("config streams.assignor.name=mine");
+        script.command("topic in 2");
+        for number in 0..member_count {
+            script.command(&format!("J M{number} p{number}"));
+        }
+        let (version, request) = script.request("M0", 1, &[]);
+        let heartbeat = || {
+            let (response, _) = script.harness.call(version, request, Input::StreamsGroupHeartbeat);
+            let Response::StreamsGroupHeartbeat(response) = response else { panic!("{response:?}") };
+            assert!(response.status.unwrap()[0].status_detail.contains("the computation is in progress"));
+        };
+        allocation_counter::measure(heartbeat).bytes_total
+    });
+    assert!(many < few + 1_000, "{few} bytes became {many}");
+}
+
+#[test]
 fn pending_assignment_is_recomputed_after_a_restart() {
     check(
         "config streams.assignor.name=mine
