@@ -125,6 +125,12 @@ impl ReadPool {
     pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         self.0.run(work).await?.ok()
     }
+
+    /// Occupies all threads until the result is dropped. None may be in use at the call.
+    #[cfg(test)]
+    pub(super) fn occupy(&self) -> impl Future<Output = tokio::sync::OwnedSemaphorePermit> {
+        self.0.occupy(self.0.permits.available_permits())
+    }
 }
 
 /// Runs `work` on the current thread. If `is_long` is set and tokio is multi-threaded, the thread's other tasks move to

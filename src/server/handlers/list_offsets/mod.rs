@@ -51,6 +51,7 @@ enum Lookup {
 }
 
 /// A search of a log by timestamp.
+#[derive(Clone)]
 struct Search {
     log: Arc<PartitionLog>,
     timestamp: i64,
@@ -94,11 +95,19 @@ fn is_from_offsets_topic_reader(context: &Context, request: &ListOffsetsRequest)
         && context.authorizer().allows(Operation::Read, ResourceType::Topic, OFFSETS_TOPIC)
 }
 
-async fn search(shared: &Shared, lookups: Lookups, version: i16) -> Outcome<ListOffsetsResponse> {
-    match shared.read_pool.run(move || build_response(lookups, version)).await {
-        Some(response) => Outcome::Response(response),
-        None => Outcome::Close("the offset lookup failed"),
+/// Searches one partition at a time, so that other clients' reads get their turn. A search may decompress a large batch.
+async fn search(shared: &Shared, mut lookups: Lookups, version: i16) -> Outcome<ListOffsetsResponse> {
+    for topic in &mut lookups {
+        for (_, lookup) in &mut topic.partitions {
+            let Ok(Lookup::Search(search)) = lookup else { continue };
+            let search = Lookup::Search(search.clone());
+            let Some(result) = shared.read_pool.run(move || resolve(search)).await else {
+                return Outcome::Close("the offset lookup failed");
+            };
+            *lookup = result.map(Lookup::Known);
+        }
     }
+    Outcome::Response(build_response(lookups, version))
 }
 
 /// `refreshed` is the result of bringing `__consumer_offsets` up to date.

@@ -1,5 +1,10 @@
 //! `ListOffsets` tests. The expected responses were observed from Kafka 4.4.0.
 
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use tokio::time::timeout;
+
 use super::*;
 use crate::protocol::Response;
 use crate::protocol::messages::list_offsets_request::ListOffsetsTopic;
@@ -128,4 +133,23 @@ async fn invalid_lookups_get_per_partition_errors() {
     assert_eq!(list(&fixture, 11, twice).await, [(0, 42, -1, -1, -1), (1, 0, -1, 0, 0)]);
     let topics = vec![topic("orders", &[(0, LATEST)]), topic("orders", &[(0, EARLIEST)]), topic("orders", &[])];
     assert_eq!(plan(&fixture.context(11), message!(ListOffsetsRequest { topics: topics }), Ok(())).len(), 1);
+}
+
+#[tokio::test]
+async fn other_reads_get_their_turn_between_two_partitions() {
+    let mut fixture = fixture_with_records(0);
+    let orders = fixture.shared.handle.image().topic("orders").unwrap().id;
+    fixture.append_at(partition(orders, 1), 4000, &["v"]);
+    let pool = &fixture.shared.read_pool;
+    let mut later_reads = Box::pin(pool.occupy());
+    let earlier_reads = pool.occupy().await;
+    let mut lookup = Box::pin(list(&fixture, 11, vec![topic("orders", &[(0, 0), (1, 0)])]));
+    assert!(lookup.as_mut().now_or_never().is_none() && later_reads.as_mut().now_or_never().is_none());
+
+    drop(earlier_reads);
+    assert!(lookup.as_mut().now_or_never().is_none());
+    let later_reads = later_reads.await;
+    assert!(timeout(Duration::from_millis(20), &mut lookup).await.is_err());
+    drop(later_reads);
+    assert_eq!(lookup.await, [(0, 0, 1000, 0, 0), (1, 0, 4000, 0, 0)]);
 }

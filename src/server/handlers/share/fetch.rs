@@ -289,13 +289,11 @@ impl ShareFetch {
     async fn init_start_offsets(&self, logs: Vec<Log>, fetched: &mut Fetched) -> Result<(), Unavailable> {
         let reset = OffsetReset::parse(&self.config.share_auto_offset_reset);
         let wall = self.context.handle().wall();
-        let start_of = move |(partition, log): Log| (partition, start_offset(&log, reset, wall));
-        let look_up_all = move || logs.into_iter().map(start_of).collect::<Vec<_>>();
-        let lookups = self.context.shared.read_pool.run(look_up_all).await.ok_or(Unavailable::Panicked)?;
-
         let mut starts = Vec::new();
-        for (partition, start) in lookups {
-            match start {
+        // One partition at a time, so that other clients' reads get their turn.
+        for (partition, log) in logs {
+            let start = self.context.shared.read_pool.run(move || start_offset(&log, reset, wall)).await;
+            match start.ok_or(Unavailable::Panicked)? {
                 Ok(start) => starts.push((partition, start.0)),
                 Err(code) => fetched.failed.push((partition, code)),
             }
