@@ -1,4 +1,4 @@
-//! A pool of bytes with first-come, first-served reservations. Kafka's counterpart is `SimpleMemoryPool`.
+//! A pool of bytes whose reservations wait in queues. Kafka's counterpart is `SimpleMemoryPool`.
 //!
 //! Small and large reservations wait in separate queues, and small ones have headroom above the pool's capacity. A small
 //! reservation therefore never waits for a large one.
@@ -16,6 +16,12 @@ use tokio::time::Instant;
 
 /// The largest reservation that counts as small, unless the pool is tiny.
 const SMALL_BYTES_MAX: usize = 128 * 1024;
+
+/// How much later than its arrival a transfer of this size should queue. Smaller ones overtake it, but cannot starve it.
+pub(crate) fn size_delay(bytes: usize) -> Duration {
+    const DELAY_MAX: Duration = Duration::from_secs(10);
+    Duration::from_micros(bytes as u64).saturating_mul(4).min(DELAY_MAX)
+}
 
 /// A fixed amount of memory. Clones share it.
 #[derive(Clone, Debug)]
@@ -129,17 +135,14 @@ impl Pool {
 
     /// Reserves `bytes`, waiting in order of arrival. Cancel safe.
     pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
-        self.reserve_in(self.lane_of(bytes), bytes).await
-    }
-
-    pub(crate) async fn reserve_in(&self, lane: Lane, bytes: usize) -> Reservation {
-        if let Some(reservation) = self.try_reserve_in(lane, bytes) {
+        if let Some(reservation) = self.try_reserve(bytes) {
             return reservation;
         }
-        self.wait_for(lane, bytes, Instant::now()).await
+        self.reserve_as_of(self.lane_of(bytes), bytes, Instant::now()).await
     }
 
-    async fn wait_for(&self, lane: Lane, bytes: usize, rank: Instant) -> Reservation {
+    /// Waits for `bytes` as if the reservation had arrived at `rank`. Cancel safe.
+    pub(crate) async fn reserve_as_of(&self, lane: Lane, bytes: usize, rank: Instant) -> Reservation {
         let (ticket, granted) = self.enqueue(lane, bytes, rank);
         // This cannot fail: the sender is dropped without sending only when `ticket` is dropped.
         let _ = granted.await;
@@ -153,11 +156,6 @@ impl Pool {
         let free = self.capacity().saturating_sub(self.lock().used);
         let fair_share = (free / 2).max(min).min(max);
         self.try_reserve(fair_share).or_else(|| self.try_reserve(min.min(max)))
-    }
-
-    /// Waits for `bytes` as if the reservation had arrived at `rank`. Cancel safe.
-    pub(crate) async fn reserve_as_of(&self, bytes: usize, rank: Instant) -> Reservation {
-        self.wait_for(self.lane_of(bytes), bytes, rank).await
     }
 
     /// Accounts for memory that is already allocated, even if that overdraws the pool.
@@ -204,6 +202,8 @@ impl Pool {
     fn admits(&self, state: &State, lane: Lane, bytes: usize) -> bool {
         let total = state.used.saturating_add(bytes);
         match lane {
+            // A steady stream of small reservations could otherwise keep the whole pool.
+            Lane::Small if !state.large_waiters.is_empty() && total - state.large_bytes > self.headroom() => false,
             Lane::Small => total <= self.capacity().max(state.last_large_bytes).saturating_add(self.headroom()),
             Lane::Large => state.large_bytes == 0 || total <= self.capacity(),
         }
@@ -428,5 +428,18 @@ mod tests {
         let mut large = Box::pin(pool.reserve(300));
         assert!((&mut large).now_or_never().is_none());
         assert_eq!(pool.try_reserve_up_to(900, 10).unwrap().bytes(), 10, "the free memory is promised");
+    }
+
+    #[test]
+    fn small_reservations_keep_to_the_headroom_while_a_large_one_waits() {
+        let pool = Pool::new(1600);
+        let _large = pool.try_reserve(200);
+        let mut small: Vec<_> = std::iter::from_fn(|| pool.try_reserve(100)).collect();
+        let mut waiting = Box::pin(pool.reserve(1000));
+        assert!(waiting.as_mut().now_or_never().is_none());
+        small.truncate(5);
+        assert!(pool.try_reserve(100).is_none());
+        small.truncate(4);
+        assert!(waiting.now_or_never().is_some());
     }
 }

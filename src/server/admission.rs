@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::frames::FramePrefix;
-use crate::memory::{Budget, Lane, Purpose, Reservation};
+use crate::memory::{Budget, Lane, Purpose, Reservation, size_delay};
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
 
@@ -225,21 +225,26 @@ impl Admission {
         // A partial frame waits for its client, so it must not take the memory that is kept for small requests.
         let lane = if is_complete { self.budget.pool(purpose).lane_of(bytes) } else { Lane::Large };
         let asked_at = Instant::now();
-        self.whole = Some(self.reserve(purpose, lane, bytes, ReserveMode::Wait).await?);
+        self.whole = Some(self.reserve(purpose, lane, bytes, || bytes, ReserveMode::Wait).await?);
         self.turn_ends = (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN);
         self.release_partial();
         Ok(())
     }
 
-    /// Reserves the memory for a fully received request.
-    pub(super) async fn admit(&mut self, cost: MemoryCost, mode: ReserveMode) -> Result<RequestMemory, Blocked> {
+    /// Reserves the memory for a fully received request. `listing_bytes` is called only if the request has to wait.
+    pub(super) async fn admit(
+        &mut self,
+        cost: MemoryCost,
+        listing_bytes: impl FnOnce() -> usize,
+        mode: ReserveMode,
+    ) -> Result<RequestMemory, Blocked> {
         self.pause_deadline();
         let (mut produce, mut request) = (None, self.whole.take());
         if cost.produce > 0 {
             let lane = self.budget.pool(Purpose::Produce).lane_of(cost.produce);
             produce = match request.take() {
                 Some(whole) => Some(whole),
-                None => Some(self.reserve(Purpose::Produce, lane, cost.produce, mode).await?),
+                None => Some(self.reserve(Purpose::Produce, lane, cost.produce, || cost.produce, mode).await?),
             };
         }
 
@@ -253,18 +258,21 @@ impl Admission {
             unreserved_bytes = bytes;
         } else {
             // A listing's lane depends on its request, so that Metadata does not queue behind large requests.
-            request = Some(self.reserve(Purpose::Request, pool.lane_of(cost.request), bytes, mode).await?);
+            let size = || cost.request.saturating_add(listing_bytes());
+            request = Some(self.reserve(Purpose::Request, pool.lane_of(cost.request), bytes, size, mode).await?);
         }
         self.unreserved_bytes += unreserved_bytes;
         self.release_partial();
         Ok(RequestMemory { unreserved_bytes, produce: produce.map(Arc::new), request: request.map(Arc::new) })
     }
 
+    /// A request that has to wait is queued by its `size`.
     async fn reserve(
         &self,
         purpose: Purpose,
         lane: Lane,
         bytes: usize,
+        size: impl FnOnce() -> usize,
         mode: ReserveMode,
     ) -> Result<Reservation, Blocked> {
         if mode == ReserveMode::AfterParked {
@@ -277,7 +285,12 @@ impl Admission {
         if mode == ReserveMode::Try {
             return Err(Blocked::ByEarlierRequests);
         }
-        self.stop.run_until_cancelled(pool.reserve_in(lane, bytes)).await.ok_or(Blocked::Stopping)
+        // The produce pool is full whenever the disk is the limit, and all producers should then wait equally long.
+        let delay = if purpose == Purpose::Produce { Duration::ZERO } else { size_delay(size()) };
+        self.stop
+            .run_until_cancelled(pool.reserve_as_of(lane, bytes, Instant::now() + delay))
+            .await
+            .ok_or(Blocked::Stopping)
     }
 
     /// Drops the connection's reference to a request's memory.

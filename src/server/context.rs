@@ -24,6 +24,8 @@ pub(super) struct Context {
     pub(super) version: i16,
     /// The size of the request's frame.
     pub(super) frame_bytes: usize,
+    /// Whether the request has a turn for slow work.
+    pub(super) may_be_slow: bool,
     /// The connection's limit on the records of a fetch response.
     pub(super) window_bytes: usize,
     /// The `client.id` from the request header, or "" if it is null.
@@ -59,6 +61,7 @@ impl Context {
             endpoint,
             version: 0,
             frame_bytes: 0,
+            may_be_slow: false,
             window_bytes: usize::MAX,
             client_id: "".into(),
             client_host,

@@ -11,13 +11,11 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::context::Context;
-use crate::memory::{Purpose, Reservation};
+use crate::memory::{Purpose, Reservation, size_delay};
 use crate::types::TimestampMs;
 
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
 const WAIT_MIN: Duration = Duration::from_millis(100);
-/// A reservation queues as if it had arrived a microsecond later per byte, but at most this much later.
-const SIZE_DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// When a connection's fetches began to wait for memory, until one of them gets it.
 #[derive(Debug, Default)]
@@ -38,14 +36,14 @@ pub(super) async fn reserve(
     if reservation.is_none() {
         let bytes = min_bytes.min(max_bytes);
         let since = *context.waiting_since.0.lock().get_or_insert_with(Instant::now);
-        let rank = since + Duration::from_micros(bytes as u64).min(SIZE_DELAY_MAX);
+        let rank = since + size_delay(bytes);
         let timeout = async {
             tokio::time::sleep(WAIT_MIN).await;
             context.handle().sleep_until(deadline).await;
         };
         reservation = tokio::select! {
             biased;
-            granted = pool.reserve_as_of(bytes, rank) => Some(granted),
+            granted = pool.reserve_as_of(pool.lane_of(bytes), bytes, rank) => Some(granted),
             () = timeout => None,
         };
     }

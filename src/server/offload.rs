@@ -13,13 +13,15 @@ use std::pin::{Pin, pin};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, Wake, Waker, ready};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::blocking::ThreadSet;
 use crate::memory::process_limit;
 
 /// Work that costs more than this is long. The unit is the time to copy one byte, so this is about a millisecond.
 pub(crate) const LONG_COST: usize = 4 * 1024 * 1024;
+/// Work that costs more than this is slow, and needs a [turn](Offload::slow_turn).
+pub(super) const SLOW_COST: usize = 64 * LONG_COST;
 
 /// The thread count on a host with fewer cores than this, so that one slow task does not hold up all other long work.
 const THREADS_ON_FEW_CORES: usize = 4;
@@ -55,11 +57,12 @@ thread_local! {
 #[derive(Clone, Debug)]
 pub(crate) struct Offload {
     threads: ThreadSet,
+    slow_turns: Arc<Semaphore>,
 }
 
 impl Default for Offload {
     fn default() -> Self {
-        Self { threads: ThreadSet::new(*THREAD_COUNT) }
+        Self { threads: ThreadSet::new(*THREAD_COUNT), slow_turns: Arc::new(Semaphore::new(*THREAD_COUNT / 2)) }
     }
 }
 
@@ -75,9 +78,14 @@ impl Offload {
         drive(Box::pin(task), self.threads.clone())
     }
 
+    /// Waits for a turn to do slow work. Only half of the threads do such work at a time, so it holds up no other work.
+    pub(super) async fn slow_turn(&self) -> OwnedSemaphorePermit {
+        Arc::clone(&self.slow_turns).acquire_owned().await.expect("the semaphore is never closed")
+    }
+
     /// Occupies all threads until the result is dropped.
     #[cfg(test)]
-    pub(crate) async fn occupy(&self) -> tokio::sync::OwnedSemaphorePermit {
+    pub(crate) async fn occupy(&self) -> OwnedSemaphorePermit {
         self.threads.occupy(*THREAD_COUNT).await
     }
 }

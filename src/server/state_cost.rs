@@ -1,18 +1,24 @@
 //! Estimates the [`cost`](super::cost) of building a response from the broker's state.
 
+use bytes::Bytes;
+
 use super::context::Context;
 use super::cost::{ITEM_COST, of_items};
 use super::handlers::fetch;
 use super::offload::LONG_COST;
 use crate::protocol::apis::Payload;
-use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest};
-use crate::protocol::{Request, topic_id};
+use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest, OffsetFetchRequest};
+use crate::protocol::{ApiKey, Request, topic_id};
 use crate::types::{MetadataImage, TopicImage};
 
 /// Counting can stop at this number of items, because it already makes the work long.
 const ITEMS_MAX: usize = LONG_COST / ITEM_COST + 1;
 /// The number of items that the configs of one resource count as.
 const ITEMS_PER_CONFIG_RESOURCE: usize = 64;
+/// The memory for one item of a listing, such as a partition.
+const ITEM_BYTES: usize = 128;
+/// The number of items that a listing of unknown size counts as.
+const UNKNOWN_ITEMS: usize = 8_000;
 
 /// The cost of the response to a request that bypasses the runtime.
 pub(super) fn of(context: &Context, request: &Request) -> usize {
@@ -38,6 +44,29 @@ pub(super) fn of(context: &Context, request: &Request) -> usize {
     })
 }
 
+/// Estimates the size of a listing before it is admitted, or returns 0 for another request. Only the listings that
+/// producers and consumers depend on are examined. `elements` counts the list elements in `body`.
+pub(super) fn listing_bytes(context: &Context, api: ApiKey, version: i16, body: &Bytes, elements: usize) -> usize {
+    if api.payload() != Payload::Listing {
+        return 0;
+    }
+    let request = (elements < ITEMS_MAX).then(|| Request::decode(api, version, body.clone()));
+    let items = match request {
+        Some(Ok(Request::Metadata(request))) => metadata_items(&context.handle().image(), &request, version),
+        Some(Ok(Request::OffsetFetch(request))) if names_its_partitions(&request) => elements,
+        Some(_) => UNKNOWN_ITEMS,
+        None => elements,
+    };
+    items.saturating_mul(ITEM_BYTES)
+}
+
+fn names_its_partitions(request: &OffsetFetchRequest) -> bool {
+    if request.groups.is_empty() {
+        return request.topics.is_some();
+    }
+    request.groups.iter().all(|group| group.topics.is_some())
+}
+
 fn metadata_items(image: &MetadataImage, request: &MetadataRequest, version: i16) -> usize {
     let Some(topics) = &request.topics else { return all_topic_items(image) };
     if topics.is_empty() && version == 0 {
@@ -56,7 +85,7 @@ fn described_items(image: &MetadataImage, request: &DescribeTopicPartitionsReque
 }
 
 fn all_topic_items(image: &MetadataImage) -> usize {
-    topic_items(image.topics.values().map(AsRef::as_ref))
+    topic_items(image.topics.values().map(AsRef::as_ref)).max(image.topics.len())
 }
 
 fn topic_items<'a>(topics: impl Iterator<Item = &'a TopicImage>) -> usize {

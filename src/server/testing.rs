@@ -262,6 +262,7 @@ impl Fixture {
             endpoint: endpoint(),
             version,
             frame_bytes: 0,
+            may_be_slow: false,
             window_bytes: usize::MAX,
             client_id: "test".into(),
             share_connection: Arc::default(),

@@ -60,7 +60,8 @@ pub(super) enum Work<T = Response> {
     Running(Pin<Box<dyn Future<Output = Outcome> + Send>>),
     /// An async handler that has more to submit. The connection completes it before it starts the next request.
     Submitting(Pin<Box<dyn Future<Output = Outcome> + Send>>),
-    /// The request turned out to be long work. It has had no effect, and must be started again off the worker.
+    /// The request turned out to be too much work for its thread. It has had no effect, and must be started again off the
+    /// worker, or with a turn for slow work if it already was.
     Long,
     /// The outcome has been taken.
     Taken,

@@ -269,8 +269,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if self.received.is_none() {
             self.receive().await?;
         }
-        let Some(Received { cost, .. }) = self.received else { return Ok(false) };
-        let memory = self.admission.admit(cost, self.reserve_mode()).await?;
+        let Some(Received { api, header, body, elements, cost, .. }) = &self.received else { return Ok(false) };
+        let listing_bytes = || state_cost::listing_bytes(&self.context, *api, header.version, body, *elements);
+        let memory = self.admission.admit(*cost, listing_bytes, self.reserve_mode()).await?;
         let received = self.received.take().expect("the admitted request is still stored");
         let started = self.start(received, memory).await;
         if let Err(error) = started {
@@ -506,6 +507,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if !dispatch::needs_slot(request.api) {
             return self.start_directly(request, decode).await;
         }
+        let mut slow_turn = None;
         loop {
             // Reserve the slot before decoding, so that the runtime's queue size bounds the number of decoded requests.
             let slot = match self.context.handle().reserve().await {
@@ -519,13 +521,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             if request.cost > LONG_COST {
                 offload::leave_worker().await;
             }
-            match self.submit(request, &decode, slot)? {
+            self.context.may_be_slow = slow_turn.is_some();
+            let work = self.submit(request, &decode, slot)?;
+            slow_turn = None;
+            match work {
                 Work::Long => {}
                 Work::Submitting(work) => return Ok(Work::Done(work.await)),
                 work => return Ok(work),
             }
 
-            // The request turned out to be long work and has had no effect. Start it again off the worker.
+            // The request turned out to be long work and has had no effect. Start it again off the worker. If it has
+            // left the worker already, it is slow work.
+            if !offload::is_on_worker() {
+                slow_turn = Some(self.context.shared.offload.slow_turn().await);
+            }
             request.cost = usize::MAX;
             offload::leave_worker().await;
         }

@@ -29,15 +29,19 @@ fn zeros(codec: Compression, count: usize, bytes: usize) -> Bytes {
     builder.build().unwrap().freeze()
 }
 
-/// Sends `batch` to each of the first `partitions` of `topic`. Returns whether that was long work, after checking that
-/// every batch reached the runtime once.
-async fn is_long_produce(fixture: &mut Fixture, topic: &str, partitions: i32, batch: &Bytes) -> bool {
+fn produce_to(topic: &str, partitions: i32, batch: &Bytes) -> ProduceRequest {
     let data =
         (0..partitions).map(|index| message!(PartitionProduceData { index: index, records: Some(batch.clone()) }));
     let topic = message!(TopicProduceData { name: topic.into(), partition_data: data.collect() });
+    message!(ProduceRequest { acks: -1, topic_data: vec![topic] })
+}
+
+/// Sends `batch` to each of the first `partitions` of `topic`. Returns whether that was long work, after checking that
+/// every batch reached the runtime once.
+async fn is_long_produce(fixture: &mut Fixture, topic: &str, partitions: i32, batch: &Bytes) -> bool {
     let threads = fixture.shared.offload.occupy().await;
     let mut client = fixture.connect_with_offload();
-    client.submit(message!(ProduceRequest { acks: -1, topic_data: vec![topic] }), 9).await.unwrap();
+    client.submit(produce_to(topic, partitions, batch), 9).await.unwrap();
     client.submit(heartbeat(1), 0).await.unwrap();
     settle().await;
     let mut inputs = fixture.inbox.drain();
@@ -90,6 +94,22 @@ async fn produce_is_judged_by_its_decompressed_size() {
         assert!(is_long_produce(&mut fixture, "t", 1, &padded).await, "{codec:?}");
         assert!(is_long_produce(&mut fixture, "t", 4, &zeros(codec, 1, 300 * KIB)).await, "{codec:?} in total");
     }
+}
+
+#[tokio::test]
+async fn slow_produce_waits_for_its_turn_while_long_ones_go_on() {
+    let mut fixture = Fixture::new();
+    fixture.topic("t", 10, &[]);
+    let offload = fixture.shared.offload.clone();
+    let turns: Vec<_> = std::iter::from_fn(|| tokio::task::unconstrained(offload.slow_turn()).now_or_never()).collect();
+    let batch = zeros(Compression::Zstd, 8, MIB);
+    let mut slow = fixture.connect_with_offload();
+    slow.submit(produce_to("t", 10, &batch), 9).await.unwrap();
+    settle().await;
+
+    assert!(is_long_produce(&mut fixture, "t", 2, &batch).await);
+    drop(turns);
+    assert_eq!(fixture.inbox.next().await.len(), 10);
 }
 
 #[tokio::test]

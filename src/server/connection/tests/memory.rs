@@ -274,3 +274,21 @@ async fn large_long_poll_completes_early_only_under_memory_contention() {
     let _all = fixture.pool(Purpose::Request).reserve(300 * KB).await;
     client.read_frame().await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn short_listing_overtakes_a_queue_of_listings_of_unknown_size() {
+    let mut fixture = small_fixture();
+    let mut clients = [(); 20].map(|()| connect(&fixture));
+    for (client, _) in &mut clients {
+        client.submit(ListGroupsRequest::default(), 0).await.unwrap();
+    }
+    idle().await;
+    let (mut healthy, _) = connect(&fixture);
+    healthy.submit(crate::protocol::messages::MetadataRequest::default(), 12).await.unwrap();
+    idle().await;
+
+    let mut running = fixture.inbox.drain();
+    fail(running.remove(0));
+    let response = tokio::time::timeout(Duration::from_secs(1), healthy.receive()).await;
+    assert!(matches!(response, Ok(Ok(Response::Metadata(_)))));
+}

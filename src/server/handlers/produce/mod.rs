@@ -6,7 +6,8 @@
 //! `acks=1` as well as `acks=all`.
 //!
 //! A few compressed bytes can take seconds to validate. On a worker, validation therefore stops once it has become long
-//! work, and the connection starts the request again on a blocking thread.
+//! work, and the connection starts the request again on a blocking thread. There it stops once more if it becomes slow
+//! work, which must wait for its turn.
 
 mod rules;
 
@@ -31,7 +32,7 @@ use crate::protocol::versions::PRODUCE_IDS_SINCE;
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::runtime::{AppendReply, Call, Pending, Slot, Unavailable};
 use crate::server::context::Context;
-use crate::server::offload::{self, LONG_COST};
+use crate::server::offload::{self, LONG_COST, SLOW_COST};
 use crate::server::work::{Outcome, Work};
 use crate::state::transactions::{IfNotAdded, TxnWrite};
 use crate::state::{ReplyTo, partitions};
@@ -115,10 +116,7 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
         effort = Effort::up_to(LONG_COST);
     }
 
-    let (plan, validated) = validate_all(context, request, &mut effort);
-    if effort.is_exhausted() {
-        return Work::Long;
-    }
+    let Some((plan, validated)) = validate_all(context, request, &mut effort) else { return Work::Long };
     offload::spend(effort.spent());
     if validated.is_empty() {
         return Work::Done(plan.complete(&[]));
@@ -222,7 +220,12 @@ fn append(
     }
 }
 
-fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort) -> (ResponsePlan, Vec<ValidBatch>) {
+/// Returns `None` if the request is too much work for this attempt.
+fn validate_all(
+    context: &Context,
+    request: &ProduceRequest,
+    effort: &mut Effort,
+) -> Option<(ResponsePlan, Vec<ValidBatch>)> {
     let image = context.handle().image();
     let mut validated = Vec::new();
     let mut record_errors_left = RECORD_ERRORS_MAX;
@@ -240,12 +243,16 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
         let validator = Validator { context, image: &image, acks: request.acks, rules };
         let mut rejections = Vec::with_capacity(partitions.len());
         for (index, partition) in partitions {
-            let outcome = if growth_allowance == 0 || effort.is_exhausted() {
+            if effort.spent() > SLOW_COST && !context.may_be_slow {
+                return None;
+            }
+            let outcome = if growth_allowance == 0 {
                 Err(ErrorCode::RequestTimedOut.into())
             } else {
                 validator.validate_partition(partition, effort)
             };
             match outcome {
+                _ if effort.is_exhausted() => return None,
                 Ok(valid) => {
                     let request_bytes = partition.records.as_ref().map_or(0, Bytes::len);
                     let growth = valid.batch.len().saturating_sub(request_bytes);
@@ -268,7 +275,7 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
         plan.reject_all(error);
         validated.clear();
     }
-    (plan, validated)
+    Some((plan, validated))
 }
 
 /// Checks that a request's transactional batches have a transactional id and come from one producer. An error applies
