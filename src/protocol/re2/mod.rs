@@ -4,11 +4,12 @@
 //! therefore parsed here and rewritten with explicit character ranges, so no text from a client reaches that crate.
 
 mod classes;
+mod matcher;
 mod parse;
 #[cfg(test)]
 mod tests;
 
-use regex::bytes::{Regex, RegexBuilder};
+pub(crate) use matcher::Matcher;
 
 /// The maximum length of a pattern, which is that of any string in a Kafka request.
 const PATTERN_BYTES_MAX: usize = 32_767;
@@ -53,15 +54,16 @@ pub(crate) enum RegexError {
     TooLong,
     #[error("it is too complex")]
     TooComplex,
+    #[error("it takes too long to match against all names; use fewer wildcards")]
+    TooSlow,
 }
 
-/// Compiles an RE2 pattern to a regex that matches only a whole subject.
-pub(crate) fn compile(pattern: &str, subject: Subject) -> Result<Regex, RegexError> {
+/// Compiles an RE2 pattern to a matcher that accepts only a whole subject.
+pub(crate) fn compile(pattern: &str, subject: Subject) -> Result<Matcher, RegexError> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(RegexError::TooLong);
     }
     let translated = parse::translate(pattern, subject)?;
     let size_limit = COMPILED_BYTES_BASE + COMPILED_BYTES_PER_PATTERN_BYTE * pattern.len();
-    // The translation is valid syntax, so only the limits on size and nesting can reject it.
-    RegexBuilder::new(&translated).size_limit(size_limit).build().map_err(|_| RegexError::TooComplex)
+    Matcher::new(&translated, size_limit)
 }

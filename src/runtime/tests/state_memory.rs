@@ -304,3 +304,19 @@ fn only_member_of_a_classic_group_stays_if_its_larger_metadata_is_rejected() {
     assert_eq!(broker.error_of(rejoin(100_000)), ErrorCode::GroupMaxSizeReached.code());
     assert_eq!(broker.error_of(rejoin(10)), 0);
 }
+
+#[test]
+fn topics_that_match_regexes_later_leave_room_for_other_groups() {
+    let join = |number: usize| {
+        let mut input = join_consumers(TO, "leak", &format!("member-{number}"));
+        let Input::Coordinator(coordinator::Input::ConsumerGroupHeartbeat(context)) = &mut input else { panic!() };
+        context.request.subscribed_topic_regex = Some(format!("0.*|reply-{number}").into());
+        input
+    };
+    let mut broker = small_broker();
+    assert!((0..40).all(|number| broker.accepts(join(number))));
+    assert!((0..20).all(|number| broker.accepts(create_named(&format!("{number:0200}")))));
+    let percent = broker.leak(StateKind::Groups, |_, number| join(number));
+    assert!((70..=76).contains(&percent), "{percent}");
+    assert!(broker.accepts(join_consumers(TO, "other", "m")));
+}

@@ -90,7 +90,9 @@ fn requested_bytes(record: &Record) -> Option<usize> {
         | R::StreamsGroupMemberMetadata { .. }
         | R::StreamsGroupTopology { .. }
         | R::StreamsGroupTopologyDescription { .. } => Some(bytes_of(record)),
-        R::ConsumerGroupTargetAssignmentMember { .. } | R::StreamsGroupTargetAssignmentMember { .. } => {
+        R::ConsumerGroupRegularExpression { .. }
+        | R::ConsumerGroupTargetAssignmentMember { .. }
+        | R::StreamsGroupTargetAssignmentMember { .. } => {
             Some(bytes_of(record)).filter(|bytes| *bytes > SMALL_ASSIGNMENT_BYTES_MAX)
         }
         _ => None,

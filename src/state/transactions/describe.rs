@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use regex::bytes::Regex;
-
 use super::TransactionCoordinator;
 use super::add_partitions::OFFSETS_TOPIC_ID;
 use super::records::{State, TransactionalIdValue};
@@ -12,7 +10,7 @@ use crate::protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
     list_transactions_response,
 };
-use crate::protocol::re2::{self, Subject};
+use crate::protocol::re2::{self, RegexError, Subject};
 use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, MetadataImage, TransactionalId};
@@ -100,28 +98,23 @@ impl TransactionCoordinator {
 
     pub(super) fn list(&self, env: &Env, context: &RequestContext<ListTransactionsRequest>) -> Decision<Self> {
         let request = &context.request;
-        let pattern = match compile_pattern(request.transactional_id_pattern.as_deref()) {
-            Ok(pattern) => pattern,
-            Err(error) => {
-                let response = message!(ListTransactionsResponse { error_code: error.code() });
-                return Decision::respond(context, response, self.lsn);
-            }
+        let Ok(matching) = self.matching(request.transactional_id_pattern.as_deref()) else {
+            let response =
+                message!(ListTransactionsResponse { error_code: ErrorCode::InvalidRegularExpression.code() });
+            return Decision::respond(context, response, self.lsn);
         };
 
         let producer_ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
         let states: BTreeSet<&str> = request.state_filters.iter().map(|state| &**state).collect();
-        let is_listed = |(id, txn): &(&TransactionalId, &TransactionalIdValue)| {
+        let is_listed = |(_, txn): &(&TransactionalId, &TransactionalIdValue)| {
             let elapsed_ms = env.wall().0.saturating_sub(txn.started.0);
             let has_producer = producer_ids.is_empty() || producer_ids.contains(&txn.producer.id.0);
             let has_state = states.is_empty() || states.contains(txn.state.name());
             let is_old_enough = request.duration_filter < 0 || elapsed_ms > request.duration_filter;
-            has_producer
-                && has_state
-                && is_old_enough
-                && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id.as_bytes()))
+            has_producer && has_state && is_old_enough
         };
 
-        let listed = self.transactions.iter().filter(is_listed).map(|(id, txn)| {
+        let listed = matching.into_iter().filter(is_listed).map(|(id, txn)| {
             message!(list_transactions_response::TransactionState {
                 transactional_id: StrBytes::from(&**id),
                 producer_id: txn.producer.id.0,
@@ -141,11 +134,19 @@ impl TransactionCoordinator {
         });
         Decision::respond(context, response, self.lsn)
     }
-}
 
-/// Compiles a regex that must match the whole transactional id. As observed on Kafka, an empty pattern means no filter.
-fn compile_pattern(pattern: Option<&str>) -> Result<Option<Regex>, ErrorCode> {
-    let Some(pattern) = pattern.filter(|pattern| !pattern.is_empty()) else { return Ok(None) };
-    let regex = re2::compile(pattern, Subject::AnyText).map_err(|_| ErrorCode::InvalidRegularExpression)?;
-    Ok(Some(regex))
+    /// The transactional ids that match `pattern` as a whole. As observed on Kafka, an empty pattern means no filter.
+    fn matching(&self, pattern: Option<&str>) -> Result<Vec<(&TransactionalId, &TransactionalIdValue)>, RegexError> {
+        let Some(pattern) = pattern.filter(|pattern| !pattern.is_empty()) else {
+            return Ok(self.transactions.iter().collect());
+        };
+        let mut regex = re2::compile(pattern, Subject::AnyText)?;
+        let mut matching = Vec::new();
+        for (id, txn) in &self.transactions {
+            if regex.is_match(id)? {
+                matching.push((id, txn));
+            }
+        }
+        Ok(matching)
+    }
 }

@@ -1,19 +1,17 @@
 //! Resolves subscription regexes to topics. A regex uses RE2 syntax and must match the whole topic name.
 //!
 //! Kafka resolves regexes on another thread while the member waits for its topics. Here a regex is resolved
-//! synchronously, in linear time, in the heartbeat that introduces it. After topics or ACLs change, the next heartbeat
+//! synchronously, with limited work, in the heartbeat that introduces it. After topics or ACLs change, the next heartbeat
 //! from a member that uses the regex resolves it again. As in Kafka, only topics that this member is authorized to
 //! describe are matched.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use regex::bytes::Regex;
-
 use super::ConsumerGroup;
 use super::records::ConsumerGroupRegularExpressionValue;
 use super::soft::{RegexVersions, SoftGroup};
-use crate::protocol::re2::{self, RegexError, Subject};
+use crate::protocol::re2::{self, Matcher, RegexError, Subject};
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::GroupError;
@@ -49,7 +47,7 @@ pub(super) fn resolve_if_stale(
     }
 
     let topics = match re2::compile(pattern, Subject::TopicName) {
-        Ok(regex) => matching_topics(&regex, &env.image, authorizer),
+        Ok(regex) => matching_topics(regex, &env.image, authorizer).map_err(|reason| invalid_regex(pattern, reason))?,
         // The regex is already in use and was valid when it was stored, so keep the stored result.
         Err(_) if stored.is_some() => return Ok(None),
         Err(reason) => return Err(invalid_regex(pattern, reason)),
@@ -64,9 +62,18 @@ pub(super) fn resolve_if_stale(
     Ok(Some(ResolvedRegex { pattern: pattern.into(), versions, next }))
 }
 
-fn matching_topics(regex: &Regex, image: &MetadataImage, authorizer: &Authorizer) -> BTreeSet<TopicName> {
-    let is_visible_match = |name: &&TopicName| regex.is_match(name.as_bytes()) && authorizer.can_describe_topic(name);
-    image.topics.keys().filter(is_visible_match).cloned().collect()
+fn matching_topics(
+    mut regex: Matcher,
+    image: &MetadataImage,
+    authorizer: &Authorizer,
+) -> Result<BTreeSet<TopicName>, RegexError> {
+    let mut topics = BTreeSet::new();
+    for name in image.topics.keys() {
+        if regex.is_match(name)? && authorizer.can_describe_topic(name) {
+            topics.insert(name.clone());
+        }
+    }
+    Ok(topics)
 }
 
 fn invalid_regex(pattern: &str, reason: RegexError) -> GroupError {
