@@ -29,15 +29,18 @@ pub(super) fn spec<'a>(
     let mut spec = GroupSpec::default();
     // Most members have the same subscription, so members with equal subscriptions share one topic set.
     let mut topic_sets = BTreeMap::new();
+    let mut ids_by_name = BTreeMap::new();
     for (member_id, Candidate { metadata, target }) in candidates {
         let key = (&metadata.subscribed_topic_names, &metadata.subscribed_topic_regex);
         let subscribed = topic_sets.entry(key).or_insert_with(|| {
-            let mut topic_ids = BTreeSet::new();
-            for topic in topics.of_member(metadata).filter_map(|name| image.topic(name)) {
-                spec.topics.insert(topic.id, topic.partition_count);
-                topic_ids.insert(topic.id);
-            }
-            Arc::new(topic_ids)
+            let topic_ids = topics.of_member(metadata).filter_map(|name| {
+                *ids_by_name.entry(name).or_insert_with(|| {
+                    let topic = image.topic(name)?;
+                    spec.topics.insert(topic.id, topic.partition_count);
+                    Some(topic.id)
+                })
+            });
+            Arc::new(topic_ids.collect::<BTreeSet<_>>())
         });
         let member = MemberSpec {
             instance_id: metadata.instance_id.as_deref(),

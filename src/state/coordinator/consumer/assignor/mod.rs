@@ -99,7 +99,11 @@ fn subscribers<'a>(
         // Members usually share one subscription set, so reuse the previous member's topic indexes.
         let is_same_as_previous = previous_subscription.is_some_and(|previous| Arc::ptr_eq(previous, subscribed));
         if !is_same_as_previous {
-            let subscribed_topics = topics.keys().enumerate().filter(|(_, topic)| subscribed.contains(topic));
+            let mut remaining = subscribed.iter().peekable();
+            let subscribed_topics = topics.keys().enumerate().filter(|(_, topic)| {
+                while remaining.next_if(|other| other < topic).is_some() {}
+                remaining.peek() == Some(topic)
+            });
             topic_indexes = subscribed_topics.map(|(index, _)| index).collect();
             previous_subscription = Some(subscribed);
         }

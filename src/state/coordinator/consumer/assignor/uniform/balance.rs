@@ -2,7 +2,8 @@
 //! loaded subscribers. That greedy pass can leave the group unbalanced, so partitions are then moved from the most to
 //! the least loaded subscriber of each topic.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 
 use super::{Ownership, UNASSIGNED};
 
@@ -23,7 +24,7 @@ pub(super) fn assign_remaining(ownership: &mut Ownership, subscribers: &[Vec<usi
     });
 
     let mut ranked_members: &[usize] = &[];
-    let mut ranked = BTreeSet::new();
+    let mut ranked = BinaryHeap::new();
     for topic in order {
         let members = subscribers[topic].as_slice();
         // Consecutive topics often have the same subscribers, so the ranking can be reused.
@@ -35,9 +36,9 @@ pub(super) fn assign_remaining(ownership: &mut Ownership, subscribers: &[Vec<usi
             if ownership.owners[slot] != UNASSIGNED {
                 continue;
             }
-            let (load, receiver) = ranked.pop_first().expect("the topic has subscribers");
+            let Reverse((load, receiver)) = ranked.pop().expect("the topic has subscribers");
             ownership.try_assign(receiver, slot);
-            ranked.insert((load + 1, receiver));
+            ranked.push(Reverse((load + 1, receiver)));
         }
     }
 }
@@ -59,48 +60,35 @@ pub(super) fn balance_topics(ownership: &mut Ownership, subscribers: &[Vec<usize
 
 /// Balances one topic among its subscribers (`members`). Returns whether any partition moved.
 fn balance_topic(ownership: &mut Ownership, topic: usize, members: &[usize]) -> bool {
-    let loads = || members.iter().map(|member| ownership.loads[*member]);
-    let min_load = loads().min().expect("the topic has subscribers");
-    if loads().all(|load| load <= min_load + 1) {
+    let slots = ownership.topics[topic].range();
+    let min_load = members.iter().map(|member| ownership.loads[*member]).min().expect("the topic has subscribers");
+    let owned = slots.map(|slot| (ownership.owners[slot] as usize, slot));
+    let mut movable: Vec<_> = owned.filter(|(owner, _)| ownership.loads[*owner] > min_load + 1).collect();
+    if movable.is_empty() {
         return false;
     }
+    movable.sort_unstable();
 
-    let mut ranked = rank(ownership, members);
-    let mut slots_by_owner: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for slot in ownership.topics[topic].range() {
-        slots_by_owner.entry(ownership.owners[slot] as usize).or_default().push(slot);
-    }
-    let mut donors: BTreeSet<(usize, usize)> =
-        ranked.iter().filter(|(_, member)| slots_by_owner.contains_key(member)).copied().collect();
-
-    let mut moved = false;
-    while let Some((max_load, donor)) = donors.pop_last() {
-        let &(min_load, receiver) = ranked.first().expect("the topic has subscribers");
+    // The highest load only falls and the lowest only rises, so no member both gives and receives.
+    let by_owner = movable.chunk_by(|(owner, _), (next, _)| owner == next);
+    let mut donors: BinaryHeap<_> = by_owner.map(|owned| (ownership.loads[owned[0].0], owned)).collect();
+    let mut receivers = rank(ownership, members);
+    while let Some((max_load, owned)) = donors.pop() {
+        let Reverse((min_load, receiver)) = receivers.pop().expect("the topic has subscribers");
         if max_load <= min_load + 1 {
             break;
         }
-
-        let donor_slots = slots_by_owner.get_mut(&donor).expect("a donor owns a partition");
-        let slot = donor_slots.pop().expect("a donor owns a partition");
-        if !donor_slots.is_empty() {
-            donors.insert((max_load - 1, donor));
+        let ((_, slot), rest) = owned.split_last().expect("a donor owns a partition");
+        ownership.reassign(*slot, receiver);
+        receivers.push(Reverse((min_load + 1, receiver)));
+        if !rest.is_empty() {
+            donors.push((max_load - 1, rest));
         }
-        donors.remove(&(min_load, receiver));
-        donors.insert((min_load + 1, receiver));
-        slots_by_owner.entry(receiver).or_default().push(slot);
-
-        ranked.remove(&(max_load, donor));
-        ranked.remove(&(min_load, receiver));
-        ranked.insert((max_load - 1, donor));
-        ranked.insert((min_load + 1, receiver));
-
-        ownership.reassign(slot, receiver);
-        moved = true;
     }
-    moved
+    true
 }
 
-/// Returns `(load, member)` pairs in ascending order of load.
-fn rank(ownership: &Ownership, members: &[usize]) -> BTreeSet<(usize, usize)> {
-    members.iter().map(|member| (ownership.loads[*member], *member)).collect()
+/// Returns `(load, member)` pairs, with the lowest load on top.
+fn rank(ownership: &Ownership, members: &[usize]) -> BinaryHeap<Reverse<(usize, usize)>> {
+    members.iter().map(|member| Reverse((ownership.loads[*member], *member))).collect()
 }
