@@ -2,7 +2,8 @@
 //!
 //! Each computation runs on its own thread. An assignor that panics, fails, returns an invalid assignment or times out
 //! affects only that group, which receives an error message instead of an assignment. A thread that hangs cannot be
-//! killed, so the number of threads is limited: one per group and `THREADS_MAX` per assignor.
+//! killed, so the number of threads is limited: one per group and `THREADS_MAX` per assignor. All computations
+//! together may take the memory of one operation.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -24,6 +25,8 @@ use crate::types::GroupId;
 pub(super) const QUEUED_MAX: usize = 64;
 /// Maximum number of threads per assignor.
 const THREADS_MAX: usize = 16;
+/// The default size of a thread's stack, all of which counts toward `ulimit -d`.
+const STACK_BYTES: usize = 2 << 20;
 
 type Outcome = Result<Plan, String>;
 
@@ -35,7 +38,12 @@ pub(super) async fn run(
     stop: CancellationToken,
 ) {
     let timeout_ms = u64::try_from(handle.config().group_streams_assignor_timeout_ms).unwrap_or(0);
-    let mut runner = AssignorRunner { assignors, timeout: Duration::from_millis(timeout_ms), running: BTreeMap::new() };
+    let mut runner = AssignorRunner {
+        assignors,
+        timeout: Duration::from_millis(timeout_ms),
+        bytes_max: handle.memory().operation_bytes_max(),
+        running: BTreeMap::new(),
+    };
     let mut outcomes = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -58,12 +66,15 @@ pub(super) fn queue_full(task: AssignmentTask) -> coordinator::Input {
 struct AssignorRunner {
     assignors: Assignors,
     timeout: Duration,
+    bytes_max: usize,
     running: BTreeMap<GroupId, Computation>,
 }
 
 /// A call of an assignor, which may have outlived its timeout.
 struct Computation {
     assignor: String,
+    /// The estimated memory.
+    bytes: usize,
     /// The thread holds the only strong reference, and drops it when the call returns.
     token: Weak<()>,
 }
@@ -96,11 +107,19 @@ impl AssignorRunner {
         if threads >= THREADS_MAX {
             return Err(format!("it is busy with {THREADS_MAX} other groups"));
         }
+        let bytes = STACK_BYTES + input.memory_bytes();
+        if bytes > self.bytes_max {
+            return Err("the group has too many tasks for the broker's memory limit".to_owned());
+        }
+        let used_bytes: usize = self.running.values().map(|computation| computation.bytes).sum();
+        if used_bytes + bytes > self.bytes_max {
+            return Err("the assignments of other groups take the available memory".to_owned());
+        }
 
         let assignors = self.assignors.clone();
         let (sender, receiver) = oneshot::channel();
         let token = Arc::new(());
-        self.running.insert(group, Computation { assignor: assignor.clone(), token: Arc::downgrade(&token) });
+        self.running.insert(group, Computation { assignor: assignor.clone(), bytes, token: Arc::downgrade(&token) });
 
         let work = move || {
             let outcome = catch_unwind(AssertUnwindSafe(|| assignors.plan(&assignor, &input.into_spec())));

@@ -14,6 +14,7 @@ use streamkeeper::protocol::batch::{BatchBuilder, BatchHeader, NewRecord};
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper::protocol::messages::streams_group_heartbeat_request::{Subtopology, Topology};
 
 use crate::support::kafka::{Member, call, connect, create_topic, produce, produce_request, try_commit_offsets};
 use crate::support::tools::require;
@@ -184,6 +185,36 @@ async fn as_many_offsets_with_long_keys_as_are_accepted_can_be_rewritten_and_loa
         let mut client = connect(server.bootstrap()).await;
         assert_eq!(try_commit_offsets(&mut client, &group(count - 1), &topic, &[2; 50]).await, 0);
         assert_eq!(try_commit_offsets(&mut client, &group(count), &topic, &[2; 50]).await, POLICY_VIOLATION);
+    }
+}
+
+#[tokio::test]
+async fn assignments_of_many_large_groups_stay_within_the_memory_limit() {
+    for (subtopology_count, reason) in [(19, "too many tasks"), (5, "other groups take the available memory")] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let server =
+            start_limited(&Launcher::on(dir.path()).quiet().set("group.streams.initial.rebalance.delay.ms", "0"));
+        let mut client = connect(server.bootstrap()).await;
+        create_topic(&mut client, "wide", 10_000).await;
+        let subtopology = |id: i32| {
+            message!(Subtopology { subtopology_id: id.to_string().into(), source_topics: vec!["wide".into()] })
+        };
+        let mut members = Vec::new();
+        for number in 0..12 {
+            let mut join = Member::join_request(&format!("app-{number}"), "m", "wide");
+            join.topology =
+                Some(message!(Topology { subtopologies: (0..subtopology_count).map(subtopology).collect() }));
+            members.push(Member::new(server.bootstrap(), 1, join).await);
+        }
+
+        let mut details = BTreeSet::new();
+        for _ in 0..20 {
+            let responses = join_all(members.iter_mut().map(Member::heartbeat)).await;
+            let statuses = responses.into_iter().filter_map(|response| response.status).flatten();
+            details.extend(statuses.map(|status| status.status_detail.to_string()));
+        }
+        assert!(details.iter().any(|detail| detail.contains(reason)), "{details:?}");
+        assert_eq!(produce(&mut client, "wide", 0, 1).await, (0, 0));
     }
 }
 

@@ -26,6 +26,9 @@ const INLINE_COST_MAX: usize = 20_000;
 const MEMBER_COST: usize = 10;
 /// The cost of a replica for an assignor that works in steps, which searches for chains of moves.
 const STEPWISE_REPLICA_COST: usize = 10;
+/// An assignor's memory for a replica, and for a reported offset.
+const REPLICA_BYTES: usize = 320;
+const OFFSET_BYTES: usize = 96;
 
 /// The reason a due target assignment has not been computed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,6 +71,18 @@ struct Uncopied {
 }
 
 impl AssignorInput {
+    /// The estimated peak memory of a built-in assignor, with its input and its result.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let GroupSpec { members, subtopologies, settings } = &self.spec;
+        let standby_count = settings.num_standby_replicas.min(members.len());
+        let replica_counts = subtopologies.values().map(|subtopology| {
+            let copies = if subtopology.is_stateful { 1 + standby_count } else { 1 };
+            copies * usize::try_from(subtopology.task_count).expect("a task count is not negative")
+        });
+        let offset_counts = self.uncopied.iter().map(|member| member.offsets.len() + member.end_offsets.len());
+        REPLICA_BYTES * replica_counts.sum::<usize>() + OFFSET_BYTES * offset_counts.sum::<usize>()
+    }
+
     pub(crate) fn into_spec(mut self) -> GroupSpec {
         for (member, uncopied) in self.spec.members.values_mut().zip(self.uncopied) {
             member.active = uncopied.active.to_set();
