@@ -213,6 +213,8 @@ fn state_summary(group: &GroupSample, history: &SampleHistory) -> String {
         format!("Restoring the state of {}", pluralize(restoring, "task"))
     } else if let Some(warning) = warnings::summary(stats, history.lag_rise(&stats.id)) {
         warning
+    } else if stats.label.is_stable() && stats.health.has_pending_moves {
+        "Task moves are pending".to_owned()
     } else if stats.label.is_stable() && stats.label.group_type() == GroupType::Share {
         "Members are consuming records".to_owned()
     } else if stats.label.is_stable() {

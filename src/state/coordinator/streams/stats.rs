@@ -29,6 +29,8 @@ pub(crate) struct Health {
     pub(crate) stale_member_count: usize,
     /// Whether a join was rejected recently, for example because the application's topology changed.
     pub(crate) has_rejected_join: bool,
+    /// Whether the assignor has further steps to take.
+    pub(crate) has_pending_moves: bool,
     reports: Vec<Report>,
 }
 
@@ -143,6 +145,7 @@ pub(in crate::state::coordinator) fn health(
         not_ready,
         has_rejected_join: rejected.is_some_and(|rejected| env.now < rejected.at.plus_ms(RECENT_REJECTION_MS)),
         stale_member_count: group.members.values().filter(|member| member.topology_epoch < topology.epoch).count(),
+        has_pending_moves: soft.is_some_and(|soft| soft.steps.has_pending_moves()),
         reports: reports.collect(),
     }
 }
