@@ -347,9 +347,12 @@ impl Engine {
         if let coordinator::Input::StreamsGroupHeartbeat(context) = &input
             && self.has_logs
         {
-            let log_range_of = |partition| shares::offsets_of(&self.partitions.hard, partition);
+            let offsets_of = |partition| {
+                let log = shares::offsets_of(&self.partitions.hard, partition);
+                (log.start..self.partitions.hard.end_of_records(partition).0, log.end)
+            };
             let MachineState { hard, soft } = &mut self.coordinator;
-            hard.read_changelog_ends(soft, &self.env, &context.request, log_range_of);
+            hard.read_changelog_ends(soft, &self.env, &context.request, offsets_of);
         }
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);

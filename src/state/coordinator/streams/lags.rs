@@ -15,12 +15,14 @@ use crate::types::{MetadataImage, TopicPartition};
 impl Coordinator {
     /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. A runtime that has the logs calls
     /// this before it passes the heartbeat on. It needs no soft state, so it covers the first heartbeat after a restart.
+    ///
+    /// `offsets_of` returns the range of a partition's records, and its log end offset.
     pub(crate) fn read_changelog_ends(
         &self,
         soft: &mut Soft,
         env: &Env,
         request: &StreamsGroupHeartbeatRequest,
-        log_range_of: impl Fn(TopicPartition) -> Range<i64>,
+        offsets_of: impl Fn(TopicPartition) -> (Range<i64>, i64),
     ) {
         let group_id = &*request.group_id;
         let soft_group = soft.streams.get(group_id);
@@ -42,7 +44,7 @@ impl Coordinator {
         };
 
         let ends = replicas.filter_map(|(id, partition)| {
-            let ends = changelog_ends(topology.subtopologies.as_ref()?.get(id)?, partition, &env.image, &log_range_of)?;
+            let ends = changelog_ends(topology.subtopologies.as_ref()?.get(id)?, partition, &env.image, &offsets_of)?;
             Some(((SubtopologyId::clone(id), partition), ends))
         });
         let soft_group = soft.streams.entry(group_id.clone()).or_default();
@@ -54,13 +56,14 @@ fn changelog_ends(
     subtopology: &ConfiguredSubtopology,
     partition: i32,
     image: &MetadataImage,
-    log_range_of: impl Fn(TopicPartition) -> Range<i64>,
+    offsets_of: impl Fn(TopicPartition) -> (Range<i64>, i64),
 ) -> Option<ChangelogEnds> {
     let mut sum = ChangelogEnds::default();
     for name in subtopology.changelog_topics.keys() {
         // A replica follows a source topic only up to the committed offset.
         let topic = image.topic(name).filter(|_| !subtopology.source_topics.contains(name))?;
-        sum.add(&log_range_of(TopicPartition { topic_id: topic.id, partition }));
+        let (records, log_end) = offsets_of(TopicPartition { topic_id: topic.id, partition });
+        sum.add(&records, log_end);
     }
     Some(sum)
 }

@@ -11,6 +11,8 @@ use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampM
 
 /// How many partitions of a transaction get a marker although its producer has never written to them.
 const UNUSED_PARTITIONS_MAX: usize = 1_000;
+/// Bounds the work of [`PartitionStates::end_of_records`], which runs for each standby task in a heartbeat.
+const END_SEARCH_STEPS_MAX: usize = 100;
 
 /// A commit or abort marker, written to each partition of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +56,23 @@ impl PartitionStates {
         let state = self.partition_state(partition);
         let first_open = self.first_unstable_offset(partition, None);
         first_open.map_or(state.log_end_offset, |offset| offset.max(state.log_start_offset))
+    }
+
+    /// Returns the log end offset without the aborted transactions and the commit marker at the end of the log. This is an
+    /// estimate for a partition with one producer at a time, such as a changelog.
+    pub(crate) fn end_of_records(&self, partition: TopicPartition) -> Offset {
+        let mut end = self.partition_state(partition).log_end_offset;
+        for _ in 0..END_SEARCH_STEPS_MAX {
+            let Some(aborted) = self.aborted.get(&(partition, Offset(end.0 - 1))) else { break };
+            end = aborted.first_offset;
+        }
+        let producers = self.producers.range((partition, ProducerId(0))..=(partition, ProducerId(i64::MAX)));
+        let has_markers = producers
+            .rev()
+            .take(END_SEARCH_STEPS_MAX)
+            .any(|((_, id), producer)| producer.describe(*id).has_completed_txn);
+        let ends_with_marker = has_markers && end.0 > 0 && self.first_unstable_offset(partition, None).is_none();
+        Offset(end.0 - i64::from(ends_with_marker))
     }
 
     /// The first offset of the partition's earliest open transaction, ignoring the `excluded` producer's transaction.

@@ -82,6 +82,23 @@ fn open_transaction_holds_back_the_lso_and_its_marker_takes_an_offset() {
 }
 
 #[test]
+fn records_end_before_trailing_markers_and_aborted_transactions() {
+    let mut fixture = Fixture::new();
+    // Each transaction has three records. The ends are those before and after its marker.
+    let transactions = [(false, [3, 0]), (true, [7, 7]), (false, [11, 7]), (false, [15, 7]), (true, [19, 19])];
+    for (epoch, (is_commit, ends)) in (0..).zip(transactions) {
+        fixture.write(txn_batch(7, epoch, 0, 3)).unwrap();
+        let while_open = fixture.states.end_of_records(P0).0;
+        fixture.end_txn(marker(7, epoch + 1, is_commit));
+        assert_eq!([while_open, fixture.states.end_of_records(P0).0], ends);
+    }
+
+    let mut fixture = Fixture::new();
+    fixture.write(plain(2)).unwrap();
+    assert_eq!(fixture.states.end_of_records(P0), Offset(2));
+}
+
+#[test]
 fn aborted_transaction_is_kept_until_the_log_start_offset_passes_its_marker() {
     let mut fixture = Fixture::new();
     fixture.write(txn_batch(7, 0, 0, 2)).unwrap();

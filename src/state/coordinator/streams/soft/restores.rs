@@ -31,7 +31,7 @@ type Task = (SubtopologyId, i32);
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::state::coordinator::streams) struct ChangelogEnds {
     all: i64,
-    /// Without the changelogs that retention has emptied. A new replica stays at offset 0 of those.
+    /// The offset of a complete replica. It stops after the last committed record, or at 0 in a changelog without any.
     with_records: i64,
 }
 
@@ -97,7 +97,7 @@ impl Restores {
             let task = (SubtopologyId::clone(id), partition);
             let offset = seen.offsets.get(&task).copied().filter(|offset| is_known_offset(*offset)).unwrap_or(0);
             let reported = seen.reported_lag(&task);
-            let Some(lag) = reported.max(seen.measured_lag(&task)) else {
+            let Some(lag) = seen.measured_lag(&task).or(reported) else {
                 let counted_before = self.unknown_lags.contains_key(&task) && self.caught_up.contains(id, partition);
                 if seen.assigned.role_of(id, partition).is_some() && (counted_before || !is_paused) {
                     let unknown = UnknownLag::next(self.unknown_lags.get(&task), offset, now);
@@ -160,11 +160,11 @@ impl Restores {
 }
 
 impl ChangelogEnds {
-    /// Adds a changelog with these offsets.
-    pub(in crate::state::coordinator::streams) fn add(&mut self, offsets: &Range<i64>) {
-        self.all = self.all.saturating_add(offsets.end);
-        if !offsets.is_empty() {
-            self.with_records = self.with_records.saturating_add(offsets.end);
+    /// Adds a changelog whose committed records are within `records`.
+    pub(in crate::state::coordinator::streams) fn add(&mut self, records: &Range<i64>, log_end: i64) {
+        self.all = self.all.saturating_add(log_end);
+        if !records.is_empty() {
+            self.with_records = self.with_records.saturating_add(records.end);
         }
     }
 }
@@ -177,8 +177,9 @@ impl Observation<'_> {
     /// Returns the lag behind the broker's logs of a task that the member follows. An offset beyond their end is not
     /// from these logs.
     fn measured_lag(&self, task: &Task) -> Option<i64> {
-        let offset = *self.offsets.get(task).filter(|_| self.end_offsets.contains_key(task))?;
-        lag(offset, self.changelog_ends.get(task).filter(|ends| offset <= ends.all)?.with_records)
+        let (offset, end_offset) = (*self.offsets.get(task)?, *self.end_offsets.get(task)?);
+        let highest = if is_known_offset(end_offset) { offset.max(end_offset) } else { offset };
+        lag(offset, self.changelog_ends.get(task).filter(|ends| highest <= ends.all)?.with_records)
     }
 }
 

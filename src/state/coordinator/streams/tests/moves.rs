@@ -3,11 +3,12 @@
 use super::Script;
 use crate::protocol::Response;
 use crate::protocol::messages::StreamsGroupHeartbeatResponse;
-use crate::state::coordinator::Input;
 use crate::state::coordinator::harness::config;
+use crate::state::coordinator::streams::assignor::Assignors;
 use crate::state::coordinator::streams::config::group_config;
 use crate::state::coordinator::streams::moves::{self, ExplainedMoves, Lag};
 use crate::state::coordinator::streams::tasks::Role;
+use crate::state::coordinator::{Effect, Input};
 use crate::types::ErrorCode;
 
 /// Starts a group in which A runs all tasks and B has just joined. The group epoch is 3.
@@ -261,7 +262,9 @@ fn standby_stops_counting_as_caught_up_when_the_changelog_outgrows_its_report() 
     for (log_end_offset, report, progress) in steps {
         let (_, request) = script.request("B", 3, report);
         let harness = &mut script.harness;
-        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| 0..log_end_offset);
+        harness
+            .coordinator
+            .read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (0..log_end_offset, log_end_offset));
         heartbeat(&mut script, "B", report);
         assert_eq!(script.harness.soft.streams["g"].members["B"].progress(&task), progress);
     }
@@ -275,7 +278,9 @@ fn first_report_after_a_restart_is_compared_with_the_changelog() {
     for (log_end_offset, task_count) in [(500, 0), (5, 1)] {
         let (_, request) = script.request("B", 3, &report);
         let harness = &mut script.harness;
-        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| 0..log_end_offset);
+        harness
+            .coordinator
+            .read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (0..log_end_offset, log_end_offset));
         heartbeat(&mut script, "B", &report);
         assert_eq!(active_count(&script, "B"), task_count);
     }
@@ -288,8 +293,38 @@ fn warmup_does_not_wait_for_records_that_retention_has_deleted() {
     for (log_start_offset, task_count) in [(499, 0), (500, 1)] {
         let (_, request) = script.request("B", 3, &report);
         let harness = &mut script.harness;
-        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| log_start_offset..500);
+        harness
+            .coordinator
+            .read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (log_start_offset..500, 500));
         heartbeat(&mut script, "B", &report);
         assert_eq!(active_count(&script, "B"), task_count);
+    }
+}
+
+#[test]
+fn warmup_does_not_wait_for_aborted_records_even_if_the_member_counts_them() {
+    let mut script = start(2, &[]);
+    for (offset, task_count) in [(80, 0), (100, 1)] {
+        let report = [&format!("offsets=0:1:{offset}"), "ends=0:1:500"];
+        let (_, request) = script.request("B", 3, &report);
+        let harness = &mut script.harness;
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (0..100, 500));
+        heartbeat(&mut script, "B", &report);
+        assert_eq!(active_count(&script, "B"), task_count);
+    }
+}
+
+#[test]
+fn built_in_assignors_stay_within_their_estimated_memory() {
+    for standby_count in [0, 2] {
+        let mut script = start(2_400, &[&format!("streams.num.standby.replicas={standby_count}")]);
+        let (version, request) = script.request("C", 0, &["pC", "offsets=", "ends="]);
+        script.harness.call(version, request, Input::StreamsGroupHeartbeat);
+        let Some(Effect::ComputeAssignment(task)) = script.harness.effects.pop() else { panic!() };
+        for name in ["sticky", "highly_available"] {
+            let compute = || drop(Assignors::default().plan(name, &task.input.clone().into_spec()).unwrap());
+            let peak_bytes = usize::try_from(allocation_counter::measure(compute).bytes_max).unwrap();
+            assert!(peak_bytes < task.input.memory_bytes(), "{name}, {standby_count} standbys: {peak_bytes}");
+        }
     }
 }
