@@ -13,6 +13,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper::protocol::messages::streams_group_heartbeat_request::TopicInfo;
 use streamkeeper::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use streamkeeper::protocol::messages::{
     ConsumerGroupHeartbeatRequest, JoinGroupRequest, MetadataRequest, OffsetCommitRequest, ShareGroupHeartbeatRequest,
@@ -263,4 +264,25 @@ async fn caught_up_skips_faust_and_quix_changelogs_but_not_similarly_named_topic
         let path = format!("/groups/{group}/wait?for=caught-up&timeout_ms=10");
         assert_eq!(http::json(server.http(), "GET", &path, "").0, status, "{group}");
     }
+}
+
+#[tokio::test]
+async fn group_list_names_the_pending_moves_of_a_stable_group() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=in:2").argument("--topic=log:2");
+    let server = launcher.set("group.streams.assignor", "highly_available").start();
+    let mut members = Vec::new();
+    for name in ["old", "new"] {
+        let mut join = Member::join_request("app", name, "in");
+        let subtopology = join.topology.as_mut().and_then(|topology| topology.subtopologies.first_mut());
+        subtopology.expect("a subtopology").state_changelog_topics = vec![message!(TopicInfo { name: "log".into() })];
+        (join.task_offsets, join.task_end_offsets) = (Some(Vec::new()), Some(Vec::new()));
+        members.push(Member::new(server.bootstrap(), 1, join).await);
+    }
+    for _ in 0..3 {
+        for member in &mut members {
+            assert_eq!(member.heartbeat().await.error_code, 0);
+        }
+    }
+    http::get_until(server.http(), "/api/groups", r#""state":"Stable","why":"Task moves are pending""#).await;
 }
