@@ -1,4 +1,4 @@
-//! Matches names against a regex with a limit on the total work, because all writes wait meanwhile.
+//! Matches names against a regex and counts the work, because all writes wait meanwhile.
 //!
 //! A lazy DFA needs a few nanoseconds for a byte whose transition is cached. Computing a transition takes time in
 //! proportion to the size of the states, and a regex with many wildcards can need a new one for nearly every byte.
@@ -11,10 +11,8 @@ use regex_automata::util::{start, syntax};
 
 use super::RegexError;
 
-/// The limit on the summed state sizes of all computed transitions. Reaching it takes a few tenths of a second.
-const WORK_BYTES_MAX: usize = 16 << 20;
-
 /// A compiled regex, and the work that it has done.
+#[derive(Debug)]
 pub(crate) struct Matcher {
     dfa: DFA,
     cache: Cache,
@@ -35,22 +33,27 @@ impl Matcher {
         Ok(Self { cache: dfa.create_cache(), dfa, state_bytes: 0, work_bytes: 0 })
     }
 
-    /// Whether the whole name matches. Fails once this and all earlier calls have done too much work.
-    pub(crate) fn is_match(&mut self, name: &str) -> Result<bool, RegexError> {
+    /// The summed state sizes of all transitions computed so far. One MiB takes about 50 ms.
+    pub(crate) fn work_bytes(&self) -> usize {
+        self.work_bytes
+    }
+
+    /// Whether the whole name matches.
+    pub(crate) fn is_match(&mut self, name: &str) -> bool {
         let anchored = start::Config::new().anchored(Anchored::Yes);
         let mut state = self.dfa.start_state(&mut self.cache, &anchored).expect("the DFA never gives up");
         for byte in name.bytes() {
             // A match needs the end of the name, so the dead state is the only tagged one here.
             if state.is_dead() {
-                return Ok(false);
+                return false;
             }
             let cached = self.dfa.next_state_untagged(&self.cache, state, byte);
-            state = if cached.is_unknown() { self.compute_transition(state, byte)? } else { cached };
+            state = if cached.is_unknown() { self.compute_transition(state, byte) } else { cached };
         }
-        Ok(self.dfa.next_eoi_state(&mut self.cache, state).expect("the DFA never gives up").is_match())
+        self.dfa.next_eoi_state(&mut self.cache, state).expect("the DFA never gives up").is_match()
     }
 
-    fn compute_transition(&mut self, state: LazyStateID, byte: u8) -> Result<LazyStateID, RegexError> {
+    fn compute_transition(&mut self, state: LazyStateID, byte: u8) -> LazyStateID {
         let table_row_bytes = size_of::<LazyStateID>() << self.dfa.byte_classes().stride2();
         let bytes_before = self.cache.memory_usage();
         let next = self.dfa.next_state(&mut self.cache, state, byte).expect("the DFA never gives up");
@@ -58,6 +61,6 @@ impl Matcher {
             self.state_bytes = added_bytes;
         }
         self.work_bytes += self.state_bytes;
-        if self.work_bytes > WORK_BYTES_MAX { Err(RegexError::TooSlow) } else { Ok(next) }
+        next
     }
 }

@@ -54,8 +54,6 @@ pub(crate) enum RegexError {
     TooLong,
     #[error("it is too complex")]
     TooComplex,
-    #[error("it takes too long to match against all names; use fewer wildcards")]
-    TooSlow,
 }
 
 /// Compiles an RE2 pattern to a matcher that accepts only a whole subject.

@@ -8,10 +8,10 @@ fn check(pattern: &str, matched: &str, others: &str) {
     for subject in [Subject::TopicName, Subject::AnyText] {
         let mut regex = compile(pattern, subject).unwrap_or_else(|error| panic!("{pattern:.80}: {error}"));
         for name in matched.split_whitespace() {
-            assert!(regex.is_match(name).unwrap(), "{pattern} must match {name}");
+            assert!(regex.is_match(name), "{pattern} must match {name}");
         }
         for name in others.split_whitespace() {
-            assert!(!regex.is_match(name).unwrap(), "{pattern} must not match {name}");
+            assert!(!regex.is_match(name), "{pattern} must not match {name}");
         }
     }
 }
@@ -62,8 +62,8 @@ fn flags_last_until_the_end_of_their_group() {
 #[test]
 fn only_other_text_than_topic_names_has_unicode() {
     let mut regex = compile(r"(?i)\pL.É\W", Subject::AnyText).unwrap();
-    assert!(regex.is_match("üßéé").unwrap());
-    assert!(!regex.is_match("üßée").unwrap());
+    assert!(regex.is_match("üßéé"));
+    assert!(!regex.is_match("üßée"));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn large_counts_are_exact_up_to_the_longest_topic_name() {
     for (pattern, lengths) in cases {
         let mut regex = compile(pattern, Subject::TopicName).unwrap();
         for length in [1, 2, 3, 4, 5, 64, 65, 247, 248, 249] {
-            assert_eq!(regex.is_match(&"a".repeat(length)).unwrap(), lengths.contains(&length), "{pattern} {length}");
+            assert_eq!(regex.is_match(&"a".repeat(length)), lengths.contains(&length), "{pattern} {length}");
         }
     }
 }
@@ -126,18 +126,4 @@ fn expensive_patterns_are_rejected() {
         assert_eq!(compile(&pattern, Subject::AnyText).err(), Some(RegexError::TooComplex));
     }
     assert_eq!(compile(&"a".repeat(32_768), Subject::TopicName).err(), Some(RegexError::TooLong));
-}
-
-#[test]
-fn work_over_all_names_is_limited() {
-    let hex = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let names: Vec<String> = (1..=5_000).map(|number| format!("tenant-{}.orders", hex(number))).collect();
-    let count_matches = |alternatives: &[String]| {
-        let mut regex = compile(&alternatives.join("|"), Subject::TopicName).unwrap();
-        names.iter().map(|name| regex.is_match(name).map(usize::from)).sum::<Result<usize, _>>()
-    };
-    let wildcards: Vec<String> = (1..=800).map(|number| format!(".*{:.8}.*orders.*", hex(number))).collect();
-    assert_eq!(count_matches(&names[..1_000]), Ok(1_000));
-    assert_eq!(count_matches(&wildcards[..50]), Ok(50));
-    assert_eq!(count_matches(&wildcards), Err(RegexError::TooSlow));
 }

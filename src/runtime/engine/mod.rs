@@ -442,6 +442,9 @@ impl Engine {
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
+                coordinator::Effect::ContinueRegexScan => {
+                    step.later.push(Input::Coordinator(coordinator::Input::RegexScan));
+                }
                 coordinator::Effect::ContinueTopicsDeleted { topics, after } => {
                     step.later.push(Input::Coordinator(coordinator::Input::TopicsDeleted { topics, after }));
                 }

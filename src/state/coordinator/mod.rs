@@ -144,6 +144,7 @@ pub(crate) struct Soft {
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     held_joins: streams::held_joins::HeldJoins,
     consumers: BTreeMap<GroupId, consumer::SoftGroup>,
+    slow_regexes: consumer::SlowRegexes,
     shares: BTreeMap<GroupId, share::SoftGroup>,
     expiry_cursor: Option<offsets::expiry::Cursor>,
     drained_groups: offsets::DrainedGroups,
@@ -287,6 +288,8 @@ pub(crate) enum Input {
         /// The tasks of every member, or an error message.
         outcome: Result<Plan, String>,
     },
+    /// One step of matching the slow subscription regexes.
+    RegexScan,
     /// Topics were deleted. Their committed offsets are removed, a bounded number per input.
     TopicsDeleted {
         /// The deleted topics whose offsets remain to be removed.
@@ -343,6 +346,8 @@ pub(crate) enum Effect {
     InitializeShareState { group: GroupId, starts: Vec<(TopicPartition, i64)> },
     /// Deletes a group's share partitions for a topic, in the same journal entry as this decision.
     DeleteShareState { group: GroupId, topic: TopicId },
+    /// Requests an [`Input::RegexScan`] in the next commit batch.
+    ContinueRegexScan,
     /// Continues [`Input::TopicsDeleted`] in the next commit batch.
     ContinueTopicsDeleted {
         /// The deleted topics whose offsets remain to be removed.
@@ -426,6 +431,7 @@ impl StateMachine for Coordinator {
             | Input::ListGroups(_)
             | Input::DeleteGroups(_)
             | Input::OffsetFetch(_)
+            | Input::RegexScan
             | Input::TopicsDeleted { .. } => None,
         }
     }
@@ -577,6 +583,9 @@ impl Coordinator {
             }
             Input::OffsetFetch(context) => offsets::fetch::decide(self, env, &context),
             Input::OffsetDelete(context) => offsets::delete::decide(self, soft, env, &context),
+            Input::RegexScan => {
+                Decision { effects: soft.slow_regexes.step(env).into_iter().collect(), ..Decision::empty() }
+            }
             Input::TopicsDeleted { topics, after } => offsets::topic_deletion::decide(self, env, topics, after),
         }
     }

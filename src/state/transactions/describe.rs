@@ -10,7 +10,7 @@ use crate::protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
     list_transactions_response,
 };
-use crate::protocol::re2::{self, RegexError, Subject};
+use crate::protocol::re2::{self, Matcher, Subject};
 use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, MetadataImage, TransactionalId};
@@ -98,23 +98,25 @@ impl TransactionCoordinator {
 
     pub(super) fn list(&self, env: &Env, context: &RequestContext<ListTransactionsRequest>) -> Decision<Self> {
         let request = &context.request;
-        let Ok(matching) = self.matching(request.transactional_id_pattern.as_deref()) else {
-            let response =
-                message!(ListTransactionsResponse { error_code: ErrorCode::InvalidRegularExpression.code() });
-            return Decision::respond(context, response, self.lsn);
+        let mut pattern = match compile_pattern(request.transactional_id_pattern.as_deref()) {
+            Ok(pattern) => pattern,
+            Err(error) => {
+                let response = message!(ListTransactionsResponse { error_code: error.code() });
+                return Decision::respond(context, response, self.lsn);
+            }
         };
 
         let producer_ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
         let states: BTreeSet<&str> = request.state_filters.iter().map(|state| &**state).collect();
-        let is_listed = |(_, txn): &(&TransactionalId, &TransactionalIdValue)| {
+        let is_listed = |(id, txn): &(&TransactionalId, &TransactionalIdValue)| {
             let elapsed_ms = env.wall().0.saturating_sub(txn.started.0);
             let has_producer = producer_ids.is_empty() || producer_ids.contains(&txn.producer.id.0);
             let has_state = states.is_empty() || states.contains(txn.state.name());
             let is_old_enough = request.duration_filter < 0 || elapsed_ms > request.duration_filter;
-            has_producer && has_state && is_old_enough
+            has_producer && has_state && is_old_enough && pattern.as_mut().is_none_or(|pattern| pattern.is_match(id))
         };
 
-        let listed = matching.into_iter().filter(is_listed).map(|(id, txn)| {
+        let listed = self.transactions.iter().filter(is_listed).map(|(id, txn)| {
             message!(list_transactions_response::TransactionState {
                 transactional_id: StrBytes::from(&**id),
                 producer_id: txn.producer.id.0,
@@ -134,19 +136,11 @@ impl TransactionCoordinator {
         });
         Decision::respond(context, response, self.lsn)
     }
+}
 
-    /// The transactional ids that match `pattern` as a whole. As observed on Kafka, an empty pattern means no filter.
-    fn matching(&self, pattern: Option<&str>) -> Result<Vec<(&TransactionalId, &TransactionalIdValue)>, RegexError> {
-        let Some(pattern) = pattern.filter(|pattern| !pattern.is_empty()) else {
-            return Ok(self.transactions.iter().collect());
-        };
-        let mut regex = re2::compile(pattern, Subject::AnyText)?;
-        let mut matching = Vec::new();
-        for (id, txn) in &self.transactions {
-            if regex.is_match(id)? {
-                matching.push((id, txn));
-            }
-        }
-        Ok(matching)
-    }
+/// Compiles a regex that must match the whole transactional id. As observed on Kafka, an empty pattern means no filter.
+fn compile_pattern(pattern: Option<&str>) -> Result<Option<Matcher>, ErrorCode> {
+    let Some(pattern) = pattern.filter(|pattern| !pattern.is_empty()) else { return Ok(None) };
+    let regex = re2::compile(pattern, Subject::AnyText).map_err(|_| ErrorCode::InvalidRegularExpression)?;
+    Ok(Some(regex))
 }

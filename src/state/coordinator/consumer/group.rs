@@ -108,8 +108,9 @@ impl ConsumerGroup {
 
     /// Whether any member subscribes to the topic, by name or by regex.
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
+        // A slow regex has no result at first. Its offsets must not expire meanwhile.
         let is_matched = |pattern: &Arc<str>| {
-            self.resolved_regexes.get(pattern).is_some_and(|resolved| resolved.topics.contains(topic))
+            self.resolved_regexes.get(pattern).is_none_or(|resolved| resolved.topics.contains(topic))
         };
         self.name_subscribers.contains_key(topic) || self.regex_subscribers.keys().any(is_matched)
     }

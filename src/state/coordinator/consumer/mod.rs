@@ -24,6 +24,7 @@ mod offset_rules;
 mod reconcile;
 pub(crate) mod records;
 mod replay;
+mod slow_regexes;
 mod soft;
 mod subscription;
 mod subscription_regex;
@@ -34,6 +35,7 @@ pub(super) mod timers;
 mod tests;
 
 pub(crate) use group::{ConsumerGroup, ConsumerGroupState};
+pub(crate) use slow_regexes::SlowRegexes;
 pub(crate) use soft::SoftGroup;
 
 use super::members::partitions::{PartitionEpochs, PartitionSet};

@@ -1,7 +1,7 @@
 //! Resolves subscription regexes to topics. A regex uses RE2 syntax and must match the whole topic name.
 //!
-//! Kafka resolves regexes on another thread while the member waits for its topics. Here a regex is resolved
-//! synchronously, with limited work, in the heartbeat that introduces it. After topics or ACLs change, the next heartbeat
+//! Kafka resolves regexes on another thread while the member waits for its topics. Here a regex is resolved in the
+//! heartbeat that introduces it, unless it is [slow](super::slow_regexes). After topics or ACLs change, the next heartbeat
 //! from a member that uses the regex resolves it again. As in Kafka, only topics that this member is authorized to
 //! describe are matched.
 
@@ -10,18 +10,23 @@ use std::sync::Arc;
 
 use super::ConsumerGroup;
 use super::records::ConsumerGroupRegularExpressionValue;
+use super::slow_regexes::{Scan, SlowRegexes};
 use super::soft::{RegexVersions, SoftGroup};
-use crate::protocol::re2::{self, Matcher, RegexError, Subject};
+use crate::protocol::re2::RegexError;
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::GroupError;
-use crate::types::{Authorizer, ErrorCode, MetadataImage, TopicName};
+use crate::types::{Authorizer, ErrorCode, TopicName};
+
+/// The matching that a heartbeat does itself, which takes about 10 ms.
+const HEARTBEAT_WORK_BYTES: usize = 256 * 1024;
 
 /// The result of matching a subscription regex against the current topics.
 #[derive(Debug)]
 pub(super) struct ResolvedRegex {
     pub(super) pattern: Arc<str>,
-    pub(super) versions: RegexVersions,
+    /// `None` for a slow regex that needs a scan of the current topics.
+    pub(super) versions: Option<RegexVersions>,
     /// The new record value, if the matching topics differ from the stored ones.
     pub(super) next: Option<ConsumerGroupRegularExpressionValue>,
 }
@@ -31,6 +36,7 @@ pub(super) struct ResolvedRegex {
 pub(super) fn resolve_if_stale(
     group: &ConsumerGroup,
     soft: Option<&SoftGroup>,
+    slow_regexes: &SlowRegexes,
     env: &Env,
     authorizer: &Authorizer,
     pattern: &str,
@@ -46,12 +52,24 @@ pub(super) fn resolve_if_stale(
         return Ok(None);
     }
 
-    let topics = match re2::compile(pattern, Subject::TopicName) {
-        Ok(regex) => matching_topics(regex, &env.image, authorizer).map_err(|reason| invalid_regex(pattern, reason))?,
-        // The regex is already in use and was valid when it was stored, so keep the stored result.
-        Err(_) if stored.is_some() => return Ok(None),
-        Err(reason) => return Err(invalid_regex(pattern, reason)),
+    let mut scan;
+    let matches = if slow_regexes.contains(pattern) {
+        slow_regexes.latest(pattern)
+    } else {
+        scan = match Scan::new(pattern, &env.image) {
+            Ok(scan) => scan,
+            // The regex is already in use and was valid when it was stored, so keep the stored result.
+            Err(_) if stored.is_some() => return Ok(None),
+            Err(reason) => return Err(invalid_regex(pattern, reason)),
+        };
+        scan.advance(&env.image, HEARTBEAT_WORK_BYTES).then_some(&scan.matches)
     };
+    let Some(matches) = matches else {
+        return Ok(Some(ResolvedRegex { pattern: pattern.into(), versions: None, next: None }));
+    };
+    // An outdated result is used too, because topics may change more often than a scan takes.
+    let is_visible = |name: &&TopicName| env.image.topic(name).is_some() && authorizer.can_describe_topic(name);
+    let topics: BTreeSet<TopicName> = matches.topics.iter().filter(is_visible).cloned().collect();
 
     let topics_changed = stored.is_none_or(|stored| stored.topics != topics);
     let next = topics_changed.then(|| ConsumerGroupRegularExpressionValue {
@@ -59,21 +77,8 @@ pub(super) fn resolve_if_stale(
         version: i64::try_from(env.image.lsn.0).unwrap_or(i64::MAX),
         timestamp: env.wall(),
     });
+    let versions = (matches.topics_version == versions.topics_version).then_some(versions);
     Ok(Some(ResolvedRegex { pattern: pattern.into(), versions, next }))
-}
-
-fn matching_topics(
-    mut regex: Matcher,
-    image: &MetadataImage,
-    authorizer: &Authorizer,
-) -> Result<BTreeSet<TopicName>, RegexError> {
-    let mut topics = BTreeSet::new();
-    for name in image.topics.keys() {
-        if regex.is_match(name)? && authorizer.can_describe_topic(name) {
-            topics.insert(name.clone());
-        }
-    }
-    Ok(topics)
 }
 
 fn invalid_regex(pattern: &str, reason: RegexError) -> GroupError {

@@ -123,7 +123,7 @@ impl Trigger {
             | any_of! { Input:
                 JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat AlterShareGroupOffsets
                 DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate OffsetCommit TxnOffsetCommit OffsetFetch
-                OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated TopicsDeleted
+                OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated RegexScan TopicsDeleted
             } => None,
         }
     }

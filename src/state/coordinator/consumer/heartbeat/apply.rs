@@ -24,7 +24,11 @@ pub(super) fn update_soft_state(
     let group = soft.consumers.get_mut(group_id).expect("the group's soft state exists or has just been added");
     group.topics_version = Some(env.image.topics_version);
     if let Some(resolved) = &plan.resolved_regex {
-        group.regex_versions.insert(resolved.pattern.clone(), resolved.versions);
+        if let Some(versions) = resolved.versions {
+            group.regex_versions.insert(resolved.pattern.clone(), versions);
+        } else {
+            soft.slow_regexes.request(env, &resolved.pattern);
+        }
     }
     if let Some(pattern) = &plan.unused_regex {
         group.regex_versions.remove(pattern);

@@ -14,7 +14,7 @@ mod response;
 
 use super::member::MemberRequest;
 use super::soft::SoftGroup;
-use super::{ConsumerGroup, leave};
+use super::{ConsumerGroup, SlowRegexes, leave};
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
@@ -32,6 +32,7 @@ struct HeartbeatView<'a, 's> {
     group: &'a ConsumerGroup,
     is_new_group: bool,
     soft: Option<&'s SoftGroup>,
+    slow_regexes: &'s SlowRegexes,
 }
 
 /// Handles a join, a regular heartbeat or a leave. A `group_lookup` of `Ok(None)` means that the heartbeat may create
@@ -82,7 +83,8 @@ fn handle(
         request.member_id = new_member_id(env);
     }
     let (response, records) = update_member(coordinator, soft, env, group_id, existing_group, &request)?;
-    Ok((response, Decision { records, ..Decision::empty() }))
+    let effects = soft.slow_regexes.schedule_step().into_iter().collect();
+    Ok((response, Decision { records, effects, ..Decision::empty() }))
 }
 
 /// Applies a join or a regular heartbeat and reconciles the member as far as currently possible. Classic `JoinGroup`
@@ -103,6 +105,7 @@ pub(super) fn update_member(
         is_new_group: existing_group.is_none(),
         // Ignore soft state left over from an earlier group with the same id.
         soft: if existing_group.is_some() { soft.consumers.get(&group_id) } else { None },
+        slow_regexes: &soft.slow_regexes,
         group_id,
     };
     let plan = plan::build(&view, request)?;

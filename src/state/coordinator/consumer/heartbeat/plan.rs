@@ -71,9 +71,14 @@ pub(super) fn build<'a>(
     let next_metadata = member::updated_metadata(&member.metadata, request);
     let pattern = next_metadata.as_ref().unwrap_or(&member.metadata).subscribed_topic_regex.as_deref();
     let resolved_regex = match pattern {
-        Some(pattern) => {
-            subscription_regex::resolve_if_stale(view.group, view.soft, view.env, &request.authorizer, pattern)?
-        }
+        Some(pattern) => subscription_regex::resolve_if_stale(
+            view.group,
+            view.soft,
+            view.slow_regexes,
+            view.env,
+            &request.authorizer,
+            pattern,
+        )?,
         None => None,
     };
     let mut plan = HeartbeatPlan {

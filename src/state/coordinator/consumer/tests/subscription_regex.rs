@@ -2,7 +2,8 @@
 
 use expect_test::expect;
 
-use super::script::check;
+use super::script::{Script, check, run};
+use crate::state::coordinator::{Effect, Input};
 
 #[test]
 fn regex_matches_whole_names_and_is_resolved_again_when_topics_change() {
@@ -82,4 +83,67 @@ fn invalid_regex_is_rejected_without_changing_state() {
             H A 2 => 2 -
         "]],
     );
+}
+
+fn hex(number: u64) -> String {
+    format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
+}
+
+/// Creates the topics 101 to 300. Returns a slow regex that matches those up to 200.
+fn with_slow_regex() -> (Script, String) {
+    let topics: Vec<_> = (101..=300).map(|number| format!("topic {}.in 1", hex(number))).collect();
+    let alternatives: Vec<_> = (1..=200).map(|number| format!(".*{:.8}.*in", hex(number))).collect();
+    (run(&topics.join("\n")), alternatives.join("|"))
+}
+
+/// Takes all steps, and returns their number.
+fn scan(script: &mut Script) -> usize {
+    let mut step_count = 0;
+    while !script.harness.effects.is_empty() {
+        assert_eq!(std::mem::take(&mut script.harness.effects), [Effect::ContinueRegexScan]);
+        script.harness.input(Input::RegexScan);
+        step_count += 1;
+    }
+    step_count
+}
+
+/// Rejoins with the regex, and returns the number of its stored topics.
+fn join(script: &mut Script, member: &str, pattern: &str) -> Option<usize> {
+    script.command(&format!("J {member} regex={pattern}"));
+    script.harness.check();
+    script.group().resolved_regexes.get(pattern).map(|resolved| resolved.topics.len())
+}
+
+#[test]
+fn slow_regex_is_matched_in_steps_and_keeps_its_topics_meanwhile() {
+    let (mut script, pattern) = with_slow_regex();
+    assert_eq!(["A", "B"].map(|member| join(&mut script, member, &pattern)), [None, None]);
+    assert!(scan(&mut script) > 10);
+    assert_eq!(join(&mut script, "A", &pattern), Some(100));
+    assert_eq!(script.group().target_of("A").unwrap().len(), 50);
+    assert_eq!(scan(&mut script), 0);
+
+    script.command(&format!("topic {}.in 1", hex(1)));
+    assert_eq!(join(&mut script, "A", &pattern), Some(100));
+    scan(&mut script);
+    script.command(&format!("topic {}.in 1", hex(2)));
+    assert_eq!(join(&mut script, "A", &pattern), Some(101), "an outdated result is better than none");
+
+    script.command("restart");
+    assert_eq!(join(&mut script, "A", &pattern), Some(101));
+    scan(&mut script);
+    assert_eq!(join(&mut script, "A", &pattern), Some(102));
+}
+
+#[test]
+fn evicted_slow_regex_is_requested_again_and_its_member_can_leave_before_the_result() {
+    let (mut script, pattern) = with_slow_regex();
+    script.harness.env.limits.soft_bytes = 1;
+    join(&mut script, "A", &pattern);
+    join(&mut script, "B", &format!("{pattern}|other"));
+    script.command("L B");
+    for expected in [None, Some(100)] {
+        scan(&mut script);
+        assert_eq!(join(&mut script, "A", &pattern), expected);
+    }
 }
