@@ -33,6 +33,8 @@ pub(in crate::state::coordinator::streams) struct ChangelogEnds {
     all: i64,
     /// The offset of a complete replica. It stops after the last committed record, or at 0 in a changelog without any.
     with_records: i64,
+    /// The aborted records and markers after the last committed record. A client may count them in its end offset.
+    trailing: i64,
 }
 
 /// What is known about a member after a heartbeat.
@@ -97,7 +99,10 @@ impl Restores {
             let task = (SubtopologyId::clone(id), partition);
             let offset = seen.offsets.get(&task).copied().filter(|offset| is_known_offset(*offset)).unwrap_or(0);
             let reported = seen.reported_lag(&task);
-            let Some(lag) = seen.measured_lag(&task).or(reported) else {
+            let is_proven = || self.caught_up.contains(id, partition) && !self.is_timed(&task);
+            let may_lag = || seen.changelog_ends.get(&task).is_some_and(|ends| is_too_high(ends.lag_max(offset)));
+            let is_conclusive = |lag: &i64| is_too_high(*lag) || reported.is_some() || is_proven() || !may_lag();
+            let Some(lag) = seen.measured_lag(&task).filter(is_conclusive).or(reported) else {
                 let counted_before = self.unknown_lags.contains_key(&task) && self.caught_up.contains(id, partition);
                 if seen.assigned.role_of(id, partition).is_some() && (counted_before || !is_paused) {
                     let unknown = UnknownLag::next(self.unknown_lags.get(&task), offset, now);
@@ -160,9 +165,19 @@ impl Restores {
 }
 
 impl ChangelogEnds {
+    /// The highest lag that a replica at `offset` can have. That sum may include an old offset in a changelog that
+    /// retention has emptied since, which hides lag in the others. A sum that fits exactly is taken to include none.
+    fn lag_max(&self, offset: i64) -> i64 {
+        if offset == self.with_records {
+            return 0;
+        }
+        (self.all - self.trailing - offset).min(self.with_records)
+    }
+
     /// Adds a changelog whose committed records are within `records`.
     pub(in crate::state::coordinator::streams) fn add(&mut self, records: &Range<i64>, log_end: i64) {
         self.all = self.all.saturating_add(log_end);
+        self.trailing = self.trailing.saturating_add(log_end - records.end);
         if !records.is_empty() {
             self.with_records = self.with_records.saturating_add(records.end);
         }
@@ -174,12 +189,13 @@ impl Observation<'_> {
         lag(*self.offsets.get(task)?, *self.end_offsets.get(task)?)
     }
 
-    /// Returns the lag behind the broker's logs of a task that the member follows. An offset beyond their end is not
-    /// from these logs.
+    /// Returns the lag behind the broker's logs of a task that the member follows, or the reported lag if that is higher.
+    /// An offset beyond their end is not from these logs.
     fn measured_lag(&self, task: &Task) -> Option<i64> {
-        let (offset, end_offset) = (*self.offsets.get(task)?, *self.end_offsets.get(task)?);
-        let highest = if is_known_offset(end_offset) { offset.max(end_offset) } else { offset };
-        lag(offset, self.changelog_ends.get(task).filter(|ends| highest <= ends.all)?.with_records)
+        let offset = *self.offsets.get(task).filter(|_| self.end_offsets.contains_key(task))?;
+        let ends = self.changelog_ends.get(task).filter(|ends| offset <= ends.all)?;
+        let reported = self.reported_lag(task).map(|lag| lag - ends.trailing);
+        lag(offset, ends.with_records).max(reported)
     }
 }
 

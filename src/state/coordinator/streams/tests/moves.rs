@@ -9,10 +9,14 @@ use crate::state::coordinator::streams::config::group_config;
 use crate::state::coordinator::streams::moves::{self, ExplainedMoves, Lag};
 use crate::state::coordinator::streams::tasks::Role;
 use crate::state::coordinator::{Effect, Input};
-use crate::types::ErrorCode;
+use crate::types::{ErrorCode, TopicPartition};
 
 /// Starts a group in which A runs all tasks and B has just joined. The group epoch is 3.
 fn start(task_count: i32, settings: &[&str]) -> Script {
+    start_with(&["log"], task_count, settings)
+}
+
+fn start_with(changelogs: &[&str], task_count: i32, settings: &[&str]) -> Script {
     let mut script = Script::with_config(config(&[
         ("group.streams.assignors", "highly_available,sticky,mine"),
         ("group.streams.initial.rebalance.delay.ms", "0"),
@@ -22,7 +26,10 @@ fn start(task_count: i32, settings: &[&str]) -> Script {
     for setting in settings {
         script.command(&format!("config {setting}"));
     }
-    run(&mut script, &format!("topology 0: source=in changelog=log; topic in {task_count}; topic log {task_count}"));
+    script.command(&format!("topology 0: source=in changelog={}", changelogs.join(",")));
+    for topic in ["in"].iter().chain(changelogs) {
+        script.command(&format!("topic {topic} {task_count}"));
+    }
     run(&mut script, "J A pA offsets= ends=; assign; H A 2; J B pB offsets= ends=; assign; H A 2; H B 3");
     script
 }
@@ -326,5 +333,32 @@ fn built_in_assignors_stay_within_their_estimated_memory() {
             let peak_bytes = usize::try_from(allocation_counter::measure(compute).bytes_max).unwrap();
             assert!(peak_bytes < task.input.memory_bytes(), "{name}, {standby_count} standbys: {peak_bytes}");
         }
+    }
+}
+
+#[test]
+fn reported_lag_counts_if_an_emptied_changelog_hides_the_measured_one() {
+    let mut script = start(2, &[]);
+    let report = ["offsets=0:1:300", "ends=0:1:500"];
+    let (_, request) = script.request("B", 3, &report);
+    let harness = &mut script.harness;
+    harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (500..500, 500));
+    heartbeat(&mut script, "B", &report);
+    assert!(matches!(moves(&script).under_way[0].lag, Lag::Records(200)));
+}
+
+#[test]
+fn old_offset_in_an_emptied_changelog_does_not_make_a_replica_count_as_caught_up() {
+    // One changelog has 500 records, and the other had 200.
+    for (offset, task_count) in [(300, 0), (495, 0), (600, 0), (500, 1), (695, 1)] {
+        let mut script = start_with(&["log", "emptied"], 2, &[]);
+        let report = [&format!("offsets=0:1:{offset}"), "ends=0:1:9223372036854775807"];
+        let (_, request) = script.request("B", 3, &report);
+        let harness = &mut script.harness;
+        let emptied = harness.env.image.topic("emptied").unwrap().id;
+        let offsets_of = |log: TopicPartition| if log.topic_id == emptied { (200..200, 200) } else { (0..500, 500) };
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, offsets_of);
+        heartbeat(&mut script, "B", &report);
+        assert_eq!(active_count(&script, "B"), task_count, "at {offset}");
     }
 }
