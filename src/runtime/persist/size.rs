@@ -3,6 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::{Form, coordinator_change, share_partition_change, txn_change};
+use crate::state::coordinator::streams::tasks::Tasks;
 use crate::state::{StoredSize, coordinator, share_partitions, transactions};
 use crate::storage::journal::Item;
 use crate::storage::store::envelope;
@@ -45,8 +46,22 @@ impl Form for Size {
 
 impl StoredSize for coordinator::Record {
     fn key_and_value_bytes(&self) -> (usize, usize) {
-        coordinator_change::<Size>(Lsn(0), self).0
+        let Self::StreamsGroupTargetAssignmentMember { group, member, value: Some(target) } = self else {
+            return coordinator_change::<Size>(Lsn(0), self).0;
+        };
+        let value = Some(coordinator::values::StreamsGroupTargetAssignmentMember { tasks: Tasks::default() });
+        let empty = Self::StreamsGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value };
+        let (key_bytes, empty_bytes) = coordinator_change::<Size>(Lsn(0), &empty).0;
+        (key_bytes, empty_bytes + task_bytes(&target.tasks))
     }
+}
+
+/// The encoded size that tasks add to an empty target. The serializer would visit each task, which takes milliseconds
+/// for a large group.
+fn task_bytes(tasks: &Tasks) -> usize {
+    const LENGTH_BYTES: usize = size_of::<u64>();
+    let subtopologies = tasks.by_role().into_iter().flat_map(|(_, tasks)| tasks.by_subtopology());
+    subtopologies.map(|(id, partitions)| 2 * LENGTH_BYTES + id.len() + size_of::<i32>() * partitions.len()).sum()
 }
 
 impl StoredSize for share_partitions::Record {
