@@ -13,8 +13,8 @@
 //! A custom assignor runs on its own thread. Until it returns, members keep their current tasks and see the status
 //! `ASSIGNMENT_DELAYED`. An assignor fails if it panics, exceeds `group.streams.assignor.timeout.ms` or returns an
 //! invalid assignment. The broker then logs the reason, reports it in the status, and calls the assignor again later.
-//! Other groups are not affected, but an assignor that never returns keeps its thread, and any CPU it uses, until the
-//! server stops.
+//! An assignor that never returns keeps its thread, any CPU it uses, and its part of the memory that all assignors
+//! share, until the server stops.
 //!
 //! ```
 //! use streamkeeper::assignor::{Assignment, AssignorError, GroupSpec, TaskAssignor};

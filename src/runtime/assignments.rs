@@ -1,9 +1,9 @@
-//! Computes streams group assignments outside the sequencer. Used for custom assignors and for large groups.
+//! Computes assignments outside the sequencer. Used for custom assignors and for large groups.
 //!
-//! Each computation runs on its own thread. An assignor that panics, fails, returns an invalid assignment or times out
-//! affects only that group, which receives an error message instead of an assignment. A thread that hangs cannot be
-//! killed, so the number of threads is limited: one per group and `THREADS_MAX` per assignor. All computations
-//! together may take the memory of one operation.
+//! Each computation runs on its own thread. If an assignor panics, fails, returns an invalid assignment or times out,
+//! its group receives an error message instead of an assignment. A thread that hangs cannot be killed, so the number of
+//! threads is limited: one per group and `THREADS_MAX` per assignor. All computations together, including those that
+//! hang, may take the memory of one operation.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::{Handle, Input};
-use crate::state::coordinator::{self, AssignmentTask, Assignors, Plan};
+use crate::state::coordinator::{self, AssignmentTask, Assignors, Computed, TaskInput};
 use crate::types::GroupId;
 
 /// Maximum number of assignments waiting for a thread.
@@ -28,7 +28,7 @@ const THREADS_MAX: usize = 16;
 /// The default size of a thread's stack, all of which counts toward `ulimit -d`.
 const STACK_BYTES: usize = 2 << 20;
 
-type Outcome = Result<Plan, String>;
+type Outcome = Result<Computed, String>;
 
 /// Runs until `stop` is cancelled or the runtime has stopped.
 pub(super) async fn run(
@@ -83,8 +83,12 @@ impl AssignorRunner {
     /// Starts a computation. The future resolves to the input that reports the result, or a timeout.
     fn start(&mut self, task: AssignmentTask) -> impl Future<Output = coordinator::Input> + use<> {
         let (group, epoch, assignor) = (task.group.clone(), task.epoch, task.assignor.clone());
+        let timeout = match task.input {
+            // Only built-in assignors exist, and the limit on their memory bounds their time.
+            TaskInput::Consumer(_) => Duration::MAX,
+            TaskInput::Streams(_) => self.timeout,
+        };
         let spawn_result = self.start_thread(task);
-        let timeout = self.timeout;
         async move {
             let outcome = match spawn_result {
                 Ok(receiver) => wait_for_outcome(receiver, timeout).await,
@@ -109,7 +113,7 @@ impl AssignorRunner {
         }
         let bytes = STACK_BYTES + input.memory_bytes();
         if bytes > self.bytes_max {
-            return Err("the group has too many tasks for the broker's memory limit".to_owned());
+            return Err("the group is too large for the broker's memory limit".to_owned());
         }
         let used_bytes: usize = self.running.values().map(|computation| computation.bytes).sum();
         if used_bytes + bytes > self.bytes_max {
@@ -122,7 +126,7 @@ impl AssignorRunner {
         self.running.insert(group, Computation { assignor: assignor.clone(), bytes, token: Arc::downgrade(&token) });
 
         let work = move || {
-            let outcome = catch_unwind(AssertUnwindSafe(|| assignors.plan(&assignor, &input.into_spec())));
+            let outcome = catch_unwind(AssertUnwindSafe(|| input.compute(&assignor, &assignors)));
             merge_freed_memory();
             drop(token);
             let outcome = outcome.unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_message(&*panic))));

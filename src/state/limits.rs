@@ -20,6 +20,8 @@ const SOFT_DIVISOR: usize = 64;
 const SOFT_BYTES_MAX: usize = 256 * MIB;
 /// The memory of a busy broker without state. The hard state may take two thirds of the rest.
 const BASE_BYTES: usize = 64 * MIB;
+/// If the members' subscriptions differ, an assignor takes about a microsecond for each.
+const INLINE_SUBSCRIPTIONS_MAX: usize = 50_000;
 
 /// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
 pub(crate) trait StoredSize {
@@ -35,7 +37,6 @@ pub(crate) trait StoredSize {
 
 /// The size limits of the state machines.
 #[derive(Clone, Copy, Debug)]
-#[allow(clippy::struct_field_names, reason = "the suffix is the unit")]
 pub(crate) struct Limits {
     /// The maximum size of the records that one request writes. Record batches have their own limits.
     pub(crate) decision_bytes: usize,
@@ -43,6 +44,8 @@ pub(crate) struct Limits {
     pub(crate) soft_bytes: usize,
     /// The default of `memory.state.bytes`.
     pub(crate) state_bytes: usize,
+    /// The most subscribed topics, summed over its members, with which a consumer group is assigned on the sequencer.
+    pub(crate) inline_subscriptions: usize,
 }
 
 impl Default for Limits {
@@ -53,6 +56,7 @@ impl Default for Limits {
             decision_bytes: (memory / DECISION_DIVISOR).min(DECISION_BYTES_MAX),
             soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
             state_bytes: (memory.saturating_sub(BASE_BYTES) / 3 * 2).max(memory / 4),
+            inline_subscriptions: INLINE_SUBSCRIPTIONS_MAX,
         }
     }
 }

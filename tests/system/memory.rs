@@ -190,7 +190,8 @@ async fn as_many_offsets_with_long_keys_as_are_accepted_can_be_rewritten_and_loa
 
 #[tokio::test]
 async fn assignments_of_many_large_groups_stay_within_the_memory_limit() {
-    for (subtopology_count, reason) in [(19, "too many tasks"), (5, "other groups take the available memory")] {
+    for (subtopology_count, reason) in [(19, "too large for the broker"), (5, "other groups take the available memory")]
+    {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let server =
             start_limited(&Launcher::on(dir.path()).quiet().set("group.streams.initial.rebalance.delay.ms", "0"));

@@ -19,7 +19,12 @@ use crate::storage::journal::Entry;
 use crate::types::{ErrorCode, Lsn, Rng, TimestampMs};
 
 pub(super) const TO: ReplyTo = ReplyTo(1);
-const LIMITS: Limits = Limits { decision_bytes: 1 << 20, soft_bytes: 256 << 10, state_bytes: usize::MAX };
+const LIMITS: Limits = Limits {
+    decision_bytes: 1 << 20,
+    soft_bytes: 256 << 10,
+    state_bytes: usize::MAX,
+    inline_subscriptions: usize::MAX,
+};
 const DAY_MS: i64 = 86_400_000;
 
 /// A name of the maximum length.
@@ -34,7 +39,7 @@ fn member_metadata() -> coordinator::values::ConsumerGroupMemberMetadata {
         rack_id: None,
         client_id: "client".to_owned(),
         client_host: "/127.0.0.1".to_owned(),
-        subscribed_topic_names: [TOPIC.into()].into(),
+        subscribed_topic_names: Arc::new([TOPIC.into()].into()),
         subscribed_topic_regex: None,
         rebalance_timeout_ms: 30_000,
         server_assignor: None,
@@ -229,7 +234,14 @@ fn removal_that_exceeds_the_journal_limit_takes_several_entries() {
 fn measured_size_is_that_of_the_encoded_item() {
     let value = Some(member_metadata());
     let member = coordinator::Record::ConsumerGroupMemberMetadata { group: "a\0b".into(), member: "m".into(), value };
-    for record in [member, coordinator::Record::GroupDeleted { group: "a\0b".into() }] {
+    let mut tasks = crate::assignor::Tasks::default();
+    tasks.active.insert_all(&"0".into(), 0..30);
+    tasks.active.insert_all(&"größe".into(), [70_000]);
+    tasks.warmup.insert_all(&"0".into(), 30..32);
+    let value = Some(coordinator::values::StreamsGroupTargetAssignmentMember { tasks });
+    let target =
+        coordinator::Record::StreamsGroupTargetAssignmentMember { group: "g".into(), member: "m".into(), value };
+    for record in [member, target, coordinator::Record::GroupDeleted { group: "a\0b".into() }] {
         assert_eq!(record.stored_bytes(), persist::stored_bytes(&persist::coordinator_item(Lsn(1), &record)));
     }
 }

@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{AssignmentTask, Coordinator, Effect, GroupKind, Input, Plan, Record, Soft, TimerKey};
+use super::{AssignmentTask, Computed, Coordinator, Effect, GroupKind, Input, Record, Soft, TimerKey};
 use crate::config::Config;
 use crate::protocol::Response;
 use crate::state::{Decision, Env, ReplyTo, RequestContext, StateMachine};
@@ -236,7 +236,7 @@ impl Harness {
     /// Computes the assignments that pending effects request, and reports the results to the coordinator.
     pub(crate) fn compute_assignments(
         &mut self,
-        compute: impl Fn(&AssignmentTask) -> Result<Plan, String>,
+        compute: impl Fn(&AssignmentTask) -> Result<Computed, String>,
     ) -> Vec<InputResult> {
         let mut results = Vec::new();
         for effect in std::mem::take(&mut self.effects) {

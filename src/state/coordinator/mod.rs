@@ -22,6 +22,7 @@ pub(crate) mod members;
 mod memory;
 mod meters;
 mod notes;
+mod offload;
 pub(crate) mod offsets;
 pub(crate) mod offsets_topic;
 mod records;
@@ -50,11 +51,11 @@ pub(crate) use error::GroupError;
 pub(crate) use explain::GroupExplanation;
 pub(crate) use group::{Group, GroupKind, GroupLabel, GroupType};
 pub(crate) use meters::{Meter, Meters};
+pub(crate) use offload::{AssignmentTask, Computed, TaskInput};
 pub(crate) use records::{OffsetCommitValue, Record, group_records, values};
 pub(crate) use share::ShareGroupState;
 pub(crate) use streams::StreamsGroupState;
 pub(crate) use streams::assignor::{Assignors, Plan};
-pub(crate) use streams::offload::AssignmentTask;
 
 use crate::protocol::messages::{
     AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
@@ -285,8 +286,8 @@ pub(crate) enum Input {
         group: GroupId,
         /// The group epoch the assignment was computed for.
         epoch: i32,
-        /// The tasks of every member, or an error message.
-        outcome: Result<Plan, String>,
+        /// The target of every member, or an error message.
+        outcome: Result<Computed, String>,
     },
     /// One step of matching the slow subscription regexes.
     RegexScan,
@@ -340,7 +341,7 @@ pub(crate) enum Effect {
         group: GroupId,
         topics: Vec<InternalTopic>,
     },
-    /// Computes the target assignment of a streams group. The result arrives as [`Input::AssignmentComputed`].
+    /// Computes the target assignment of a group. The result arrives as [`Input::AssignmentComputed`].
     ComputeAssignment(Box<AssignmentTask>),
     /// Initializes a group's share partitions at these start offsets, in the same journal entry as this decision.
     InitializeShareState { group: GroupId, starts: Vec<(TopicPartition, i64)> },
@@ -575,7 +576,7 @@ impl Coordinator {
                 Decision::empty()
             }
             Input::AssignmentComputed { group, epoch, outcome } => {
-                streams::offload::on_computed(self, soft, env, (&group, epoch), outcome)
+                offload::on_computed(self, soft, env, (&group, epoch), outcome)
             }
             Input::OffsetCommit(context) => offsets::commit::decide(self, soft, env, &context),
             Input::TxnOffsetCommit(context, txn_error) => {

@@ -68,6 +68,7 @@ fn group_wait(wait: &AssignmentWait, now: TimestampMs) -> String {
             let remaining = format_span(now, *until);
             format!("the assignment interval, which ends in {remaining} (consumer.assignment.interval.ms)")
         }
+        AssignmentWait::Assignor { reason } => format!("the assignor: {reason}"),
         AssignmentWait::Heartbeat => "a heartbeat from any member, which triggers a new assignment".to_owned(),
     }
 }

@@ -24,7 +24,7 @@ fn golden_values_of_consumer_groups() {
         rack_id: None,
         client_id: "c".to_owned(),
         client_host: "/127.0.0.1".to_owned(),
-        subscribed_topic_names: BTreeSet::from([TopicName::from("t")]),
+        subscribed_topic_names: BTreeSet::from([TopicName::from("t")]).into(),
         subscribed_topic_regex: Some("a.*".to_owned()),
         rebalance_timeout_ms: 10_000,
         server_assignor: Some("range".to_owned()),
@@ -46,7 +46,7 @@ fn golden_values_of_consumer_groups() {
         assignment_timestamp: TimestampMs(1_700_000_000_000),
     };
     let expression = ConsumerGroupRegularExpressionValue {
-        topics: BTreeSet::from([TopicName::from("ab")]),
+        topics: BTreeSet::from([TopicName::from("ab")]).into(),
         version: 9,
         timestamp: TimestampMs(1_700_000_000_000),
     };

@@ -86,7 +86,8 @@ pub(in crate::state::coordinator) fn join(
 
     let protocol = request.protocols.first().map(|protocol| protocol.name.clone());
     let group_id = GroupId::from(&*request.group_id);
-    let (heartbeat_response, records) = update_member(coordinator, soft, env, group_id.clone(), Some(group), &join)?;
+    let (heartbeat_response, decision) = update_member(coordinator, soft, env, group_id.clone(), Some(group), &join)?;
+    assert!(decision.effects.is_empty(), "a classic join offloads nothing");
 
     // The member must send `SyncGroup` within its rebalance timeout.
     let rebalance = timers::rebalance(&group_id, &MemberId::from(&*member_id));
@@ -98,7 +99,7 @@ pub(in crate::state::coordinator) fn join(
         protocol_name: protocol,
         member_id: member_id.as_str().into(),
     });
-    Ok((response, records))
+    Ok((response, decision.records))
 }
 
 /// Parses a `JoinGroup` request. Returns `None` if the sender is not a consumer, its subscription is malformed, or it

@@ -38,6 +38,8 @@ pub(crate) struct ExplainedGroup {
 pub(crate) enum AssignmentWait {
     /// The minimum interval between two assignments has not elapsed.
     AssignmentInterval { until: TimestampMs },
+    /// An offloaded computation is in progress or has failed.
+    Assignor { reason: String },
     /// The next heartbeat from any member will compute the assignment.
     Heartbeat,
 }
@@ -130,6 +132,10 @@ impl Explainer<'_> {
     fn assignment_wait(&self) -> Option<AssignmentWait> {
         if self.group.state() != ConsumerGroupState::Assigning {
             return None;
+        }
+        let soft_group = self.soft.consumers.get(self.group_id);
+        if let Some(reason) = soft_group.and_then(|soft| soft.offload_delay(self.group.epoch(), self.env.now)) {
+            return Some(AssignmentWait::Assignor { reason });
         }
         let assigned_at = self.group.assignment_timestamp();
         let interval_ms = self.config.consumer_assignment_interval_ms;

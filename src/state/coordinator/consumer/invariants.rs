@@ -18,7 +18,10 @@ impl ConsumerGroup {
             match record {
                 Record::ConsumerGroupMetadata { value: Some(value), .. } => epochs.group = Some(value.epoch),
                 Record::ConsumerGroupTargetAssignmentMetadata { value: Some(value), .. } => {
-                    epochs.assignment = Some(value.assignment_epoch);
+                    // An offloaded assignment may be for an earlier epoch that has none yet.
+                    let is_late =
+                        self.assignment_epoch() < value.assignment_epoch && value.assignment_epoch < self.epoch();
+                    epochs.assignment = (!is_late).then_some(value.assignment_epoch);
                 }
                 Record::ConsumerGroupCurrentMemberAssignment { member, value, .. } => {
                     next_assignments.insert(member, value);

@@ -89,7 +89,7 @@ pub(super) fn empty_metadata() -> ConsumerGroupMemberMetadataValue {
         rack_id: None,
         client_id: String::new(),
         client_host: String::new(),
-        subscribed_topic_names: BTreeSet::new(),
+        subscribed_topic_names: Arc::default(),
         subscribed_topic_regex: None,
         rebalance_timeout_ms: NO_REBALANCE_TIMEOUT,
         server_assignor: None,
@@ -121,9 +121,9 @@ pub(super) fn updated_metadata(
         next.to_mut().rebalance_timeout_ms = timeout_ms;
     }
     if let Some(names) = &request.topic_names
-        && *names != stored.subscribed_topic_names
+        && *names != *stored.subscribed_topic_names
     {
-        next.to_mut().subscribed_topic_names.clone_from(names);
+        next.to_mut().subscribed_topic_names = Arc::new(names.clone());
     }
     if let Some(pattern) = request.regex.as_ref() {
         let pattern = if pattern.is_empty() { None } else { Some(pattern) };

@@ -20,6 +20,7 @@ pub(super) mod history;
 mod invariants;
 mod leave;
 mod member;
+pub(super) mod offload;
 mod offset_rules;
 mod reconcile;
 pub(crate) mod records;
@@ -37,6 +38,7 @@ mod tests;
 pub(crate) use group::{ConsumerGroup, ConsumerGroupState};
 pub(crate) use slow_regexes::SlowRegexes;
 pub(crate) use soft::SoftGroup;
+pub(crate) use target::AssignorInput;
 
 use super::members::partitions::{PartitionEpochs, PartitionSet};
 use crate::types::TopicId;

@@ -4,6 +4,7 @@
 //! [`crate::state::coordinator::Record`]). Text dumps use Kafka's field names.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +31,7 @@ pub(crate) struct ConsumerGroupMemberMetadataValue {
     pub(crate) client_id: String,
     /// The client's address, such as `/127.0.0.1`.
     pub(crate) client_host: String,
-    pub(crate) subscribed_topic_names: BTreeSet<TopicName>,
+    pub(crate) subscribed_topic_names: Arc<BTreeSet<TopicName>>,
     pub(crate) subscribed_topic_regex: Option<String>,
     /// The maximum time the member may take to revoke partitions.
     pub(crate) rebalance_timeout_ms: i32,
@@ -89,7 +90,7 @@ pub(crate) struct ConsumerGroupCurrentMemberAssignmentValue {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ConsumerGroupRegularExpressionValue {
     /// The topics that matched.
-    pub(crate) topics: BTreeSet<TopicName>,
+    pub(crate) topics: Arc<BTreeSet<TopicName>>,
     /// The LSN of the metadata image that the regex was resolved against.
     pub(crate) version: i64,
     /// The time the regex was resolved.

@@ -60,7 +60,7 @@ impl ConsumerGroup {
     fn link(&mut self, member_id: &MemberId) {
         let Some(metadata) = self.members.get(member_id) else { return };
         static_members::link(&mut self.instances, metadata.instance_id.as_ref(), member_id);
-        for topic in &metadata.subscribed_topic_names {
+        for topic in &*metadata.subscribed_topic_names {
             increment(&mut self.name_subscribers, topic);
         }
         if let Some(pattern) = &metadata.subscribed_topic_regex {
@@ -78,7 +78,7 @@ impl ConsumerGroup {
     fn unlink(&mut self, member_id: &MemberId) {
         let Some(metadata) = self.members.get(member_id) else { return };
         static_members::unlink(&mut self.instances, metadata.instance_id.as_ref(), member_id);
-        for topic in &metadata.subscribed_topic_names {
+        for topic in &*metadata.subscribed_topic_names {
             decrement(&mut self.name_subscribers, topic);
         }
         if let Some(pattern) = &metadata.subscribed_topic_regex {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::state::coordinator::members::history::History;
-use crate::types::Lsn;
+use crate::state::coordinator::members::offload::Offload;
+use crate::types::{Lsn, TimestampMs};
 
 /// A consumer group's soft state.
 #[derive(Debug, Default)]
@@ -13,8 +14,17 @@ pub(crate) struct SoftGroup {
     pub(super) topics_version: Option<u64>,
     /// What each subscription regex was last resolved against.
     pub(super) regex_versions: BTreeMap<Arc<str>, RegexVersions>,
+    pub(super) offload: Offload,
     /// Recent decisions about the group.
     pub(in crate::state::coordinator) history: History,
+}
+
+impl SoftGroup {
+    /// Returns the reason why the assignment for `epoch` must wait for an offloaded one, if it must.
+    pub(super) fn offload_delay(&self, epoch: i32, now: TimestampMs) -> Option<String> {
+        // Another assignor comes with another epoch.
+        self.offload.delay_reason(&self.offload.assignor, epoch, now)
+    }
 }
 
 /// The versions of the metadata that a regex was resolved against.

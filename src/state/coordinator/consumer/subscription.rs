@@ -1,6 +1,7 @@
 //! Computes the topics that members subscribe to, by name and by regex.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::ConsumerGroup;
 use super::records::ConsumerGroupMemberMetadataValue;
@@ -18,7 +19,7 @@ pub(super) struct SubscribedTopics<'a> {
 
 impl<'a> SubscribedTopics<'a> {
     /// The topics that match a subscription regex.
-    fn of_regex(self, pattern: &str) -> Option<&'a BTreeSet<TopicName>> {
+    pub(super) fn of_regex(self, pattern: &str) -> Option<&'a Arc<BTreeSet<TopicName>>> {
         if let Some(resolved) = self.resolved_regex
             && *resolved.pattern == *pattern
             && let Some(next) = &resolved.next
@@ -35,7 +36,7 @@ impl<'a> SubscribedTopics<'a> {
     ) -> impl Iterator<Item = &'a TopicName> {
         let names = &metadata.subscribed_topic_names;
         let matched = metadata.subscribed_topic_regex.as_deref().and_then(|pattern| self.of_regex(pattern));
-        names.iter().chain(matched.into_iter().flatten().filter(|topic| !names.contains(*topic)))
+        names.iter().chain(matched.into_iter().flat_map(Arc::as_ref).filter(|topic| !names.contains(*topic)))
     }
 
     /// Whether the topic exists and the member subscribes to it.
@@ -72,7 +73,7 @@ impl<'a> SubscribedTopics<'a> {
             let leaving =
                 removed_members.iter().filter(|member| member.subscribed_topic_regex.as_deref() == Some(pattern));
             if *subscriber_count > leaving.count() {
-                topics.extend(self.of_regex(pattern).into_iter().flatten());
+                topics.extend(self.of_regex(pattern).into_iter().flat_map(Arc::as_ref));
             }
         }
         if let Some(member) = added_member {

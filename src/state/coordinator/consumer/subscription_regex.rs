@@ -71,9 +71,9 @@ pub(super) fn resolve_if_stale(
     let is_visible = |name: &&TopicName| env.image.topic(name).is_some() && authorizer.can_describe_topic(name);
     let topics: BTreeSet<TopicName> = matches.topics.iter().filter(is_visible).cloned().collect();
 
-    let topics_changed = stored.is_none_or(|stored| stored.topics != topics);
+    let topics_changed = stored.is_none_or(|stored| *stored.topics != topics);
     let next = topics_changed.then(|| ConsumerGroupRegularExpressionValue {
-        topics,
+        topics: Arc::new(topics),
         version: i64::try_from(env.image.lsn.0).unwrap_or(i64::MAX),
         timestamp: env.wall(),
     });

@@ -4,14 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Partitions;
-use super::assignor::{Assignment, GroupSpec, MemberSpec};
+use super::assignor::{self, Assignment, GroupSpec, MemberSpec};
 use super::records::{
     ConsumerGroupMemberMetadataValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use super::subscription::SubscribedTopics;
 use crate::state::coordinator::Record;
-use crate::types::{GroupId, MemberId, MetadataImage, TopicId};
+use crate::types::{GroupId, InstanceId, MemberId, MetadataImage, PersistentMap, TopicId, TopicImage, TopicName};
+
+/// An assignor's memory for a topic in a distinct subscription.
+const SUBSCRIPTION_BYTES: usize = 32;
+/// Its memory for a subscriber of a topic, unless all subscriptions are equal.
+const SUBSCRIBER_BYTES: usize = 16;
+/// Its memory for a member, for a topic in a member's target, and for a partition.
+const MEMBER_BYTES: usize = 1024;
+const TARGET_TOPIC_BYTES: usize = 160;
+const PARTITION_BYTES: usize = 32;
 
 /// A member to assign partitions to.
 pub(super) struct Candidate<'a> {
@@ -20,40 +29,104 @@ pub(super) struct Candidate<'a> {
     pub(super) target: Option<&'a Partitions>,
 }
 
-/// Builds the assignor's input. Topics that do not exist are omitted.
-pub(super) fn spec<'a>(
-    candidates: &BTreeMap<&'a MemberId, Candidate<'a>>,
-    topics: SubscribedTopics<'a>,
-    image: &MetadataImage,
-) -> GroupSpec<'a> {
-    let mut spec = GroupSpec::default();
-    // Most members have the same subscription, so members with equal subscriptions share one topic set.
-    let mut topic_sets = BTreeMap::new();
-    let mut ids_by_name = BTreeMap::new();
-    for (member_id, Candidate { metadata, target }) in candidates {
-        let key = (&metadata.subscribed_topic_names, &metadata.subscribed_topic_regex);
-        let subscribed = topic_sets.entry(key).or_insert_with(|| {
-            let topic_ids = topics.of_member(metadata).filter_map(|name| {
-                *ids_by_name.entry(name).or_insert_with(|| {
-                    let topic = image.topic(name)?;
-                    spec.topics.insert(topic.id, topic.partition_count);
-                    Some(topic.id)
-                })
-            });
-            Arc::new(topic_ids.collect::<BTreeSet<_>>())
-        });
-        let member = MemberSpec {
-            instance_id: metadata.instance_id.as_deref(),
-            subscribed: Arc::clone(subscribed),
-            assigned: *target,
-        };
-        spec.members.insert(member_id, member);
+/// What an assignor needs of a group. It shares the large parts with the group, so it is cheap to build.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AssignorInput {
+    members: Vec<MemberInput>,
+    topics: PersistentMap<TopicName, Arc<TopicImage>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct MemberInput {
+    id: MemberId,
+    instance_id: Option<InstanceId>,
+    names: Arc<BTreeSet<TopicName>>,
+    /// The topics that match the member's regex.
+    matched: Option<Arc<BTreeSet<TopicName>>>,
+    target: Option<Partitions>,
+}
+
+impl MemberInput {
+    /// Members with equal keys have the same topics. Those with the same regex share its matches.
+    fn subscription_key(&self) -> impl Ord {
+        (self.matched.as_ref().map(Arc::as_ptr), self.names.len(), &self.names)
     }
-    spec
+
+    fn topic_count(&self) -> usize {
+        self.names.len() + self.matched.as_deref().map_or(0, BTreeSet::len)
+    }
+}
+
+impl AssignorInput {
+    pub(super) fn new(
+        candidates: &BTreeMap<&MemberId, Candidate<'_>>,
+        topics: SubscribedTopics<'_>,
+        image: &MetadataImage,
+    ) -> Self {
+        let members = candidates.iter().map(|(id, Candidate { metadata, target })| MemberInput {
+            id: (*id).clone(),
+            instance_id: metadata.instance_id.clone(),
+            names: Arc::clone(&metadata.subscribed_topic_names),
+            matched: metadata.subscribed_topic_regex.as_deref().and_then(|pattern| topics.of_regex(pattern)).cloned(),
+            target: target.cloned(),
+        });
+        Self { members: members.collect(), topics: image.topics.clone() }
+    }
+
+    /// The subscribed topics, summed over the members.
+    pub(super) fn subscription_count(&self) -> usize {
+        self.members.iter().map(MemberInput::topic_count).sum()
+    }
+
+    /// The estimated peak memory of an assignor, as if the group subscribed to all topics.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let partition_counts = self.topics.values().map(|topic| usize::try_from(topic.partition_count).unwrap_or(0));
+        let partition_count: usize = partition_counts.sum();
+        let distinct: BTreeMap<_, _> =
+            self.members.iter().map(|member| (member.subscription_key(), member.topic_count())).collect();
+        let subscriber_count = if distinct.len() > 1 { self.subscription_count() } else { 0 };
+        SUBSCRIPTION_BYTES * distinct.values().sum::<usize>()
+            + SUBSCRIBER_BYTES * subscriber_count
+            + MEMBER_BYTES * self.members.len()
+            + TARGET_TOPIC_BYTES * partition_count.min(self.subscription_count())
+            + PARTITION_BYTES * partition_count
+    }
+
+    /// Runs the assignor with this name.
+    pub(crate) fn assign(&self, name: &str) -> Assignment {
+        let spec = self.spec();
+        let targets = assignor::assign(name, &spec);
+        assert_complete(&spec, &targets);
+        targets
+    }
+
+    /// Looks up the subscribed topics, and omits those that do not exist.
+    fn spec(&self) -> GroupSpec<'_> {
+        let mut spec = GroupSpec::default();
+        // Most members have the same subscription, so members with equal subscriptions share one topic set.
+        let mut topic_sets = BTreeMap::new();
+        let mut ids_by_name = BTreeMap::new();
+        for member @ MemberInput { id, instance_id, names, matched, target } in &self.members {
+            let subscribed = topic_sets.entry(member.subscription_key()).or_insert_with(|| {
+                let topic_ids = names.iter().chain(matched.as_deref().into_iter().flatten()).filter_map(|name| {
+                    *ids_by_name.entry(name).or_insert_with(|| {
+                        let topic = self.topics.get(name)?;
+                        spec.topics.insert(topic.id, topic.partition_count);
+                        Some(topic.id)
+                    })
+                });
+                Arc::new(topic_ids.collect::<BTreeSet<_>>())
+            });
+            let subscribed = Arc::clone(subscribed);
+            let member = MemberSpec { instance_id: instance_id.as_deref(), subscribed, assigned: target.as_ref() };
+            spec.members.insert(id, member);
+        }
+        spec
+    }
 }
 
 /// Asserts that `targets` gives every partition in `spec` to exactly one subscriber.
-pub(super) fn assert_complete(spec: &GroupSpec<'_>, targets: &Assignment) {
+fn assert_complete(spec: &GroupSpec<'_>, targets: &Assignment) {
     assert!(spec.members.keys().copied().eq(targets.keys()), "exactly the members have a target assignment");
     let mut owned: BTreeMap<TopicId, Vec<i32>> = spec.topics.keys().map(|topic| (*topic, Vec::new())).collect();
     for (member, target) in spec.members.values().zip(targets.values()) {

@@ -2,6 +2,7 @@
 //! `group.consumer.migration.policy` (Kafka's `convertToConsumerGroup` and `convertToClassicGroup`).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::config::Config;
 use crate::protocol::consumer::{assigned_partitions, has_user_data, subscription};
@@ -156,7 +157,7 @@ fn to_consumer_member(
         rack_id: member_subscription.rack_id,
         client_id: member.client_id.clone(),
         client_host: member.client_host.clone(),
-        subscribed_topic_names: member_subscription.topics.into_iter().map(TopicName::from).collect(),
+        subscribed_topic_names: Arc::new(member_subscription.topics.into_iter().map(TopicName::from).collect()),
         subscribed_topic_regex: None,
         rebalance_timeout_ms: member.rebalance_timeout,
         server_assignor: None,

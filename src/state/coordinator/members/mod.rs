@@ -12,6 +12,7 @@ pub(crate) mod history;
 mod holders;
 pub(super) mod invariants;
 pub(crate) mod membership;
+pub(super) mod offload;
 pub(super) mod offset_rules;
 pub(crate) mod partitions;
 mod reconciled;

@@ -9,22 +9,10 @@
 
 use super::assignor::{Assignment, Plan};
 use super::group::NO_TOPOLOGY_EPOCH;
-use super::target::AssignorInput;
 use super::{StreamsGroup, target};
-use crate::state::coordinator::{Coordinator, Effect, Record, Soft, capacity};
+use crate::state::coordinator::{AssignmentTask, Coordinator, Effect, Record, Soft, capacity};
 use crate::state::{Decision, Env};
 use crate::types::{GroupId, MemberId, TimestampMs};
-
-/// A request to compute an assignment on a background thread.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AssignmentTask {
-    pub(crate) group: GroupId,
-    /// The group epoch when the assignment was requested. For a probe, that epoch already has an assignment.
-    pub(crate) epoch: i32,
-    /// The name of the assignor.
-    pub(crate) assignor: String,
-    pub(crate) input: AssignorInput,
-}
 
 /// Marks the assignment as in flight and returns the effect that computes it.
 pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>) -> Effect {

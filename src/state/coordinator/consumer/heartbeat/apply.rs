@@ -30,6 +30,9 @@ pub(super) fn update_soft_state(
             soft.slow_regexes.request(env, &resolved.pattern);
         }
     }
+    if let Some(task) = &plan.offloaded {
+        group.offload.begin(&task.assignor, task.epoch);
+    }
     if let Some(pattern) = &plan.unused_regex {
         group.regex_versions.remove(pattern);
     }

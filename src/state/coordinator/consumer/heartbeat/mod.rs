@@ -19,7 +19,7 @@ use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
+use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, base64};
 
@@ -82,9 +82,9 @@ fn handle(
     if request.member_id.is_empty() {
         request.member_id = new_member_id(env);
     }
-    let (response, records) = update_member(coordinator, soft, env, group_id, existing_group, &request)?;
-    let effects = soft.slow_regexes.schedule_step().into_iter().collect();
-    Ok((response, Decision { records, effects, ..Decision::empty() }))
+    let (response, mut decision) = update_member(coordinator, soft, env, group_id, existing_group, &request)?;
+    decision.effects.extend(soft.slow_regexes.schedule_step());
+    Ok((response, decision))
 }
 
 /// Applies a join or a regular heartbeat and reconciles the member as far as currently possible. Classic `JoinGroup`
@@ -96,7 +96,7 @@ pub(super) fn update_member(
     group_id: GroupId,
     existing_group: Option<&ConsumerGroup>,
     request: &MemberRequest,
-) -> Result<(ConsumerGroupHeartbeatResponse, Vec<Record>), GroupError> {
+) -> Result<(ConsumerGroupHeartbeatResponse, Decision<Coordinator>), GroupError> {
     let empty = ConsumerGroup::default();
     let view = HeartbeatView {
         env,
@@ -120,7 +120,8 @@ pub(super) fn update_member(
     let response = response::from_plan(&plan, &view.config, request);
     let HeartbeatView { config, group_id, .. } = view;
     apply::update_soft_state(soft, env, &config, &group_id, &plan);
-    Ok((response, records))
+    let effects = plan.offloaded.map(Effect::ComputeAssignment).into_iter().collect();
+    Ok((response, Decision { records, effects, ..Decision::empty() }))
 }
 
 /// Rejects an unknown member if the group is full. Existing members and replacements for static members are always

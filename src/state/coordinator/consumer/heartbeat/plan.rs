@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::HeartbeatView;
 use super::lookup::{self, ResolvedMember};
 use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::state::coordinator::GroupError;
 use crate::state::coordinator::consumer::assignor::{self, Assignment};
 use crate::state::coordinator::consumer::group::initial_metadata;
 use crate::state::coordinator::consumer::member::{self, MemberRequest};
@@ -17,9 +16,10 @@ use crate::state::coordinator::consumer::records::{
 };
 use crate::state::coordinator::consumer::subscription::SubscribedTopics;
 use crate::state::coordinator::consumer::subscription_regex::{self, ResolvedRegex};
-use crate::state::coordinator::consumer::target::{self, Candidate};
+use crate::state::coordinator::consumer::target::{AssignorInput, Candidate};
 use crate::state::coordinator::consumer::{ConsumerGroup, Partitions};
 use crate::state::coordinator::members::schedule::is_interval_over;
+use crate::state::coordinator::{AssignmentTask, GroupError, TaskInput};
 use crate::types::MemberId;
 
 /// The changes that a heartbeat makes. `None` in a `next_` field means that the record is unchanged.
@@ -36,6 +36,8 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) next_group_metadata: Option<ConsumerGroupMetadataValue>,
     /// The new target assignment of all members and its metadata, if this heartbeat computed one.
     pub(super) next_target: Option<(Assignment, ConsumerGroupTargetAssignmentMetadataValue)>,
+    /// The assignment to compute on a background thread instead.
+    pub(super) offloaded: Option<Box<AssignmentTask>>,
     pub(super) next_current: Option<ConsumerGroupCurrentMemberAssignmentValue>,
 }
 
@@ -91,11 +93,12 @@ pub(super) fn build<'a>(
         unused_regex: None,
         next_group_metadata: None,
         next_target: None,
+        offloaded: None,
         next_current: None,
     };
     plan.unused_regex = unused_regex(&plan);
     plan.next_group_metadata = bump_group_epoch(view, &plan);
-    plan.next_target = compute_target(view, &plan);
+    plan_target(view, &mut plan);
     plan.next_current = reconcile_member(view, &plan, request.owned.as_ref())?;
     Ok(plan)
 }
@@ -166,30 +169,30 @@ fn changes_assignor(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> b
     assignor::preferred(offered, before) != assignor::preferred(offered, after)
 }
 
-/// Computes a new target assignment if one is due. Until then, members reconcile against the old one.
-fn compute_target(
-    view: &HeartbeatView<'_, '_>,
-    plan: &HeartbeatPlan<'_>,
-) -> Option<(Assignment, ConsumerGroupTargetAssignmentMetadataValue)> {
-    let group = view.group;
+/// Computes a new target assignment if one is due, or offloads that. Until then, members reconcile against the old one.
+fn plan_target(view: &HeartbeatView<'_, '_>, plan: &mut HeartbeatPlan<'_>) {
+    let HeartbeatView { group, env, .. } = *view;
     let epoch = plan.next_group_metadata.as_ref().map_or(group.epoch(), |metadata| metadata.epoch);
-    let interval_ms = view.config.consumer_assignment_interval_ms;
-    if epoch <= group.assignment_epoch() {
-        return None;
-    }
-    if !is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall()) {
-        return None;
+    let is_due = epoch > group.assignment_epoch()
+        && is_interval_over(group.assignment_timestamp(), view.config.consumer_assignment_interval_ms, env.wall());
+    if !is_due || view.soft.is_some_and(|soft| soft.offload_delay(epoch, env.now).is_some()) {
+        return;
     }
 
     let candidates = candidates(plan);
     let requested = candidates.values().map(|candidate| candidate.metadata.server_assignor.as_deref());
-    let assignor = assignor::preferred(&view.env.config.group_consumer_assignors, requested);
-    let spec = target::spec(&candidates, plan.topics(), &view.env.image);
-    let targets = assignor::assign(assignor, &spec);
-    target::assert_complete(&spec, &targets);
-    let metadata =
-        ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: view.env.wall() };
-    Some((targets, metadata))
+    let assignor = assignor::preferred(&env.config.group_consumer_assignors, requested);
+    let input = AssignorInput::new(&candidates, plan.topics(), &env.image);
+    // A classic member joins to get the assignment, and would have to join again.
+    let may_offload = plan.metadata().classic_member_metadata.is_none();
+    if may_offload && input.subscription_count() > env.limits.inline_subscriptions {
+        let (group, assignor) = (view.group_id.clone(), assignor.to_owned());
+        plan.offloaded = Some(Box::new(AssignmentTask { group, epoch, assignor, input: TaskInput::Consumer(input) }));
+    } else {
+        let metadata =
+            ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: env.wall() };
+        plan.next_target = Some((input.assign(assignor), metadata));
+    }
 }
 
 /// All members of the group, with this member as it will be after the heartbeat.

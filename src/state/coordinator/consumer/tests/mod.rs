@@ -2,6 +2,7 @@
 
 mod explain;
 mod heartbeats;
+mod offload;
 mod offsets;
 mod properties;
 mod reconciliation;

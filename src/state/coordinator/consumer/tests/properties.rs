@@ -1,5 +1,5 @@
 //! Randomized property test in which members join, leave, time out and lose responses, topics change, and the broker
-//! restarts.
+//! restarts. In some runs, assignments are offloaded and arrive late.
 //!
 //! It checks that no partition has two owners, epochs never decrease, the stored records reproduce the in-memory state,
 //! and every subscribed partition has an owner once the group converges.
@@ -44,6 +44,9 @@ impl World {
     fn new(seed: u64) -> Self {
         let interval = ["0", "1000"][usize::try_from(seed % 2).unwrap()];
         let mut script = Script::new(config(&[("group.consumer.assignment.interval.ms", interval)]));
+        if seed.is_multiple_of(3) {
+            script.harness.env.limits.inline_subscriptions = 3;
+        }
         script.harness.create_topic("a1", 3);
         script.harness.create_topic("b1", 2);
         let clients = (0..MEMBERS).map(|number| Client {
@@ -63,12 +66,16 @@ impl World {
         match self.rng.below(40) {
             0 => self.leave(index),
             1 => self.change_topics(),
-            2 => self.script.harness.restart(),
+            2 => {
+                self.script.harness.effects.clear();
+                self.script.harness.restart();
+            }
             3 => self.subscribe(index),
             4 => {
                 let ms = self.pick(&[100, 20_000, 46_000]);
                 self.script.harness.advance_ms(ms);
             }
+            5..9 => drop(self.script.command("assign")),
             _ if !self.clients[index].is_member => self.join(index),
             _ => self.heartbeat(index),
         }
@@ -184,6 +191,9 @@ impl World {
                 assert_eq!(other, None, "{topic} {partition} is also read by {}", client.id);
             }
         }
+        let mut targeted = BTreeSet::new();
+        let mut targets = group.member_targets.values().flat_map(|target| target.topic_partitions.iter());
+        assert!(targets.all(|partition| targeted.insert(partition)), "no partition is in two targets");
         assert!(group.epoch() >= self.group_epoch, "the group epoch never decreases");
         self.group_epoch = group.epoch();
     }
@@ -192,6 +202,7 @@ impl World {
     fn converge(&mut self) {
         for round in 0..60 {
             self.script.harness.advance_ms(1_000);
+            self.script.command("assign");
             for index in 0..self.clients.len() {
                 if self.clients[index].is_member {
                     self.heartbeat(index);

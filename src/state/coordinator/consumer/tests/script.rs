@@ -10,6 +10,7 @@
 //! describe                     prints the group and each member's current and target assignment
 //! commit A 2 in:0              validates A's commit of partition 0 at epoch 2; options: v= txn
 //! fetch A 2                    validates A's offset fetch at epoch 2
+//! assign                       completes the offloaded assignments
 //! restart                      restarts the coordinator, which loses its soft state
 //! ```
 //!
@@ -29,7 +30,7 @@ use crate::protocol::{Response, message, topic_id, wire_uuid};
 use crate::state::coordinator::consumer::ConsumerGroup;
 use crate::state::coordinator::harness::{Harness, config};
 use crate::state::coordinator::members::offset_rules::Committer;
-use crate::state::coordinator::{GroupKind, Input, Record};
+use crate::state::coordinator::{Assignors, GroupKind, Input, Record};
 use crate::types::{ErrorCode, TopicId};
 
 const GROUP: &str = "g";
@@ -109,6 +110,10 @@ impl Script {
             ["fetch", member, epoch] => {
                 let member = (member != "-").then_some(member);
                 return result_error_name(self.group().validate_offset_fetch(member, epoch.parse().unwrap()));
+            }
+            ["assign"] => {
+                self.harness
+                    .compute_assignments(|task| task.input.clone().compute(&task.assignor, &Assignors::default()));
             }
             ["restart"] => self.harness.restart(),
             _ => panic!("unknown command: {line}"),

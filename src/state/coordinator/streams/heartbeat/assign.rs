@@ -8,10 +8,10 @@ use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::state::coordinator::streams::config::{self, AssignorKind};
-use crate::state::coordinator::streams::offload::AssignmentTask;
 use crate::state::coordinator::streams::records::StreamsGroupMetadataValue;
 use crate::state::coordinator::streams::soft::steps::Steps;
 use crate::state::coordinator::streams::target::{self, Candidate, Delay, Target};
+use crate::state::coordinator::{AssignmentTask, TaskInput};
 use crate::types::MemberId;
 
 /// The heartbeat's effect on the target assignment.
@@ -102,7 +102,7 @@ fn offload(
         group: view.group_id.clone(),
         epoch: metadata.epoch,
         assignor: assignor.clone(),
-        input: target::input(candidates, &plan.configured, metadata, &view.config),
+        input: TaskInput::Streams(target::input(candidates, &plan.configured, metadata, &view.config)),
     };
     let delay = Delay::Offload { assignor, reason: "the computation is in progress".to_owned() };
     TargetUpdate { offloaded: Some(Box::new(task)), ..TargetUpdate::delayed(delay) }

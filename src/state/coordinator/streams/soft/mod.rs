@@ -3,7 +3,6 @@
 pub(super) mod description_backoff;
 pub(super) mod draft;
 pub(super) mod held_joins;
-mod offload;
 pub(super) mod restores;
 pub(super) mod settled;
 pub(super) mod steps;
@@ -14,7 +13,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::description_backoff::DescriptionBackoff;
-use self::offload::Offload;
 use self::restores::{ChangelogEnds, Restores};
 use self::settled::Settled;
 use self::steps::Steps;
@@ -27,6 +25,7 @@ use super::internal_topics::TopicCreations;
 use super::records::StreamsGroupTopologyValue;
 use super::tasks::SubtopologyId;
 use crate::state::Env;
+use crate::state::coordinator::members::offload::Offload;
 use crate::state::coordinator::{GroupError, Soft};
 use crate::types::{GroupId, MemberId, MetadataImage};
 

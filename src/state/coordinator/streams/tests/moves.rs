@@ -329,7 +329,7 @@ fn built_in_assignors_stay_within_their_estimated_memory() {
         script.harness.call(version, request, Input::StreamsGroupHeartbeat);
         let Some(Effect::ComputeAssignment(task)) = script.harness.effects.pop() else { panic!() };
         for name in ["sticky", "highly_available"] {
-            let compute = || drop(Assignors::default().plan(name, &task.input.clone().into_spec()).unwrap());
+            let compute = || drop(task.input.clone().compute(name, &Assignors::default()).unwrap());
             let peak_bytes = usize::try_from(allocation_counter::measure(compute).bytes_max).unwrap();
             assert!(peak_bytes < task.input.memory_bytes(), "{name}, {standby_count} standbys: {peak_bytes}");
         }

@@ -40,7 +40,7 @@ use crate::protocol::{Response, StrBytes, message};
 use crate::state::coordinator::harness::{Harness, config};
 use crate::state::coordinator::members::offset_rules::Committer;
 use crate::state::coordinator::streams::assignor::built_in;
-use crate::state::coordinator::{AssignmentTask, Assignors, Input, Plan};
+use crate::state::coordinator::{AssignmentTask, Assignors, Computed, Input};
 
 /// Runs a script with no initial rebalance delay and no assignment interval, the settings used for the Kafka traces.
 pub(super) fn check(script: &str, expected: Expect) {
@@ -130,7 +130,7 @@ impl Script {
             "assign" => self.assign(|task| {
                 // `sticky` stands in for a custom assignor.
                 let name = built_in(&task.assignor).map_or("sticky", |assignor| assignor.name());
-                Assignors::default().plan(name, &task.input.clone().into_spec())
+                task.input.clone().compute(name, &Assignors::default())
             }),
             "fail-assign" => self.assign(|_| Err(words.join(" "))),
             "fail-topics" => self.fail_topics(&words.join(" ")),
@@ -222,7 +222,7 @@ impl Script {
         }
     }
 
-    fn assign(&mut self, compute: impl Fn(&AssignmentTask) -> Result<Plan, String>) {
+    fn assign(&mut self, compute: impl Fn(&AssignmentTask) -> Result<Computed, String>) {
         for input_result in self.harness.compute_assignments(compute) {
             let outcome = if input_result.records.is_empty() { "not applied" } else { "applied" };
             self.print(outcome);

@@ -1,4 +1,4 @@
-//! The progress of an assignment that is computed on a background thread (see `streams::offload`).
+//! The progress of an assignment that is computed on a background thread (see `coordinator::offload`).
 
 use crate::types::TimestampMs;
 
@@ -7,9 +7,9 @@ const RETRY_BACKOFF_MS: i64 = 10_000;
 
 /// The state of a group's offloaded assignment.
 #[derive(Debug, Default)]
-pub(in crate::state::coordinator::streams) struct Offload {
+pub(in crate::state::coordinator) struct Offload {
     /// The name of the assignor of the latest computation.
-    pub(in crate::state::coordinator::streams) assignor: String,
+    pub(in crate::state::coordinator) assignor: String,
     /// The group epoch of the assignment that is being computed.
     in_flight: Option<i32>,
     /// Set if the last computation failed.
@@ -25,7 +25,7 @@ struct Failure {
 
 impl Offload {
     /// Returns the reason not to request an assignment for `epoch` from `assignor` now, if there is one.
-    pub(in crate::state::coordinator::streams) fn delay_reason(
+    pub(in crate::state::coordinator) fn delay_reason(
         &self,
         assignor: &str,
         epoch: i32,
@@ -42,28 +42,23 @@ impl Offload {
     }
 
     /// Whether the assignment for `epoch` is being computed.
-    pub(in crate::state::coordinator::streams) fn is_in_flight(&self, epoch: i32) -> bool {
+    pub(in crate::state::coordinator) fn is_in_flight(&self, epoch: i32) -> bool {
         self.in_flight == Some(epoch)
     }
 
-    pub(in crate::state::coordinator::streams) fn begin(&mut self, assignor: &str, epoch: i32) {
+    pub(in crate::state::coordinator) fn begin(&mut self, assignor: &str, epoch: i32) {
         assignor.clone_into(&mut self.assignor);
         self.in_flight = Some(epoch);
     }
 
     /// Ends the computation, and forgets any earlier failure.
-    pub(in crate::state::coordinator::streams) fn finish(&mut self) {
+    pub(in crate::state::coordinator) fn finish(&mut self) {
         self.in_flight = None;
         self.failure = None;
     }
 
     /// Starts the back-off after a failed computation.
-    pub(in crate::state::coordinator::streams) fn record_failure(
-        &mut self,
-        epoch: i32,
-        text: String,
-        now: TimestampMs,
-    ) {
+    pub(in crate::state::coordinator) fn record_failure(&mut self, epoch: i32, text: String, now: TimestampMs) {
         self.failure = Some(Failure { epoch, text, retry_at: now.plus_ms(RETRY_BACKOFF_MS) });
     }
 }

@@ -1,0 +1,66 @@
+//! The assignments that are computed outside the sequencer: their requests and their results.
+
+use super::{Assignors, Coordinator, Plan, Soft, consumer, streams};
+use crate::state::{Decision, Env};
+use crate::types::GroupId;
+
+/// A request to compute an assignment on a background thread.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AssignmentTask {
+    pub(crate) group: GroupId,
+    /// The group epoch when the assignment was requested. For a probe, that epoch already has an assignment.
+    pub(crate) epoch: i32,
+    /// The name of the assignor.
+    pub(crate) assignor: String,
+    pub(crate) input: TaskInput,
+}
+
+/// The input of an assignor.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TaskInput {
+    Consumer(consumer::AssignorInput),
+    Streams(streams::AssignorInput),
+}
+
+/// The result of an assignor.
+#[derive(Clone, Debug)]
+pub(crate) enum Computed {
+    Consumer(consumer::assignor::Assignment),
+    Streams(Plan),
+}
+
+impl TaskInput {
+    /// The estimated peak memory of the computation.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        match self {
+            Self::Consumer(input) => input.memory_bytes(),
+            Self::Streams(input) => input.memory_bytes(),
+        }
+    }
+
+    /// Runs the assignor with this name.
+    pub(crate) fn compute(self, name: &str, assignors: &Assignors) -> Result<Computed, String> {
+        match self {
+            Self::Consumer(input) => Ok(Computed::Consumer(input.assign(name))),
+            Self::Streams(input) => assignors.plan(name, &input.into_spec()).map(Computed::Streams),
+        }
+    }
+}
+
+/// Handles the outcome of the task with this group and epoch.
+pub(super) fn on_computed(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &Env,
+    task: (&GroupId, i32),
+    outcome: Result<Computed, String>,
+) -> Decision<Coordinator> {
+    match outcome {
+        Ok(Computed::Consumer(targets)) => consumer::offload::on_computed(coordinator, soft, env, task, Ok(targets)),
+        Ok(Computed::Streams(plan)) => streams::offload::on_computed(coordinator, soft, env, task, Ok(plan)),
+        Err(text) if consumer::offload::is_in_flight(soft, task) => {
+            consumer::offload::on_computed(coordinator, soft, env, task, Err(text))
+        }
+        Err(text) => streams::offload::on_computed(coordinator, soft, env, task, Err(text)),
+    }
+}
