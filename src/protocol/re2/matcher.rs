@@ -40,11 +40,16 @@ impl Matcher {
 
     /// Whether the whole name matches.
     pub(crate) fn is_match(&mut self, name: &str) -> bool {
+        self.is_match_within(name, usize::MAX)
+    }
+
+    /// Like [`Matcher::is_match`], but gives up and returns `false` once the work exceeds `work_bytes_max`.
+    pub(crate) fn is_match_within(&mut self, name: &str, work_bytes_max: usize) -> bool {
         let anchored = start::Config::new().anchored(Anchored::Yes);
         let mut state = self.dfa.start_state(&mut self.cache, &anchored).expect("the DFA never gives up");
         for byte in name.bytes() {
             // A match needs the end of the name, so the dead state is the only tagged one here.
-            if state.is_dead() {
+            if state.is_dead() || self.work_bytes > work_bytes_max {
                 return false;
             }
             let cached = self.dfa.next_state_untagged(&self.cache, state, byte);

@@ -27,6 +27,9 @@ const STATE_NAMES: &[&str] = &[
     "PrepareEpochFence",
 ];
 
+/// The [work](Matcher::work_bytes) that a listing's regex may take.
+const PATTERN_WORK_BYTES_MAX: usize = 4 << 20;
+
 impl State {
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -98,12 +101,12 @@ impl TransactionCoordinator {
 
     pub(super) fn list(&self, env: &Env, context: &RequestContext<ListTransactionsRequest>) -> Decision<Self> {
         let request = &context.request;
+        let reject = |error: ErrorCode| {
+            Decision::respond(context, message!(ListTransactionsResponse { error_code: error.code() }), self.lsn)
+        };
         let mut pattern = match compile_pattern(request.transactional_id_pattern.as_deref()) {
             Ok(pattern) => pattern,
-            Err(error) => {
-                let response = message!(ListTransactionsResponse { error_code: error.code() });
-                return Decision::respond(context, response, self.lsn);
-            }
+            Err(error) => return reject(error),
         };
 
         let producer_ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
@@ -113,7 +116,10 @@ impl TransactionCoordinator {
             let has_producer = producer_ids.is_empty() || producer_ids.contains(&txn.producer.id.0);
             let has_state = states.is_empty() || states.contains(txn.state.name());
             let is_old_enough = request.duration_filter < 0 || elapsed_ms > request.duration_filter;
-            has_producer && has_state && is_old_enough && pattern.as_mut().is_none_or(|pattern| pattern.is_match(id))
+            has_producer
+                && has_state
+                && is_old_enough
+                && pattern.as_mut().is_none_or(|pattern| pattern.is_match_within(id, PATTERN_WORK_BYTES_MAX))
         };
 
         let listed = self.transactions.iter().filter(is_listed).map(|(id, txn)| {
@@ -124,9 +130,11 @@ impl TransactionCoordinator {
             })
         });
         let Ok(listed) = ResponseMeter::new(env.config.listing_bytes_max()).collect(listed) else {
-            let response = message!(ListTransactionsResponse { error_code: TooLarge::CODE.code() });
-            return Decision::respond(context, response, self.lsn);
+            return reject(TooLarge::CODE);
         };
+        if pattern.is_some_and(|pattern| pattern.work_bytes() > PATTERN_WORK_BYTES_MAX) {
+            return reject(ErrorCode::InvalidRegularExpression);
+        }
 
         let unknown_states =
             states.iter().filter(|state| !STATE_NAMES.contains(state)).map(|state| StrBytes::from(*state));

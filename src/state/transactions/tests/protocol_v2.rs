@@ -225,6 +225,22 @@ fn transactions_are_listed_by_state_producer_duration_and_pattern() {
 }
 
 #[test]
+fn listing_fails_if_its_pattern_takes_too_much_work() {
+    let mut fixture = Fixture::new();
+    let mut rng = crate::types::Rng::from_seed(1);
+    let id: String = (0..30_000).map(|_| if rng.below(2) == 0 { 'a' } else { 'b' }).collect();
+    fixture.init(&id);
+    let mut list = |pattern: &str| {
+        let request = message!(ListTransactionsRequest { transactional_id_pattern: Some(pattern.into()) });
+        let (error, listed, _) = fixture.list(request);
+        (error, listed.len())
+    };
+    assert_eq!(list(".*a.*b.*"), (0, 1));
+    assert_eq!(list(&id), (0, 1));
+    assert_eq!(list(".*a.{500}.*"), (128, 0));
+}
+
+#[test]
 fn describe_lists_data_and_offsets_partitions() {
     let mut fixture = Fixture::new();
     fixture.init("t");
