@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use super::backup::Backups;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
@@ -31,7 +31,12 @@ pub(super) struct Submission {
     pub(super) busy: BusyTime,
     /// The request's memory reservations, released when the input has been decided and its changes are written.
     pub(super) memory: Vec<Arc<Reservation>>,
+    pub(super) turn: Option<Turn>,
 }
+
+/// The right to queue an expensive request. There is only one, which the sequencer releases after it has taken that
+/// request. Other requests therefore never queue behind a series of expensive ones.
+pub(crate) type Turn = OwnedSemaphorePermit;
 
 /// Requests an immediate retention or compaction pass.
 pub(super) type Trigger = mpsc::Sender<PassRequest>;
@@ -55,6 +60,7 @@ pub(crate) struct Handle {
 
 pub(super) struct Shared {
     pub(super) inbox: mpsc::Sender<Vec<Submission>>,
+    pub(super) turn: Arc<Semaphore>,
     pub(super) next_reply_id: AtomicU64,
     pub(super) image: watch::Receiver<Arc<MetadataImage>>,
     pub(super) access: watch::Receiver<Arc<AccessImage>>,
@@ -86,7 +92,17 @@ impl Handle {
     /// [`Unavailable`] if the runtime has stopped.
     pub(crate) async fn reserve(&self) -> Result<Slot, Unavailable> {
         let permit = self.shared.inbox.clone().reserve_owned().await.map_err(|_| self.stop_reason())?;
-        Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), shared: Arc::clone(&self.shared) })
+        Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), turn: None, shared: Arc::clone(&self.shared) })
+    }
+
+    /// Waits for the [`Turn`], in arrival order. The caller must not hold a slot.
+    pub(crate) async fn turn(&self) -> Turn {
+        Arc::clone(&self.shared.turn).acquire_owned().await.expect("the semaphore is never closed")
+    }
+
+    /// Takes the [`Turn`] if it is free.
+    pub(crate) fn try_turn(&self) -> Option<Turn> {
+        Arc::clone(&self.shared.turn).try_acquire_owned().ok()
     }
 
     /// Reserves a slot, submits one input and waits for its reply.
@@ -247,6 +263,7 @@ pub(crate) struct Slot {
     permit: mpsc::OwnedPermit<Vec<Submission>>,
     busy: BusyTime,
     memory: Vec<Arc<Reservation>>,
+    turn: Option<Turn>,
     shared: Arc<Shared>,
 }
 
@@ -254,6 +271,11 @@ impl Slot {
     /// Adds the time that the engine spends on this request to `busy`.
     pub(crate) fn timed(self, busy: &BusyTime) -> Self {
         Self { busy: busy.clone(), ..self }
+    }
+
+    /// Passes an expensive request's turn to the sequencer.
+    pub(crate) fn in_turn(self, turn: Option<Turn>) -> Self {
+        Self { turn, ..self }
     }
 
     /// Keeps the request's memory reserved until it has been decided and its changes are written.
@@ -276,7 +298,7 @@ impl Slot {
     /// Submits one input without waiting.
     pub(crate) fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Pending<T> {
         let (submission, pending) = self.shared.submission(&self.busy, build);
-        self.permit.send(vec![Submission { memory: self.memory, ..submission }]);
+        self.permit.send(vec![Submission { memory: self.memory, turn: self.turn, ..submission }]);
         pending
     }
 
@@ -290,6 +312,7 @@ impl Slot {
         // The memory stays reserved until the last input has been written.
         if let Some(last) = submissions.last_mut() {
             last.memory = self.memory;
+            last.turn = self.turn;
         }
         self.permit.send(submissions);
         pending
@@ -297,7 +320,13 @@ impl Slot {
 
     /// Submits an input that needs no reply.
     pub(crate) fn submit_detached(self, input: Input) {
-        self.permit.send(vec![Submission { input, caller: None, busy: self.busy, memory: self.memory }]);
+        self.permit.send(vec![Submission {
+            input,
+            caller: None,
+            busy: self.busy,
+            memory: self.memory,
+            turn: self.turn,
+        }]);
     }
 }
 
@@ -312,6 +341,7 @@ impl Shared {
     ) -> Self {
         Self {
             inbox,
+            turn: Arc::new(Semaphore::new(1)),
             next_reply_id: AtomicU64::new(1),
             image,
             access: watch::channel(Arc::default()).1,
@@ -342,7 +372,8 @@ impl Shared {
         let (sender, receiver) = oneshot::channel();
         let Call { input, extract } = build(to);
         let pending = Pending { receiver, extract, shared: Arc::clone(self) };
-        let submission = Submission { input, caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new() };
+        let submission =
+            Submission { input, caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new(), turn: None };
         (submission, pending)
     }
 }

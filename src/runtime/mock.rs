@@ -41,14 +41,14 @@ impl Inbox {
     /// Waits for the next submission: one input, or several that were submitted together.
     pub(crate) async fn next(&mut self) -> Vec<PendingInput> {
         let submissions = self.queue.recv().await.unwrap_or_default();
-        submissions.into_iter().map(PendingInput).collect()
+        submissions.into_iter().map(PendingInput::taken).collect()
     }
 
     /// Takes all queued inputs without waiting.
     pub(crate) fn drain(&mut self) -> Vec<PendingInput> {
         let mut inputs = Vec::new();
         while let Ok(submissions) = self.queue.try_recv() {
-            inputs.extend(submissions.into_iter().map(PendingInput));
+            inputs.extend(submissions.into_iter().map(PendingInput::taken));
         }
         inputs
     }
@@ -60,6 +60,10 @@ impl Inbox {
 }
 
 impl PendingInput {
+    fn taken(submission: Submission) -> Self {
+        Self(Submission { turn: None, ..submission })
+    }
+
     pub(crate) fn input(&self) -> &Input {
         &self.0.input
     }

@@ -60,7 +60,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -77,7 +77,7 @@ pub(crate) use engine::inputs::{Expiry, Input, Reply};
 pub use failures::OpenError;
 use failures::OpenFailure;
 pub(crate) use failures::{Failure, Status, Unavailable};
-pub(crate) use handle::{Handle, Pending, Slot};
+pub(crate) use handle::{Handle, Pending, Slot, Turn};
 pub use options::Loaded;
 pub(crate) use options::{Durability, Options, PredecessorState};
 pub(crate) use persist::dump;
@@ -270,6 +270,7 @@ impl LoadedRuntime {
         let (offsets_topic_readers, readers_rx) = mpsc::channel(maintenance::offsets_topic::READERS_QUEUED_MAX);
         let shared = handle::Shared {
             inbox,
+            turn: Arc::new(Semaphore::new(1)),
             next_reply_id: AtomicU64::new(1),
             image: image_rx,
             access: access_rx,

@@ -1,4 +1,4 @@
-//! Estimates the [`cost`](super::cost) of building a response from the broker's state.
+//! Estimates the [`cost`](super::cost) of requests whose work depends on the broker's state.
 
 use bytes::Bytes;
 
@@ -19,6 +19,8 @@ const ITEMS_PER_CONFIG_RESOURCE: usize = 64;
 const ITEM_BYTES: usize = 128;
 /// The number of items that a listing of unknown size counts as.
 const UNKNOWN_ITEMS: usize = 8_000;
+/// The sequencer takes one or two microseconds for a list element.
+const CHEAP_ELEMENTS_MAX: usize = 2_000;
 
 /// The cost of the response to a request that bypasses the runtime.
 pub(super) fn of(context: &Context, request: &Request) -> usize {
@@ -50,6 +52,9 @@ pub(super) fn listing_bytes(context: &Context, api: ApiKey, version: i16, body: 
     if api.payload() != Payload::Listing {
         return 0;
     }
+    if !matches!(api, ApiKey::Metadata | ApiKey::OffsetFetch) {
+        return UNKNOWN_ITEMS * ITEM_BYTES;
+    }
     let request = (elements < ITEMS_MAX).then(|| Request::decode(api, version, body.clone()));
     let items = match request {
         Some(Ok(Request::Metadata(request))) => metadata_items(&context.handle().image(), &request, version),
@@ -58,6 +63,24 @@ pub(super) fn listing_bytes(context: &Context, api: ApiKey, version: i16, body: 
         None => elements,
     };
     items.saturating_mul(ITEM_BYTES)
+}
+
+/// Whether a request may hold the sequencer for milliseconds, and therefore needs a [turn](crate::runtime::Turn).
+/// `elements` counts its list elements.
+pub(super) fn is_expensive(request: &Request, elements: usize) -> bool {
+    match request {
+        // The produce pool limits these.
+        Request::Produce(_) => false,
+        _ if elements > CHEAP_ELEMENTS_MAX => true,
+        Request::ConsumerGroupHeartbeat(request) => {
+            request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some()
+        }
+        Request::ShareGroupHeartbeat(request) => request.subscribed_topic_names.is_some(),
+        Request::StreamsGroupHeartbeat(request) => request.topology.is_some(),
+        Request::StreamsGroupInitialize(_) => true,
+        Request::OffsetFetch(request) => !names_its_partitions(request),
+        other => other.api().payload() == Payload::Listing,
+    }
 }
 
 fn names_its_partitions(request: &OffsetFetchRequest) -> bool {

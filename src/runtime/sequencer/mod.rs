@@ -44,7 +44,7 @@ pub(super) struct Sequencer {
 impl Sequencer {
     /// Runs until `stop` is cancelled or a write fails.
     pub(super) async fn run(mut self) {
-        let mut requests = Vec::with_capacity(BATCH_REQUESTS_MAX);
+        let mut requests: Vec<Vec<Submission>> = Vec::with_capacity(BATCH_REQUESTS_MAX);
         // This set holds at most one future, the wait for the next signal. Requests far outnumber signals, and
         // `FuturesUnordered` avoids polling that future for every request: it polls only futures that have been woken.
         let mut signal_wait = FuturesUnordered::new();
@@ -81,8 +81,9 @@ impl Sequencer {
                 }
                 () = std::future::ready(()), if has_more => {}
             }
+            let turn = requests.iter_mut().find_map(|request| request.last_mut()?.turn.take());
             self.process_batch(&mut requests).await;
-            if self.batcher.is_behind() {
+            if turn.is_some() || self.batcher.is_behind() {
                 // Tokio may poll the sockets only when this worker yields, even if other workers are idle.
                 tokio::task::yield_now().await;
             }

@@ -50,7 +50,7 @@ use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
 use crate::protocol::{ApiKey, Request, Response, WireError};
-use crate::runtime::Slot;
+use crate::runtime::{Slot, Turn};
 
 /// The maximum number of in-flight requests per connection.
 const IN_FLIGHT_MAX: usize = 32;
@@ -114,6 +114,8 @@ struct Starting<'a> {
     memory: &'a RequestMemory,
     /// The cost of the request's frame and items.
     cost: usize,
+    /// The number of list elements.
+    elements: usize,
     /// See [`InFlight::is_long`].
     is_long: bool,
     observed: Option<Box<ObservedRequest>>,
@@ -392,7 +394,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let items_cost = cost::of_items(elements);
         let cost = items_cost.max(cost::of_frame(api.code(), frame_bytes));
         let is_long = items_cost > LONG_COST;
-        let mut request = Starting { api, body: &body, memory: &memory, cost, is_long, observed: None };
+        let mut request = Starting { api, body: &body, memory: &memory, cost, elements, is_long, observed: None };
         let mut work = match self.begin(&mut request).await {
             // The client cannot know yet which versions of `ApiVersions` are supported, so it gets a response instead
             // of a disconnect.
@@ -507,7 +509,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if !dispatch::needs_slot(request.api) {
             return self.start_directly(request, decode).await;
         }
-        let mut slow_turn = None;
+        let (mut slow_turn, mut turn) = (None, None);
         loop {
             // Reserve the slot before decoding, so that the runtime's queue size bounds the number of decoded requests.
             let slot = match self.context.handle().reserve().await {
@@ -522,7 +524,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 offload::leave_worker().await;
             }
             self.context.may_be_slow = slow_turn.is_some();
-            let work = self.submit(request, &decode, slot)?;
+            let Some(work) = self.submit(request, &decode, slot, turn.take())? else {
+                turn = Some(self.context.handle().turn().await);
+                continue;
+            };
             slow_turn = None;
             match work {
                 Work::Long => {}
@@ -557,19 +562,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(dispatch::start(&self.context, decoded))
     }
 
+    /// Returns `None` if the request is expensive and has to wait for its turn.
     fn submit(
         &self,
         request: &Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError>,
         slot: Slot,
-    ) -> Result<Work, WireError> {
+        mut turn: Option<Turn>,
+    ) -> Result<Option<Work>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
-        let slot = slot.holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
-        Ok(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
+        if turn.is_none() && state_cost::is_expensive(&decoded, request.elements) {
+            let Some(free_turn) = self.context.handle().try_turn() else { return Ok(None) };
+            turn = Some(free_turn);
+        }
+        let slot = slot.in_turn(turn).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
+        Ok(Some(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
             Some(rejection) => Work::respond(rejection),
             None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy)),
-        })
+        }))
     }
 
     fn poll_event(&mut self, context: &mut TaskContext<'_>) -> Poll<Event> {

@@ -378,6 +378,7 @@ impl Node {
             outcome,
         });
         self.inbox.push(Submission {
+            turn: None,
             memory: Vec::new(),
             input: (request.make_input)(to),
             caller: Some((to, sender)),

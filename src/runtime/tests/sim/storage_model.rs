@@ -132,7 +132,8 @@ impl Model {
         for _ in 0..=self.rng.below(3) {
             let input = self.next_input(node.engine());
             let lsn = node.engine().last_lsn().next();
-            let submission = Submission { input, caller: None, busy: BusyTime::default(), memory: Vec::new() };
+            let submission =
+                Submission { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None };
             let mut batch = node.batcher.next_batch(&node.clock, [submission].into_iter(), *node.checkpointed.borrow());
             assert!(!node.batcher.has_backlog(), "the journal has space");
             for item in batch.entries.iter().flat_map(|entry| &entry.items) {

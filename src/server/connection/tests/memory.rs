@@ -239,11 +239,12 @@ async fn without_a_spool_unread_responses_block_further_listings_until_their_cli
     let mut fixture = small_fixture();
     fixture.fill_disk();
     let mut clients = [(); 6].map(|()| connect(&fixture));
+    let mut submissions = Vec::new();
     for (client, _) in &mut clients {
         client.submit(ListGroupsRequest::default(), 0).await.unwrap();
         idle().await;
+        submissions.extend(fixture.inbox.drain());
     }
-    let mut submissions = fixture.inbox.drain();
     assert!(submissions.len() == 5, "only a few are built at once");
     let groups = vec![message!(ListedGroup { group_id: "g".repeat(KB).into() }); 400];
     submissions.remove(0).reply(Ok(Reply::Response(message!(ListGroupsResponse { groups: groups }).into())));

@@ -89,6 +89,34 @@ async fn pipelined_requests_reach_the_runtime_in_order_before_any_reply() {
 }
 
 #[tokio::test]
+async fn expensive_requests_are_queued_one_at_a_time_and_connections_take_turns() {
+    let mut fixture = Fixture::new();
+    let expensive = |epoch| {
+        let mut request = heartbeat(epoch);
+        request.topology.get_or_insert_default();
+        frame(request, 1)
+    };
+    let bursts = [
+        [expensive(1), expensive(2), expensive(3), frame(heartbeat(4), 1)].concat(),
+        expensive(10),
+        frame(heartbeat(20), 1),
+    ];
+    let mut clients = Vec::new();
+    for burst in bursts {
+        let (mut client, _) = fixture.connect();
+        client.send_raw(&burst).await.unwrap();
+        clients.push(client);
+        settle().await;
+    }
+    for expected in ["heartbeat 1, heartbeat 20", "heartbeat 2", "heartbeat 10", "heartbeat 3, heartbeat 4"] {
+        let queued = fixture.inbox.drain();
+        assert_eq!(queued.iter().map(describe).collect::<Vec<_>>().join(", "), expected);
+        queued.into_iter().for_each(reply_to_heartbeat);
+        settle().await;
+    }
+}
+
+#[tokio::test]
 async fn order_is_kept_while_the_runtime_queue_is_full() {
     let mut fixture = Fixture::with(Setup { queued_max: 1, ..Setup::default() });
     let (mut client, _) = fixture.connect();

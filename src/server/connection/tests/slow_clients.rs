@@ -130,11 +130,12 @@ async fn a_paused_reader_stays_in_memory_while_the_pool_is_mostly_free() {
 async fn pipelined_listings_of_a_paused_client_are_spooled_in_order() {
     let mut fixture = small_fixture();
     let (mut paused, _) = connect(&fixture);
+    let mut submissions = Vec::new();
     for _ in 0..4 {
         paused.submit(ListGroupsRequest::default(), 0).await.unwrap();
+        submissions.extend(fixture.inbox.next().await);
     }
-    idle().await;
-    for (index, submission) in fixture.inbox.drain().into_iter().enumerate() {
+    for (index, submission) in submissions.into_iter().enumerate() {
         let groups = vec![message!(ListedGroup { group_id: "g".repeat(KB).into() }); 100 + index];
         submission.reply(Ok(Reply::Response(message!(ListGroupsResponse { groups: groups }).into())));
     }
