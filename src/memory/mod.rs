@@ -17,7 +17,7 @@ mod wait;
 
 pub(crate) use json::count_json_values;
 pub(crate) use limit::{items_max, process_limit};
-pub(crate) use pool::{Lane, Pool, Reservation, Usage, size_delay};
+pub(crate) use pool::{Lane, Pool, Reservation, Usage, VirtualTime};
 pub(crate) use state::{StateKind, StateShare, overflow_bytes};
 
 const MIB: usize = 1024 * 1024;

@@ -3,6 +3,9 @@
 //! Small and large reservations wait in separate queues, and small ones have headroom above the pool's capacity. A small
 //! reservation therefore never waits for a large one.
 //!
+//! Each queue uses fair queuing. Reservations are granted in the order in which they would finish if all waiters were
+//! served at once, so a light one overtakes heavy ones but cannot starve them. Equal weights give arrival order.
+//!
 //! Unlike a semaphore, a pool can be overdrawn: by one reservation that is larger than the pool, and by memory whose size is known
 //! only after it has been allocated. New reservations then wait until the excess is released.
 
@@ -17,11 +20,9 @@ use tokio::time::Instant;
 /// The largest reservation that counts as small, unless the pool is tiny.
 const SMALL_BYTES_MAX: usize = 128 * 1024;
 
-/// How much later than its arrival a transfer of this size should queue. Smaller ones overtake it, but cannot starve it.
-pub(crate) fn size_delay(bytes: usize) -> Duration {
-    const DELAY_MAX: Duration = Duration::from_secs(10);
-    Duration::from_micros(bytes as u64).saturating_mul(4).min(DELAY_MAX)
-}
+/// The range of weights. Even a tiny request takes some time, and a huge one must not wait for too many others.
+const WEIGHT_MIN: usize = 64 * 1024;
+const WEIGHT_MAX: usize = 2 * 1024 * 1024;
 
 /// A fixed amount of memory. Clones share it.
 #[derive(Clone, Debug)]
@@ -33,6 +34,13 @@ pub(crate) enum Lane {
     /// May use the headroom, and must not be larger than it.
     Small,
     Large,
+}
+
+/// The virtual time of each lane: the weight that a waiter would have been served if it had always been waiting.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct VirtualTime {
+    small: u64,
+    large: u64,
 }
 
 #[derive(Debug)]
@@ -52,12 +60,13 @@ struct State {
     last_large_bytes: usize,
     small_waiters: BTreeMap<Place, Waiter>,
     large_waiters: BTreeMap<Place, Waiter>,
+    now: VirtualTime,
     next_ticket: u64,
     waited: Duration,
 }
 
-/// A place in a queue: the time as of which the reservation waits, and its ticket number.
-type Place = (Instant, u64);
+/// A place in a queue: the virtual time at which the reservation would finish, and its ticket number.
+type Place = (u64, u64);
 
 #[derive(Debug)]
 struct Waiter {
@@ -138,11 +147,23 @@ impl Pool {
         if let Some(reservation) = self.try_reserve(bytes) {
             return reservation;
         }
-        self.reserve_as_of(self.lane_of(bytes), bytes, Instant::now()).await
+        self.reserve_as_of(self.lane_of(bytes), bytes, 0, self.now()).await
     }
 
-    /// Waits for `bytes` as if the reservation had arrived at `rank`. Cancel safe.
-    pub(crate) async fn reserve_as_of(&self, lane: Lane, bytes: usize, rank: Instant) -> Reservation {
+    pub(crate) fn now(&self) -> VirtualTime {
+        self.lock().now
+    }
+
+    /// Waits for `bytes` as if the reservation had arrived at `since`. `weight` is the size of the work in bytes. Cancel
+    /// safe.
+    pub(crate) async fn reserve_as_of(
+        &self,
+        lane: Lane,
+        bytes: usize,
+        weight: usize,
+        mut since: VirtualTime,
+    ) -> Reservation {
+        let rank = *since.of(lane) + weight.clamp(WEIGHT_MIN, WEIGHT_MAX) as u64;
         let (ticket, granted) = self.enqueue(lane, bytes, rank);
         // This cannot fail: the sender is dropped without sending only when `ticket` is dropped.
         let _ = granted.await;
@@ -209,11 +230,13 @@ impl Pool {
         }
     }
 
-    fn enqueue(&self, lane: Lane, bytes: usize, rank: Instant) -> (Ticket<'_>, oneshot::Receiver<()>) {
+    fn enqueue(&self, lane: Lane, bytes: usize, rank: u64) -> (Ticket<'_>, oneshot::Receiver<()>) {
         let (granted, receiver) = oneshot::channel();
         let mut state = self.lock();
         let place = (rank, state.next_ticket);
         state.next_ticket += 1;
+        // A waiter that leaves and returns then stays ahead of those that arrived in between.
+        *state.now.of(lane) += 1;
         state.waiters(lane).insert(place, Waiter { bytes, since: Instant::now(), granted });
         // Memory may have been released since `try_reserve` failed, so grant the waiters that fit now.
         self.grant_waiters(&mut state);
@@ -234,11 +257,23 @@ impl Pool {
             while let Some(bytes) = state.waiters(lane).values().next().map(|first| first.bytes)
                 && self.admits(state, lane, bytes)
             {
-                let (_, waiter) = state.waiters(lane).pop_first().expect("the lane has a first waiter");
+                let waiter_count = state.waiters(lane).len() as u64;
+                let ((rank, _), waiter) = state.waiters(lane).pop_first().expect("the lane has a first waiter");
+                let now = state.now.of(lane);
+                *now += rank.saturating_sub(*now).div_ceil(waiter_count);
                 state.grant(lane, bytes);
                 state.waited += waiter.since.elapsed();
                 let _ = waiter.granted.send(());
             }
+        }
+    }
+}
+
+impl VirtualTime {
+    fn of(&mut self, lane: Lane) -> &mut u64 {
+        match lane {
+            Lane::Small => &mut self.small,
+            Lane::Large => &mut self.large,
         }
     }
 }
@@ -441,5 +476,35 @@ mod tests {
         assert!(pool.try_reserve(100).is_none());
         small.truncate(4);
         assert!(waiting.now_or_never().is_some());
+    }
+
+    /// Ten clients of weight `busy` keep a pool full. Returns their grants while a reservation of `weight` waits.
+    fn grants_before(weight: usize, busy: usize) -> usize {
+        let pool = Pool::new(100);
+        let enqueue = |weight| {
+            let mut waiter = Box::pin(pool.reserve_as_of(Lane::Large, 100, weight, pool.now()));
+            assert!((&mut waiter).now_or_never().is_none());
+            waiter
+        };
+        let mut held = pool.charge(100);
+        let mut clients: std::collections::VecDeque<_> = (0..10).map(|_| enqueue(busy)).collect();
+        let mut measured = enqueue(weight);
+        for count in 0..1_000 {
+            drop(held);
+            if (&mut measured).now_or_never().is_some() {
+                return count;
+            }
+            held = clients.pop_front().unwrap().now_or_never().unwrap();
+            clients.push_back(enqueue(busy));
+        }
+        panic!("the reservation starves");
+    }
+
+    #[test]
+    fn wait_in_a_busy_pool_follows_the_ratio_of_the_weights() {
+        assert_eq!(grants_before(100_000, 1_000_000), 0);
+        assert_eq!(grants_before(1_000_000, 1_000_000), 10);
+        assert!((11..=20).contains(&grants_before(1_500_000, 1_000_000)));
+        assert!(grants_before(usize::MAX, 0) <= 700);
     }
 }

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::frames::FramePrefix;
-use crate::memory::{Budget, Lane, Purpose, Reservation, size_delay};
+use crate::memory::{Budget, Lane, Purpose, Reservation};
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
 
@@ -49,7 +49,7 @@ const LISTING_BYTES: usize = 4 * 1024 * 1024;
 const PROGRESS_BYTES: usize = 512 * 1024;
 const PROGRESS_TIME: Duration = Duration::from_secs(30);
 /// The produce pool is full whenever the disk is the limit, and all producers should then wait equally long.
-const PRODUCE_DELAY: Duration = Duration::ZERO;
+const PRODUCE_WEIGHT: usize = 0;
 /// How long a transfer may hold memory of a crowded pool before it counts as slow.
 pub(super) const PATIENCE: Duration = Duration::from_millis(100);
 /// If the spool is full, a transfer may keep memory that other clients wait for this long.
@@ -226,9 +226,9 @@ impl Admission {
         };
         // A partial frame waits for its client, so it must not take the memory that is kept for small requests.
         let lane = if is_complete { self.budget.pool(purpose).lane_of(bytes) } else { Lane::Large };
-        let delay = || if frame.is_produce() { PRODUCE_DELAY } else { size_delay(bytes) };
+        let weight = || if frame.is_produce() { PRODUCE_WEIGHT } else { bytes };
         let asked_at = Instant::now();
-        self.whole = Some(self.reserve(purpose, lane, bytes, delay, ReserveMode::Wait).await?);
+        self.whole = Some(self.reserve(purpose, lane, bytes, weight, ReserveMode::Wait).await?);
         self.turn_ends = (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN);
         self.release_partial();
         Ok(())
@@ -247,7 +247,7 @@ impl Admission {
             let lane = self.budget.pool(Purpose::Produce).lane_of(cost.produce);
             produce = match request.take() {
                 Some(whole) => Some(whole),
-                None => Some(self.reserve(Purpose::Produce, lane, cost.produce, || PRODUCE_DELAY, mode).await?),
+                None => Some(self.reserve(Purpose::Produce, lane, cost.produce, || PRODUCE_WEIGHT, mode).await?),
             };
         }
 
@@ -261,21 +261,21 @@ impl Admission {
             unreserved_bytes = bytes;
         } else {
             // A listing's lane depends on its request, so that Metadata does not queue behind large requests.
-            let delay = || size_delay(cost.request.saturating_add(listing_bytes()));
-            request = Some(self.reserve(Purpose::Request, pool.lane_of(cost.request), bytes, delay, mode).await?);
+            let weight = || cost.request.saturating_add(listing_bytes());
+            request = Some(self.reserve(Purpose::Request, pool.lane_of(cost.request), bytes, weight, mode).await?);
         }
         self.unreserved_bytes += unreserved_bytes;
         self.release_partial();
         Ok(RequestMemory { unreserved_bytes, produce: produce.map(Arc::new), request: request.map(Arc::new) })
     }
 
-    /// A request that has to wait is queued as if it had arrived after `delay`.
+    /// A request that has to wait is queued by its `weight`.
     async fn reserve(
         &self,
         purpose: Purpose,
         lane: Lane,
         bytes: usize,
-        delay: impl FnOnce() -> Duration,
+        weight: impl FnOnce() -> usize,
         mode: ReserveMode,
     ) -> Result<Reservation, Blocked> {
         if mode == ReserveMode::AfterParked {
@@ -289,7 +289,7 @@ impl Admission {
             return Err(Blocked::ByEarlierRequests);
         }
         self.stop
-            .run_until_cancelled(pool.reserve_as_of(lane, bytes, Instant::now() + delay()))
+            .run_until_cancelled(pool.reserve_as_of(lane, bytes, weight(), pool.now()))
             .await
             .ok_or(Blocked::Stopping)
     }

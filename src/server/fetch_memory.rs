@@ -8,10 +8,9 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use super::context::Context;
-use crate::memory::{Purpose, Reservation, size_delay};
+use crate::memory::{Purpose, Reservation, VirtualTime};
 use crate::types::TimestampMs;
 
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
@@ -19,7 +18,7 @@ const WAIT_MIN: Duration = Duration::from_millis(100);
 
 /// When a connection's fetches began to wait for memory, until one of them gets it.
 #[derive(Debug, Default)]
-pub(super) struct WaitingSince(Mutex<Option<Instant>>);
+pub(super) struct WaitingSince(Mutex<Option<VirtualTime>>);
 
 /// Reserves memory for a read of up to `max_bytes`, and for a first batch of `required_bytes` if its size is known.
 /// Returns `None` if the memory is still unavailable at the fetch's `deadline`.
@@ -35,15 +34,14 @@ pub(super) async fn reserve(
     let mut reservation = pool.try_reserve_up_to(max_bytes, min_bytes);
     if reservation.is_none() {
         let bytes = min_bytes.min(max_bytes);
-        let since = *context.waiting_since.0.lock().get_or_insert_with(Instant::now);
-        let rank = since + size_delay(bytes);
+        let since = *context.waiting_since.0.lock().get_or_insert_with(|| pool.now());
         let timeout = async {
             tokio::time::sleep(WAIT_MIN).await;
             context.handle().sleep_until(deadline).await;
         };
         reservation = tokio::select! {
             biased;
-            granted = pool.reserve_as_of(pool.lane_of(bytes), bytes, rank) => Some(granted),
+            granted = pool.reserve_as_of(pool.lane_of(bytes), bytes, bytes, since) => Some(granted),
             () = timeout => None,
         };
     }
