@@ -3,8 +3,8 @@
 use super::authorization::authorize;
 use super::context::Context;
 use super::handlers::{
-    api_versions, cluster, delegation_tokens, delete_records, fetch, find_coordinator, list_offsets, log_dirs,
-    metadata, offset_for_leader_epoch, produce, sasl, share, streams_heartbeat, transactions, unregister,
+    api_versions, cluster, delegation_tokens, delete_records, fetch, find_coordinator, list_offsets, list_transactions,
+    log_dirs, metadata, offset_for_leader_epoch, produce, sasl, share, streams_heartbeat, transactions, unregister,
     update_features,
 };
 use super::unavailable::unavailable_response;
@@ -133,7 +133,7 @@ routes! {
             StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
         Access: CreateAcls, DeleteAcls, AlterUserScramCredentials, AlterClientQuotas;
         Metadata: CreateTopics, DeleteTopics, CreatePartitions, IncrementalAlterConfigs, AlterConfigs;
-        Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions, ListTransactions;
+        Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
     }
     checked {
         JoinGroup => |context, request, slot| {
@@ -161,6 +161,7 @@ routes! {
         DescribeShareGroupOffsets => |context, request, slot| {
             Work::Submitted(slot.submit(|to| Input::DescribeShareGroupOffsets(context.wrap(to, request))))
         };
+        ListTransactions => list_transactions::submit;
         WriteTxnMarkers => transactions::write_markers;
         DescribeProducers => transactions::describe_producers;
     }

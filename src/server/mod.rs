@@ -95,6 +95,8 @@ struct Shared {
     read_pool: ReadPool,
     /// The threads for the long requests of authenticated clients.
     offload: Offload,
+    /// Held while a slow regex of `ListTransactions` is matched.
+    slow_listing: tokio::sync::Mutex<()>,
     rejection_log: RejectionLog,
     auth: AuthState,
     faults: Arc<Faults>,
@@ -115,6 +117,7 @@ impl Shared {
             produce_rules: RulesCache::default(),
             read_pool: ReadPool::new(options.handle.memory()),
             offload: Offload::default(),
+            slow_listing: tokio::sync::Mutex::default(),
             spool: options.spool,
             rejection_log: RejectionLog::default(),
             auth: AuthState::default(),

@@ -362,7 +362,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         let Some(newest) = self.in_flight.back() else { return true };
         let is_exclusive = dispatch::is_exclusive(next.api_key) || dispatch::is_exclusive(newest.api.code());
-        self.in_flight.len() < IN_FLIGHT_MAX && !is_exclusive
+        // Later requests would keep their memory for as long as its regex takes.
+        let may_be_slow = newest.api == ApiKey::ListTransactions;
+        self.in_flight.len() < IN_FLIGHT_MAX && !is_exclusive && !may_be_slow
     }
 
     /// Ends a long poll if chaos mode does not let the next request wait for it.

@@ -8,6 +8,7 @@ mod duplicates;
 pub(super) mod fetch;
 pub(super) mod find_coordinator;
 pub(super) mod list_offsets;
+pub(super) mod list_transactions;
 mod log_changes;
 pub(super) mod log_dirs;
 pub(super) mod metadata;

@@ -27,8 +27,9 @@ const STATE_NAMES: &[&str] = &[
     "PrepareEpochFence",
 ];
 
-/// The [work](Matcher::work_bytes) that a listing's regex may take.
-const PATTERN_WORK_BYTES_MAX: usize = 4 << 20;
+/// The [work](Matcher::work_bytes) that a listing's regex may take here, about 10 ms. After that the listing fails with
+/// a retriable error, and `server/handlers/list_transactions.rs` matches the ids instead.
+const PATTERN_WORK_BYTES_MAX: usize = 256 * 1024;
 
 impl State {
     pub(crate) const fn name(self) -> &'static str {
@@ -133,7 +134,7 @@ impl TransactionCoordinator {
             return reject(TooLarge::CODE);
         };
         if pattern.is_some_and(|pattern| pattern.work_bytes() > PATTERN_WORK_BYTES_MAX) {
-            return reject(ErrorCode::InvalidRegularExpression);
+            return reject(ErrorCode::CoordinatorLoadInProgress);
         }
 
         let unknown_states =

@@ -241,3 +241,37 @@ async fn a_reply_of_the_runtime_is_judged_by_its_size() {
         assert_eq!((response.groups.len(), is_long), (count, expected));
     }
 }
+
+#[tokio::test]
+async fn slow_regexes_of_transaction_listings_are_matched_by_the_connection_one_at_a_time() {
+    use crate::protocol::messages::list_transactions_response::TransactionState;
+    use crate::protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
+    use crate::state::transactions;
+
+    let listing = |error_code, ids: &[&str]| -> Response {
+        let states = ids.iter().map(|id| message!(TransactionState { transactional_id: (*id).into() }));
+        message!(ListTransactionsResponse { error_code: error_code, transaction_states: states.collect() }).into()
+    };
+    let too_slow = || listing(crate::types::ErrorCode::CoordinatorLoadInProgress.code(), &[]);
+    let mut fixture = Fixture::new();
+    let mut clients = [(); 2].map(|()| fixture.connect_with_offload());
+    let mut repeated = Vec::new();
+    for client in &mut clients {
+        let request = message!(ListTransactionsRequest { transactional_id_pattern: Some("pay-.".into()) });
+        client.submit(request, 2).await.unwrap();
+        fixture.inbox.next().await.remove(0).reply(Ok(Reply::Response(too_slow())));
+        settle().await;
+        repeated.extend(fixture.inbox.drain());
+    }
+    let encoded = |response: Response| response.encode(2, 0).unwrap();
+    assert_eq!((repeated.len(), encoded(clients[1].receive().await.unwrap())), (1, encoded(too_slow())));
+
+    clients[0].submit(ListGroupsRequest::default(), 0).await.unwrap();
+    settle().await;
+    assert!(fixture.inbox.drain().is_empty(), "a later listing takes no memory meanwhile");
+
+    let Input::Transactions(transactions::Input::ListTransactions(context)) = repeated[0].input() else { panic!() };
+    assert_eq!(context.request.transactional_id_pattern, None);
+    repeated.remove(0).reply(Ok(Reply::Response(listing(0, &["log", "pay-1", "pay-10"]))));
+    assert_eq!(encoded(clients[0].receive().await.unwrap()), encoded(listing(0, &["pay-1"])));
+}

@@ -236,8 +236,7 @@ fn listing_fails_if_its_pattern_takes_too_much_work() {
         (error, listed.len())
     };
     assert_eq!(list(".*a.*b.*"), (0, 1));
-    assert_eq!(list(&id), (0, 1));
-    assert_eq!(list(".*a.{500}.*"), (128, 0));
+    assert_eq!(list(".*a.{500}.*"), (ErrorCode::CoordinatorLoadInProgress.code(), 0));
 }
 
 #[test]
