@@ -234,7 +234,7 @@ fn removal_that_exceeds_the_journal_limit_takes_several_entries() {
 fn measured_size_is_that_of_the_encoded_item() {
     let value = Some(member_metadata());
     let member = coordinator::Record::ConsumerGroupMemberMetadata { group: "a\0b".into(), member: "m".into(), value };
-    let mut tasks = crate::assignor::Tasks::default();
+    let mut tasks = coordinator::streams::tasks::Tasks::default();
     tasks.active.insert_all(&"0".into(), 0..30);
     tasks.active.insert_all(&"größe".into(), [70_000]);
     tasks.warmup.insert_all(&"0".into(), 30..32);

@@ -38,6 +38,18 @@ pub(super) fn check_fits(coordinator: &Coordinator, env: &Env, records: &[Record
     coordinator.check_memory(env, records)
 }
 
+/// Like [`check_fits`], for the result of an offloaded assignor. The error is the reason why the group waits.
+pub(super) fn check_assignment_fits(coordinator: &Coordinator, env: &Env, records: &[Record]) -> Result<(), String> {
+    check_fits(coordinator, env, records).map_err(|error| {
+        let limit = if error.code == ErrorCode::PolicyViolation {
+            "memory.state.bytes"
+        } else {
+            "the size limit of one change"
+        };
+        format!("its assignment is too large for {limit}")
+    })
+}
+
 /// Returns an error response if the request could create a group beyond `max.groups` or `memory.state.bytes`.
 pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input) -> Option<Decision<Coordinator>> {
     let max = env.config.max_groups;

@@ -59,7 +59,7 @@ fn state_reason(explained: &ExplainedGroup) -> String {
 }
 
 fn is_reconciled(member: &ExplainedMember) -> bool {
-    member.waits.iter().all(|wait| matches!(wait, MemberWait::MissedHeartbeats { .. }))
+    member.waits.iter().all(|wait| matches!(wait, MemberWait::MissedHeartbeats { .. } | MemberWait::Regex))
 }
 
 fn group_wait(wait: &AssignmentWait, now: TimestampMs) -> String {
@@ -88,6 +88,7 @@ fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
             let holders: Vec<&str> = holders.iter().map(|holder| &**holder).collect();
             format!("{} to revoke {} for reassignment to {member}", holders.join(", "), list(partitions))
         }
+        MemberWait::Regex => format!("{member} to receive the topics of its regex, which is slow to match"),
         MemberWait::LeftTemporarily { fenced_at } => {
             let remaining = format_span(now, *fenced_at);
             format!(

@@ -67,6 +67,8 @@ pub(crate) enum MemberWait {
     /// The member's target includes partitions that `holders` have not released. `holders` is empty if the partitions
     /// are now free.
     Release { partitions: PartitionSet<Arc<str>>, holders: BTreeSet<MemberId> },
+    /// The member's subscription regex is slow, and has no stored topics yet.
+    Regex,
     /// A static member has left temporarily. Its partitions stay reserved until `fenced_at`.
     LeftTemporarily { fenced_at: TimestampMs },
     /// The member has missed its recent heartbeats. It will be fenced at `fenced_at`.
@@ -154,6 +156,13 @@ impl Explainer<'_> {
                 partitions.insert(&self.topic_name(topic), partition, epoch);
             }
             waits.extend(self.reconciliation_wait(member_id, current));
+        }
+        if metadata
+            .subscribed_topic_regex
+            .as_deref()
+            .is_some_and(|regex| !self.group.resolved_regexes.contains_key(regex))
+        {
+            waits.push(MemberWait::Regex);
         }
         waits.extend(self.session_wait(member_id, metadata));
 

@@ -38,7 +38,7 @@ pub(in crate::state::coordinator) fn on_computed(
         let metadata =
             ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: env.wall() };
         let records = target::records(group_id, &targets, |member_id| group.target_of(member_id), &metadata);
-        capacity::check_fits(coordinator, env, &records).map_err(|_| "its assignment is too large to store")?;
+        capacity::check_assignment_fits(coordinator, env, &records)?;
         Ok(records)
     });
     match records {

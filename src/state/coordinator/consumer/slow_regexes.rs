@@ -1,18 +1,20 @@
 //! Matches the subscription regexes that take too long for one heartbeat, in steps between other requests.
 //!
-//! One regex is matched at a time. All groups share the results, which are not filtered by ACLs.
+//! The regexes take turns. All groups share the results, which are not filtered by ACLs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::protocol::re2::{self, Matcher, RegexError, Subject};
+use crate::protocol::re2::{self, Matcher, Subject};
 use crate::state::coordinator::Effect;
 use crate::state::{Env, Evictable};
-use crate::types::{MetadataImage, TopicName};
+use crate::types::{MetadataImage, TimestampMs, TopicName};
 
 /// The [work](Matcher::work_bytes) of one step.
 const STEP_WORK_BYTES: usize = 32 * 1024;
+/// The work of one turn. A regex is compiled again for each turn, because a compiled one can take megabytes.
+const TURN_WORK_BYTES: usize = 2 << 20;
 
 /// The topics that a regex matches.
 #[derive(Debug)]
@@ -25,10 +27,20 @@ pub(super) struct Matches {
 /// A pass of one regex over all topics.
 #[derive(Debug)]
 pub(super) struct Scan {
-    regex: Matcher,
     /// Where the remaining topics begin.
     from: Bound<TopicName>,
     pub(super) matches: Matches,
+}
+
+/// A regex that waits for a result.
+#[derive(Debug)]
+struct Queued {
+    pattern: Arc<str>,
+    /// The last heartbeat that needed the result.
+    requested_at: TimestampMs,
+    scan: Scan,
+    /// Set during its turn.
+    regex: Option<Box<Matcher>>,
 }
 
 /// The slow regexes of all groups (soft state).
@@ -37,26 +49,25 @@ pub(crate) struct SlowRegexes {
     /// The latest result of each regex, once it has one.
     results: BTreeMap<Arc<str>, Option<Matches>>,
     sizes: Evictable<Arc<str>>,
-    /// The regexes that wait for a result. Only the first has a scan.
-    queue: VecDeque<(Arc<str>, Option<Box<Scan>>)>,
+    queue: VecDeque<Queued>,
     is_step_scheduled: bool,
 }
 
 impl Scan {
-    pub(super) fn new(pattern: &str, image: &MetadataImage) -> Result<Self, RegexError> {
+    pub(super) fn new(image: &MetadataImage) -> Self {
         let matches = Matches { topics_version: image.topics_version, topics: Vec::new() };
-        Ok(Self { regex: re2::compile(pattern, Subject::TopicName)?, from: Bound::Unbounded, matches })
+        Self { from: Bound::Unbounded, matches }
     }
 
     /// Goes on until it has done this much more work. Returns whether the scan is complete.
-    pub(super) fn advance(&mut self, image: &MetadataImage, work_bytes: usize) -> bool {
-        let work_bytes_max = self.regex.work_bytes() + work_bytes;
+    pub(super) fn advance(&mut self, regex: &mut Matcher, image: &MetadataImage, work_bytes: usize) -> bool {
+        let work_bytes_max = regex.work_bytes() + work_bytes;
         for (name, _) in image.topics.range::<TopicName, _>((self.from.clone(), Bound::Unbounded)) {
-            if self.regex.work_bytes() > work_bytes_max {
+            if regex.work_bytes() > work_bytes_max {
                 self.from = Bound::Included(name.clone());
                 return false;
             }
-            if self.regex.is_match(name) {
+            if regex.is_match(name) {
                 self.matches.topics.push(name.clone());
             }
         }
@@ -75,8 +86,11 @@ impl SlowRegexes {
 
     /// Queues a scan of a valid regex, unless it has one.
     pub(super) fn request(&mut self, env: &Env, pattern: &Arc<str>) {
-        if self.queue.iter().all(|(queued, _)| queued != pattern) {
-            self.queue.push_back((Arc::clone(pattern), None));
+        if let Some(queued) = self.queue.iter_mut().find(|queued| queued.pattern == *pattern) {
+            queued.requested_at = env.now;
+        } else {
+            let scan = Scan::new(&env.image);
+            self.queue.push_back(Queued { pattern: Arc::clone(pattern), requested_at: env.now, scan, regex: None });
         }
         if !self.contains(pattern) {
             self.store(env, Arc::clone(pattern), None);
@@ -95,16 +109,27 @@ impl SlowRegexes {
     /// Takes the scheduled step, and schedules the next.
     pub(crate) fn step(&mut self, env: &Env) -> Option<Effect> {
         self.is_step_scheduled = false;
-        let (pattern, scan) = self.queue.pop_front()?;
-        let start = || Box::new(Scan::new(&pattern, &env.image).expect("a heartbeat has compiled the regex"));
-        let mut scan = scan.unwrap_or_else(start);
-        let is_complete = scan.advance(&env.image, STEP_WORK_BYTES);
+        // After a session timeout without a request, no member waits for the result.
+        let timeout_ms = i64::from(env.config.group_consumer_max_session_timeout_ms);
+        self.queue.retain(|queued| env.now <= queued.requested_at.plus_ms(timeout_ms));
+        let mut queued = self.queue.pop_front()?;
+        let compile = || re2::compile(&queued.pattern, Subject::TopicName).expect("a heartbeat has compiled the regex");
+        let regex = queued.regex.get_or_insert_with(|| Box::new(compile()));
+        let is_complete = queued.scan.advance(regex, &env.image, STEP_WORK_BYTES);
         if is_complete {
-            self.store(env, pattern, Some(scan.matches));
+            self.store(env, queued.pattern, Some(queued.scan.matches));
+        } else if regex.work_bytes() > TURN_WORK_BYTES && self.may_pass_turn(env) {
+            self.queue.push_back(Queued { regex: None, ..queued });
         } else {
-            self.queue.push_front((pattern, Some(scan)));
+            self.queue.push_front(queued);
         }
         self.schedule_step()
+    }
+
+    /// Whether another regex waits, and the unfinished scans have memory left. Otherwise the current scan goes on.
+    fn may_pass_turn(&self, env: &Env) -> bool {
+        let match_count: usize = self.queue.iter().map(|queued| queued.scan.matches.topics.capacity()).sum();
+        !self.queue.is_empty() && match_count * size_of::<TopicName>() < env.limits.soft_bytes
     }
 
     fn store(&mut self, env: &Env, pattern: Arc<str>, matches: Option<Matches>) {
@@ -114,7 +139,7 @@ impl SlowRegexes {
         self.sizes.remove(&pattern);
         while let Some(evicted) = self.sizes.pop_excess(env.limits.soft_bytes) {
             self.results.remove(&evicted);
-            self.queue.retain(|(queued, _)| *queued != evicted);
+            self.queue.retain(|queued| queued.pattern != evicted);
         }
         self.sizes.set(Arc::clone(&pattern), pattern.len() + names_bytes);
         self.results.insert(pattern, matches);

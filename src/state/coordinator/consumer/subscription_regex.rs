@@ -12,7 +12,7 @@ use super::ConsumerGroup;
 use super::records::ConsumerGroupRegularExpressionValue;
 use super::slow_regexes::{Scan, SlowRegexes};
 use super::soft::{RegexVersions, SoftGroup};
-use crate::protocol::re2::RegexError;
+use crate::protocol::re2::{self, RegexError, Subject};
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::GroupError;
@@ -52,17 +52,17 @@ pub(super) fn resolve_if_stale(
         return Ok(None);
     }
 
-    let mut scan;
+    let mut scan = Scan::new(&env.image);
     let matches = if slow_regexes.contains(pattern) {
         slow_regexes.latest(pattern)
     } else {
-        scan = match Scan::new(pattern, &env.image) {
-            Ok(scan) => scan,
+        let mut regex = match re2::compile(pattern, Subject::TopicName) {
+            Ok(regex) => regex,
             // The regex is already in use and was valid when it was stored, so keep the stored result.
             Err(_) if stored.is_some() => return Ok(None),
             Err(reason) => return Err(invalid_regex(pattern, reason)),
         };
-        scan.advance(&env.image, HEARTBEAT_WORK_BYTES).then_some(&scan.matches)
+        scan.advance(&mut regex, &env.image, HEARTBEAT_WORK_BYTES).then_some(&scan.matches)
     };
     let Some(matches) = matches else {
         return Ok(Some(ResolvedRegex { pattern: pattern.into(), versions: None, next: None }));

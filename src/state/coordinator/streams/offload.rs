@@ -49,8 +49,8 @@ pub(in crate::state::coordinator) fn on_computed(
     }
 
     let records = records(group_id, group, plan.assignment, env.wall());
-    if capacity::check_fits(coordinator, env, &records).is_err() {
-        soft_group.offload.record_failure(epoch, "its assignment is too large to store".to_owned(), env.now);
+    if let Err(text) = capacity::check_assignment_fits(coordinator, env, &records) {
+        soft_group.offload.record_failure(epoch, text, env.now);
         return Decision::empty();
     }
     soft_group.steps.moves = plan.moves;

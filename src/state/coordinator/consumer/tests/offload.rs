@@ -64,6 +64,19 @@ fn failed_computation_is_explained_and_retried() {
 }
 
 #[test]
+fn assignment_above_the_state_limit_names_the_setting() {
+    let mut script = computing();
+    for command in ["assign", "topic in +1000", "J B names=in"] {
+        script.command(command);
+    }
+    script.harness.env.limits.state_bytes = 1;
+    script.command("assign");
+    assert_eq!(state(&script), "3 of 4: A=1 B=1");
+    let reason = script.harness.soft.consumers["g"].offload_delay(4, script.harness.env.now).unwrap();
+    assert!(reason.starts_with("its assignment is too large for memory.state.bytes;"), "{reason}");
+}
+
+#[test]
 fn assignors_stay_within_their_estimated_memory() {
     for partition_count in [1, 50] {
         let mut script = computing();

@@ -136,6 +136,29 @@ fn slow_regex_is_matched_in_steps_and_keeps_its_topics_meanwhile() {
 }
 
 #[test]
+fn slower_regex_passes_its_turn_and_is_dropped_once_no_member_waits_for_it() {
+    use crate::state::coordinator::consumer::explain::{self, MemberWait};
+
+    let (mut script, pattern) = with_slow_regex();
+    let slower: Vec<_> = (1..=1_500).map(|number| format!(".*{:.3}.*x", hex(number))).collect();
+    let slower = slower.join("|");
+    join(&mut script, "A", &slower);
+    join(&mut script, "B", &pattern);
+    while script.harness.soft.slow_regexes.latest(&pattern).is_none() {
+        assert_eq!(script.harness.effects.pop(), Some(Effect::ContinueRegexScan));
+        script.harness.input(Input::RegexScan);
+    }
+    assert_eq!([join(&mut script, "A", &slower), join(&mut script, "B", &pattern)], [None, Some(100)]);
+    let explained = explain::group(&"g".into(), script.group(), &script.harness.soft, &script.harness.env);
+    let waiting: Vec<_> = explained.members.iter().map(|member| member.waits.contains(&MemberWait::Regex)).collect();
+    assert_eq!(waiting, [true, false]);
+
+    script.command("wait 60001");
+    assert_eq!(scan(&mut script), 1);
+    assert!(script.harness.soft.slow_regexes.latest(&slower).is_none());
+}
+
+#[test]
 fn evicted_slow_regex_is_requested_again_and_its_member_can_leave_before_the_result() {
     let (mut script, pattern) = with_slow_regex();
     script.harness.env.limits.soft_bytes = 1;
