@@ -16,9 +16,19 @@ use crate::types::TimestampMs;
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
 const WAIT_MIN: Duration = Duration::from_millis(100);
 
-/// When a connection's fetches began to wait for memory, until one of them gets it.
+/// When a connection's fetches began to wait for memory, and the most bytes that one of them has waited for.
 #[derive(Debug, Default)]
-pub(super) struct WaitingSince(Mutex<Option<VirtualTime>>);
+pub(super) struct WaitingSince(Mutex<Option<(VirtualTime, usize)>>);
+
+impl WaitingSince {
+    /// Records a wait for `bytes`, and returns the time as of which it queues.
+    fn record(&self, now: VirtualTime, bytes: usize) -> VirtualTime {
+        let mut waiting = self.0.lock();
+        let (since, bytes_max) = waiting.get_or_insert((now, bytes));
+        *bytes_max = bytes.max(*bytes_max);
+        *since
+    }
+}
 
 /// Reserves memory for a read of up to `max_bytes`, and for a first batch of `required_bytes` if its size is known.
 /// Returns `None` if the memory is still unavailable at the fetch's `deadline`.
@@ -34,7 +44,7 @@ pub(super) async fn reserve(
     let mut reservation = pool.try_reserve_up_to(max_bytes, min_bytes);
     if reservation.is_none() {
         let bytes = min_bytes.min(max_bytes);
-        let since = *context.waiting_since.0.lock().get_or_insert_with(|| pool.now());
+        let since = context.waiting_since.record(pool.now(), bytes);
         let timeout = async {
             tokio::time::sleep(WAIT_MIN).await;
             context.handle().sleep_until(deadline).await;
@@ -50,7 +60,12 @@ pub(super) async fn reserve(
 
 /// Ends a read, and resizes its reservation to the bytes that were read.
 pub(super) fn settle(context: &Context, mut reservation: Reservation, bytes_read: usize) -> Reservation {
-    *context.waiting_since.0.lock() = None;
+    // A smaller read of another partition must not cost a large batch its place.
+    context
+        .waiting_since
+        .0
+        .lock()
+        .take_if(|(_, bytes)| reservation.bytes() >= *bytes || !reservation.pool().is_contended());
     reservation.resize(bytes_read);
     reservation
 }

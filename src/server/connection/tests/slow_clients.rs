@@ -292,7 +292,7 @@ async fn wide_long_polls_take_turns_quickly_and_leave_the_produce_pool_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fetch_overtakes_much_larger_ones_and_keeps_its_place_after_a_timeout() {
+async fn a_fetch_overtakes_much_larger_ones_and_keeps_its_place_after_a_timeout_and_a_smaller_read() {
     let fixture = fixture_with_backlog();
     let pool = fixture.pool(Purpose::Fetch);
     let context = fixture.context(12);
@@ -306,6 +306,8 @@ async fn a_fetch_overtakes_much_larger_ones_and_keeps_its_place_after_a_timeout(
     assert!(reserve(&context, 300 * KB, context.handle().now()).await.is_none());
     let mut later = reserve(&others[1], 300 * KB, never);
     assert!(later.as_mut().now_or_never().is_none());
+    let small_read = reserve(&context, KB, never).await.unwrap();
+    drop(fetch_memory::settle(&context, small_read, KB));
     let mut again = reserve(&context, 300 * KB, never);
     assert!(again.as_mut().now_or_never().is_none());
     drop(held);
