@@ -10,23 +10,31 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::context::Context;
-use crate::memory::{Purpose, Reservation, VirtualTime};
+use crate::memory::{Pool, Purpose, Reservation, VirtualTime};
 use crate::types::TimestampMs;
 
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
 const WAIT_MIN: Duration = Duration::from_millis(100);
 
-/// When a connection's fetches began to wait for memory, and the most bytes that one of them has waited for.
+/// For each lane: when a connection's fetches began to wait in it, and the most bytes that one of them has waited for.
 #[derive(Debug, Default)]
-pub(super) struct WaitingSince(Mutex<Option<(VirtualTime, usize)>>);
+pub(super) struct WaitingSince(Mutex<[Option<(VirtualTime, usize)>; 2]>);
 
 impl WaitingSince {
     /// Records a wait for `bytes`, and returns the time as of which it queues.
-    fn record(&self, now: VirtualTime, bytes: usize) -> VirtualTime {
-        let mut waiting = self.0.lock();
-        let (since, bytes_max) = waiting.get_or_insert((now, bytes));
+    fn record(&self, pool: &Pool, bytes: usize) -> VirtualTime {
+        let now = pool.now();
+        let mut lanes = self.0.lock();
+        let (since, bytes_max) = lanes[pool.lane_of(bytes) as usize].get_or_insert((now, bytes));
         *bytes_max = bytes.max(*bytes_max);
         *since
+    }
+
+    /// Ends the waits for at most `bytes`. A smaller read must not cost a large batch its place.
+    fn end(&self, bytes: usize) {
+        for waiting in self.0.lock().iter_mut() {
+            waiting.take_if(|(_, bytes_max)| *bytes_max <= bytes);
+        }
     }
 }
 
@@ -44,7 +52,7 @@ pub(super) async fn reserve(
     let mut reservation = pool.try_reserve_up_to(max_bytes, min_bytes);
     if reservation.is_none() {
         let bytes = min_bytes.min(max_bytes);
-        let since = context.waiting_since.record(pool.now(), bytes);
+        let since = context.waiting_since.record(pool, bytes);
         let timeout = async {
             tokio::time::sleep(WAIT_MIN).await;
             context.handle().sleep_until(deadline).await;
@@ -55,17 +63,14 @@ pub(super) async fn reserve(
             () = timeout => None,
         };
     }
-    reservation
+    reservation.inspect(|granted| context.waiting_since.end(granted.bytes()))
 }
 
 /// Ends a read, and resizes its reservation to the bytes that were read.
 pub(super) fn settle(context: &Context, mut reservation: Reservation, bytes_read: usize) -> Reservation {
-    // A smaller read of another partition must not cost a large batch its place.
-    context
-        .waiting_since
-        .0
-        .lock()
-        .take_if(|(_, bytes)| reservation.bytes() >= *bytes || !reservation.pool().is_contended());
+    if !reservation.pool().is_contended() {
+        context.waiting_since.end(usize::MAX);
+    }
     reservation.resize(bytes_read);
     reservation
 }

@@ -313,3 +313,24 @@ async fn a_fetch_overtakes_much_larger_ones_and_keeps_its_place_after_a_timeout_
     drop(held);
     assert!(again.now_or_never().is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_place_among_large_fetches_gives_no_priority_among_small_ones() {
+    let fixture = fixture_with_backlog();
+    let pool = fixture.pool(Purpose::Fetch);
+    let (large, small) = (fixture.context(12), fixture.context(12));
+    let never = large.handle().now().plus_ms(1_000_000);
+    let reserve = |context, bytes, deadline| Box::pin(fetch_memory::reserve(context, bytes, Some(bytes), deadline));
+    let _held = pool.charge(pool.capacity() + pool.headroom() - KB);
+    let mut last_free = pool.try_reserve(KB).unwrap();
+    assert!(reserve(&large, 300 * KB, large.handle().now()).await.is_none());
+
+    for _ in 0..3 {
+        let (mut earlier, mut retry) = (reserve(&small, KB, never), reserve(&large, KB, never));
+        assert!(earlier.as_mut().now_or_never().is_none() && retry.as_mut().now_or_never().is_none());
+        drop(last_free);
+        let granted = earlier.now_or_never().flatten().expect("the retry does not overtake the earlier fetch");
+        drop(fetch_memory::settle(&small, granted, KB));
+        last_free = retry.now_or_never().flatten().unwrap();
+    }
+}
