@@ -312,7 +312,7 @@ config_table! {
         group_consumer_max_assignment_interval_ms: i32 = "group.consumer.max.assignment.interval.ms", "15000", Bounds::AtLeast(0), fixed;
         /// Accepted, no effect: regex subscriptions are resolved again whenever topics are created or deleted.
         group_consumer_regex_refresh_interval_ms: i32 = "group.consumer.regex.refresh.interval.ms", "600000", Bounds::AtLeast(10_000), fixed, internal;
-        /// Accepted, no effect: consumer group assignments are always computed during the heartbeat.
+        /// Accepted, no effect: only the assignments of very large consumer groups use a background thread.
         group_consumer_assignor_offload_enable: bool = "group.consumer.assignor.offload.enable", "true", Bounds::Any, dynamic, internal;
 
         // Share groups (KIP-932)

@@ -23,7 +23,7 @@ config_table! {
         consumer_heartbeat_interval_ms: i32 = "consumer.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), dynamic like "group.consumer.heartbeat.interval.ms";
         /// Minimum time between two target assignments of a consumer group, in milliseconds.
         consumer_assignment_interval_ms: i32 = "consumer.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic like "group.consumer.assignment.interval.ms";
-        /// Accepted, no effect: consumer group assignments are always computed during the heartbeat.
+        /// Accepted, no effect: only the assignments of very large consumer groups use a background thread.
         consumer_assignor_offload_enable: bool = "consumer.assignor.offload.enable", "true", Bounds::Any, dynamic like "group.consumer.assignor.offload.enable", internal;
 
         /// Time without a heartbeat after which a share group member is removed, in milliseconds.
