@@ -15,8 +15,11 @@ pub(in crate::server) fn submit(
     mut request: ListTransactionsRequest,
     slot: Slot,
 ) -> Work<ListTransactionsResponse> {
+    let Some(pattern) = request.transactional_id_pattern.clone() else {
+        return Work::Submitted(list(context, request, slot));
+    };
     let pending = list(context, request.clone(), slot);
-    let Some(pattern) = request.transactional_id_pattern.take() else { return Work::Submitted(pending) };
+    request.transactional_id_pattern = None;
     let context = context.clone();
     Work::relaying(async move {
         let response = pending.await?;
