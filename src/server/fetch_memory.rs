@@ -53,17 +53,22 @@ pub(super) async fn reserve(
     if reservation.is_none() {
         let bytes = min_bytes.min(max_bytes);
         let since = context.waiting_since.record(pool, bytes);
-        let timeout = async {
-            tokio::time::sleep(WAIT_MIN).await;
-            context.handle().sleep_until(deadline).await;
-        };
-        reservation = tokio::select! {
-            biased;
-            granted = pool.reserve_as_of(pool.lane_of(bytes), bytes, bytes, since) => Some(granted),
-            () = timeout => None,
-        };
+        reservation = wait_for(context, deadline, pool.reserve_as_of(pool.lane_of(bytes), bytes, bytes, since)).await;
     }
     reservation.inspect(|granted| context.waiting_since.end(granted.bytes()))
+}
+
+/// Waits for `grant` until the fetch's `deadline`, and at least for [`WAIT_MIN`].
+pub(super) async fn wait_for<T>(context: &Context, deadline: TimestampMs, grant: impl Future<Output = T>) -> Option<T> {
+    let timeout = async {
+        tokio::time::sleep(WAIT_MIN).await;
+        context.handle().sleep_until(deadline).await;
+    };
+    tokio::select! {
+        biased;
+        granted = grant => Some(granted),
+        () = timeout => None,
+    }
 }
 
 /// Ends a read, and resizes its reservation to the bytes that were read.

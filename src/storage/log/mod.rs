@@ -77,7 +77,7 @@ pub(crate) use partition::PartitionLog;
 pub(crate) use read_limit::{ReadBatches, ReadLimit};
 pub(crate) use recovery::{DirStatus, RecoveredOffsets};
 pub(crate) use retention::Retention;
-pub(crate) use share::{ShareBatch, ShareRead};
+pub(crate) use share::{ShareBatch, ShareBatches, ShareRead};
 pub(crate) use sync::LogSync;
 pub(crate) use trim::{TrimError, TrimStep};
 pub(crate) use unsynced::UnsyncedBatches;

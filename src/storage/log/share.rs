@@ -23,12 +23,20 @@ pub(crate) struct ShareBatch {
     pub(crate) bytes: Option<Bytes>,
 }
 
+/// The result of a share group read.
+#[derive(Debug, Default)]
+pub(crate) struct ShareBatches {
+    pub(crate) batches: Vec<ShareBatch>,
+    /// The part of the size limit that is used. Omitted batches count too, because they share the same buffers.
+    pub(crate) used_bytes: usize,
+    /// The size of the next batch, if it was not read because it exceeds the rest of the limit.
+    pub(crate) required_bytes: Option<usize>,
+}
+
 /// Options for a share group read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShareRead {
     pub(crate) max_bytes: usize,
-    /// See [`ReadLimit::at_least_one`].
-    pub(crate) at_least_one: bool,
     /// Whether to omit aborted batches. Share consumers receive no list of aborted transactions, so the broker does the
     /// filtering.
     pub(crate) is_read_committed: bool,
@@ -43,21 +51,27 @@ impl PartitionLog {
         &self,
         ranges: &[Range<i64>],
         options: ShareRead,
-    ) -> Result<Option<Vec<ShareBatch>>, ReadError> {
+    ) -> Result<Option<ShareBatches>, ReadError> {
         let upper = self.bounds().readable_end(options.is_read_committed);
         let mut pending = ranges.iter().peekable();
-        let mut batches = Vec::new();
+        let mut result = ShareBatches::default();
         let mut next_offset = i64::MIN;
-        let mut remaining = options.max_bytes;
         let mut read_bytes = FIRST_READ_BYTES;
         while let Some(range) = pending.peek() {
+            let remaining = options.max_bytes.saturating_sub(result.used_bytes);
             let from = Offset(range.start.max(next_offset));
-            let limit = ReadLimit { max_bytes: read_bytes.min(remaining), at_least_one: true, allow_partial: false };
+            // A batch that is known to fit is read even if it is larger than one read.
+            let at_least_one = result.required_bytes.is_some();
+            let limit = ReadLimit { max_bytes: read_bytes.min(remaining), at_least_one, allow_partial: false };
             let read = match self.read_from_memory(from, limit, upper)? {
                 Some(read) => read,
                 None if options.may_block => self.read(from, limit, upper)?,
                 None => return Ok(None),
             };
+            result.required_bytes = read.required_bytes;
+            if read.required_bytes.is_some_and(|bytes| bytes <= remaining) {
+                continue;
+            }
             if read.next_offset <= from {
                 break;
             }
@@ -71,23 +85,18 @@ impl PartitionLog {
             for item in batch::split(&stamped) {
                 let Some(range) = pending.peek() else { break };
                 let (header, batch) = item.expect("the read has returned only complete, valid batches");
-                let is_forced = options.at_least_one && batches.is_empty();
-                if batch.len() > remaining && !is_forced {
-                    return Ok(Some(batches));
-                }
-                // Batches between the ranges count towards the limit too, because they share the same buffer.
-                remaining = remaining.saturating_sub(batch.len());
+                result.used_bytes = result.used_bytes.saturating_add(batch.len());
                 next_offset = header.last_offset().0.saturating_add(1);
                 if range.start < next_offset {
                     let is_skipped = header.record_count == 0 || aborted.iter().any(|txn| txn.contains(&header));
                     let bytes = if is_skipped { None } else { Some(stamped.slice_ref(batch)) };
-                    batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes });
+                    result.batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes });
                 }
                 // Skip the ranges that do not extend past this batch.
                 while pending.next_if(|range| range.end <= next_offset).is_some() {}
             }
             read_bytes = read_bytes.saturating_mul(READ_GROWTH);
         }
-        Ok(Some(batches))
+        Ok(Some(result))
     }
 }

@@ -3,12 +3,10 @@
 //! A fetch asks the share partition state machine which offsets are available, reads them, and acquires those that are
 //! still available. If there are none, it waits for the logs or the share partitions to change, without holding memory.
 
-use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::{Mutex, MutexGuard};
 
 use super::config_of;
 use crate::config::{GroupConfig, OffsetReset};
@@ -22,38 +20,14 @@ use crate::state::ReplyTo;
 use crate::state::share_partitions::{
     self, AcquireLimits, AcquiredRecords, Available, FetchedBatch, Reply, SessionId, SessionUpdate,
 };
-use crate::storage::log::{Bounds, PartitionLog, ReadError, ShareBatch, ShareRead, Watcher};
+use crate::storage::log::{Bounds, PartitionLog, ReadError, ShareBatch, ShareBatches, ShareRead, Watcher};
 use crate::types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
-const LOCK_COUNT: u64 = 256;
 /// The number of attempts allowed after the deadline, so that a fetch with no wait time can still initialize start
 /// offsets or get past skipped records.
 const LATE_ATTEMPTS_MAX: usize = 4;
-
-/// Striped locks that make members with the same partitions fetch one at a time. Without the locks, all these members
-/// would read records that only one of them can acquire. The locks only save work and are not needed for correctness.
-pub(in crate::server) struct ShareFetchLocks {
-    locks: Vec<Mutex<()>>,
-    hasher: RandomState,
-}
-
-impl Default for ShareFetchLocks {
-    fn default() -> Self {
-        Self { locks: (0..LOCK_COUNT).map(|_| Mutex::new(())).collect(), hasher: RandomState::new() }
-    }
-}
-
-impl ShareFetchLocks {
-    async fn lock(&self, group: &str, logs: &[Log]) -> MutexGuard<'_, ()> {
-        let lowest = logs.iter().map(|(partition, _)| *partition).min();
-        let stripe = self.hasher.hash_one((group, lowest)) % LOCK_COUNT;
-        let index = usize::try_from(stripe).expect("a number below `LOCK_COUNT` fits");
-        let lock = self.locks.get(index).expect("there are `LOCK_COUNT` locks");
-        lock.lock().await
-    }
-}
 
 type Log = (TopicPartition, Arc<PartitionLog>);
 
@@ -178,7 +152,10 @@ impl ShareFetch {
         is_over: bool,
         fetched: &mut Fetched,
     ) -> Result<Attempt, Unavailable> {
-        let guard = self.context.shared.share_fetch_locks.lock(&self.session.group, logs).await;
+        let lowest = logs.iter().map(|(partition, _)| *partition).min();
+        let lock = self.context.shared.share_fetch_locks.get(&self.session.group, lowest);
+        // The holder may wait for memory beyond this fetch's deadline. The fetch then continues without the lock.
+        let guard = fetch_memory::wait_for(&self.context, self.deadline, lock.lock()).await;
         let available = match self.find_available(readable, IfUnavailable::Reply).await? {
             Reply::Available(available) if available.is_empty() => return Ok(Attempt::NoRecords),
             Reply::Available(available) => available,
@@ -314,12 +291,8 @@ impl ShareFetch {
         loop {
             let reserved = fetch_memory::reserve(&self.context, self.max_bytes, required_bytes, self.deadline).await;
             let Some(memory) = reserved else { return Ok(None) };
-            let options = ShareRead {
-                max_bytes: memory.bytes(),
-                at_least_one: true,
-                is_read_committed: self.is_read_committed,
-                may_block: false,
-            };
+            let options =
+                ShareRead { max_bytes: memory.bytes(), is_read_committed: self.is_read_committed, may_block: false };
             let read = if let Some(read) = Read::of(&ranges_to_read, options) {
                 read
             } else {
@@ -364,7 +337,7 @@ struct Read {
     record_count: i64,
     /// Whether a log has readable data after the batches to deliver. Waiting for more data would then not help.
     has_more: bool,
-    /// The size of the first batch, if it exceeds the limit and was therefore dropped.
+    /// The size of the first batch, if it exceeds the limit and was therefore not read.
     required_bytes: Option<usize>,
 }
 
@@ -372,25 +345,23 @@ impl Read {
     /// Reads the given ranges. Returns `None` if the read would block and `options.may_block` is false.
     fn of(ranges_to_read: &[(Log, Vec<Range<i64>>)], options: ShareRead) -> Option<Self> {
         let mut read = Self::default();
+        let mut remaining = options;
         for ((partition, log), offsets) in ranges_to_read {
-            let remaining = ShareRead {
-                max_bytes: options.max_bytes.saturating_sub(read.bytes),
-                at_least_one: read.bytes == 0,
-                ..options
-            };
-            let batches = match log.read_for_share_group(offsets, remaining) {
-                Ok(Some(batches)) => batches,
-                Ok(None) => return None,
-                // The log start offset has just moved. The next attempt will see it.
-                Err(ReadError::OffsetOutOfRange(_)) => Vec::new(),
-                Err(error) => {
-                    read.failed.push((*partition, log.error_code_for(&error)));
-                    Vec::new()
-                }
-            };
+            let ShareBatches { batches, used_bytes, required_bytes } =
+                match log.read_for_share_group(offsets, remaining) {
+                    Ok(Some(batches)) => batches,
+                    Ok(None) => return None,
+                    // The log start offset has just moved. The next attempt will see it.
+                    Err(ReadError::OffsetOutOfRange(_)) => ShareBatches::default(),
+                    Err(error) => {
+                        read.failed.push((*partition, log.error_code_for(&error)));
+                        ShareBatches::default()
+                    }
+                };
             read.bytes += batches.iter().flat_map(|batch| &batch.bytes).map(Bytes::len).sum::<usize>();
-            if read.bytes > options.max_bytes {
-                return Some(Self { required_bytes: Some(read.bytes), ..Self::default() });
+            remaining.max_bytes = remaining.max_bytes.saturating_sub(used_bytes);
+            if required_bytes.is_some() && remaining.max_bytes == options.max_bytes {
+                return Some(Self { required_bytes, ..Self::default() });
             }
 
             let end = log.bounds().readable_end(options.is_read_committed).0;

@@ -3,12 +3,13 @@
 
 mod acknowledgements;
 mod fetch;
+mod locks;
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-pub(in crate::server) use fetch::ShareFetchLocks;
+pub(in crate::server) use locks::ShareFetchLocks;
 
 use crate::config::GroupConfig;
 use crate::protocol::messages::share_acknowledge_response::{self, ShareAcknowledgeTopicResponse};

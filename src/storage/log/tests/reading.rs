@@ -1,6 +1,7 @@
 //! Reads from the tail cache and from files.
 
 use super::*;
+use crate::storage::log::ShareRead;
 use crate::storage::log::read_limit::READ_BYTES_MAX;
 
 fn with_and_without_tail() -> [Fixture; 2] {
@@ -32,6 +33,29 @@ fn read_returns_complete_batches_up_to_the_limit_and_honours_at_least_one() {
         assert_eq!((empty.bytes.len(), empty.next_offset), (0, Offset(3)));
         let single = log.read(Offset(3), strict(size), Offset(i64::MAX)).unwrap();
         assert_eq!((single.bytes.len(), single.next_offset), (size, Offset(4)));
+    }
+}
+
+#[test]
+fn a_share_read_reports_the_size_of_a_batch_beyond_its_limit_instead_of_reading_it() {
+    let batches = [batch(0, &[1], 100_000), batch(1, &[1], 20), batch(2, &[1], READ_BYTES_MAX)];
+    let [large, small, huge] = batches.each_ref().map(Bytes::len);
+    for mut fixture in with_and_without_tail() {
+        for batch in &batches {
+            fixture.append(partition(0), batch);
+        }
+        fixture.publish(partition(0));
+        for (max_bytes, expected) in [
+            (0, (0, 0, Some(large))),
+            (large - 1, (0, 0, Some(large))),
+            (large, (1, large, Some(small))),
+            (huge, (2, large + small, Some(huge))),
+            (large + small + huge, (3, large + small + huge, None)),
+        ] {
+            let options = ShareRead { max_bytes, is_read_committed: false, may_block: true };
+            let read = fixture.log(partition(0)).read_for_share_group(&[0..1, 1..3], options).unwrap().unwrap();
+            assert_eq!((read.batches.len(), read.used_bytes, read.required_bytes), expected, "{max_bytes}");
+        }
     }
 }
 
