@@ -21,6 +21,7 @@ pub(crate) struct ShareBatch {
     /// The batch as sent to the client. `None` if the batch is empty, or if it is aborted and the isolation level is
     /// `read_committed`.
     pub(crate) bytes: Option<Bytes>,
+    pub(crate) is_control: bool,
 }
 
 /// The result of a share group read.
@@ -90,7 +91,8 @@ impl PartitionLog {
                 if range.start < next_offset {
                     let is_skipped = header.record_count == 0 || aborted.iter().any(|txn| txn.contains(&header));
                     let bytes = if is_skipped { None } else { Some(stamped.slice_ref(batch)) };
-                    result.batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes });
+                    let is_control = header.attributes.is_control();
+                    result.batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes, is_control });
                 }
                 // Skip the ranges that do not extend past this batch.
                 while pending.next_if(|range| range.end <= next_offset).is_some() {}

@@ -211,6 +211,23 @@ async fn read_committed_group_skips_aborted_and_open_transactions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn size_limit_does_not_leave_a_response_with_only_a_marker() {
+    let broker = Broker::start().await;
+    let queue = Queue::new(&broker, "markers", &[EARLIEST]).await;
+    broker.await_transaction(&queue.name).await;
+    let mut writer = TxnProducer::new(broker.bootstrap(), &queue.name).await;
+    for _ in 0..2 {
+        assert_eq!(writer.write(&queue.name, 0, 2).await, 0);
+        assert_eq!(writer.end(true).await, 0);
+        broker.settle().await;
+    }
+    let mut member = queue.join("member").await;
+    member.next_fetch.max_bytes = 1;
+    assert_eq!(member.fetch().await, [(0, 1, 1)]);
+    assert_eq!(member.fetch().await, [(3, 4, 1)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn offsets_can_be_altered_only_while_empty_and_are_deleted_with_the_group() {
     use alter_share_group_offsets_request::{
         AlterShareGroupOffsetsRequestPartition as Partition, AlterShareGroupOffsetsRequestTopic as Topic,

@@ -152,10 +152,15 @@ impl ShareFetch {
         is_over: bool,
         fetched: &mut Fetched,
     ) -> Result<Attempt, Unavailable> {
-        let lowest = logs.iter().map(|(partition, _)| *partition).min();
-        let lock = self.context.shared.share_fetch_locks.get(&self.session.group, lowest);
-        // The holder may wait for memory beyond this fetch's deadline. The fetch then continues without the lock.
-        let guard = fetch_memory::wait_for(&self.context, self.deadline, lock.lock()).await;
+        let lock = self
+            .context
+            .shared
+            .share_fetch_locks
+            .get(&self.session.group, logs.iter().map(|(partition, _)| *partition));
+        // The holder may wait for memory beyond this fetch's deadline.
+        let Some(guard) = fetch_memory::wait_for(&self.context, self.deadline, lock.lock()).await else {
+            return Ok(Attempt::Done);
+        };
         let available = match self.find_available(readable, IfUnavailable::Reply).await? {
             Reply::Available(available) if available.is_empty() => return Ok(Attempt::NoRecords),
             Reply::Available(available) => available,
@@ -371,7 +376,21 @@ impl Read {
             read.record_count += offsets.iter().map(|offsets| offsets.end - offsets.start).sum::<i64>();
             read.batches.push((*partition, batches));
         }
+        if read.has_more {
+            read.skip_lone_markers();
+        }
         Some(read)
+    }
+
+    /// Skips the transaction markers if there is nothing else to deliver. After a response with only markers, Kafka's
+    /// share consumer stops fetching.
+    fn skip_lone_markers(&mut self) {
+        if self.batches.iter().flat_map(|(_, batches)| batches).all(|batch| batch.is_control || batch.bytes.is_none()) {
+            for batch in self.batches.iter_mut().flat_map(|(_, batches)| batches) {
+                batch.bytes = None;
+            }
+            self.bytes = 0;
+        }
     }
 }
 

@@ -13,15 +13,17 @@ use crate::types::TopicPartition;
 
 type Lock = tokio::sync::Mutex<()>;
 
-/// The locks, by a hash of the group id and the partition. A group id can be too long to keep a copy.
+/// The locks, by a hash of the group id and the partitions. A group id can be too long to keep a copy.
 #[derive(Default)]
 pub(in crate::server) struct ShareFetchLocks(Mutex<HashMap<u64, Weak<Lock>>>);
 
 impl ShareFetchLocks {
-    /// Returns the lock for the members of `group` that have this lowest partition.
-    pub(super) fn get(&self, group: &str, lowest: Option<TopicPartition>) -> Arc<Lock> {
+    /// Returns the lock for the members of `group` that have these partitions, in any order.
+    pub(super) fn get(&self, group: &str, partitions: impl IntoIterator<Item = TopicPartition>) -> Arc<Lock> {
+        let hasher = self.0.lock().hasher().clone();
+        let key =
+            partitions.into_iter().fold(hasher.hash_one(group), |key, partition| key ^ hasher.hash_one(partition));
         let mut locks = self.0.lock();
-        let key = locks.hasher().hash_one((group, lowest));
         if let Some(lock) = locks.get(&key).and_then(Weak::upgrade) {
             return lock;
         }
