@@ -32,6 +32,8 @@ pub(super) struct Replica {
     pub(super) role: Option<Role>,
     /// Whether the member has the task as an active one in its current assignment.
     pub(super) is_active_now: bool,
+    /// Whether a member that sends heartbeats has the task in its current assignment, in any role.
+    is_open: bool,
     pub(super) progress: Progress,
     pub(super) offset: i64,
     /// The offset that members report without holding the replica, which they can only have from its files.
@@ -123,6 +125,18 @@ impl<'a> GroupState<'a> {
         replica.member.is_some_and(|member| self.index.members[member].spec.is_unresponsive)
     }
 
+    /// Whether the replica may have been lost in a restart of its process. The new members have the process id of the
+    /// old ones, which stay in the group until their sessions expire.
+    pub(super) fn may_be_lost(&self, replica: &Replica) -> bool {
+        let can_report = |member: &MemberIdx| {
+            let spec = self.index.members[*member].spec;
+            !spec.is_unresponsive && !spec.is_silent
+        };
+        !replica.is_open
+            && replica.progress != Progress::CaughtUp
+            && self.index.processes[replica.process].iter().any(can_report)
+    }
+
     pub(super) fn worth(&self, task: TaskIdx, process: ProcessIdx) -> u8 {
         self.replica(task, process).map_or(0, |replica| replica.worth)
     }
@@ -182,6 +196,7 @@ impl Collector<'_> {
                 let replica = self.replica(task, member);
                 replica.member.get_or_insert(member);
                 replica.is_active_now |= role == Role::Active;
+                replica.is_open |= !spec.is_unresponsive;
                 replica.progress = replica.progress.max(if runs { Progress::CaughtUp } else { Progress::Unknown });
                 if role != Role::Warmup {
                     replica.offset = PRESUMED_COMPLETE;
@@ -236,6 +251,7 @@ impl Collector<'_> {
                 member: None,
                 role: None,
                 is_active_now: false,
+                is_open: false,
                 progress: Progress::Behind,
                 offset: 0,
                 offset_on_disk: None,

@@ -52,12 +52,15 @@ fn nearest(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts, task: Tas
     staying.map_or(next, |active| active.process)
 }
 
-/// Returns a replica that is known to have caught up, if the task has more standbys than it may keep. That replica must
-/// not be given up for an active one that has not started, and so may have no state.
+/// Returns a replica that is known to have caught up, if the active one may have no state. That matters after a restart
+/// of its process, and if it has not started while the task must give up a standby.
 fn proven_copy<'a>(state: &'a GroupState<'_>, task: TaskIdx) -> Option<&'a Replica> {
     let replicas = state.replicas(task);
     let standby_count = replicas.iter().filter(|replica| replica.role == Some(Role::Standby)).count();
-    if standby_count <= state.standby_count() || state.active_replica(task).is_some_and(|active| active.is_active_now) {
+    let active = state.active_replica(task);
+    let may_be_lost = !state.tolerates_lag && active.is_some_and(|active| state.may_be_lost(active));
+    let risks_last_copy = standby_count > state.standby_count() && active.is_none_or(|active| !active.is_active_now);
+    if !may_be_lost && !risks_last_copy {
         return None;
     }
     replicas.iter().find(|replica| replica.progress == Progress::CaughtUp)

@@ -267,6 +267,41 @@ proptest! {
     }
 
     #[test]
+    fn process_that_restarts_without_state_runs_no_task_that_has_a_standby(
+        scenario in scenarios(8, 6).prop_map(Scenario::with_warmups),
+        thread_count in 1..=4_usize,
+    ) {
+        let (mut run, _) = Run::played(&scenario);
+        run.change(&Change::Deploy(vec![(0, thread_count), (1, 1)]));
+        run.change(&Change::UseStandbys(scenario.num_standby_replicas.max(1)));
+        run.world.settle();
+        let ids = |prefix| (0..thread_count).map(move |thread| MemberId::from(format!("{prefix}-{thread}")));
+        // The old members revoke nothing, so only the targets change.
+        let retarget = |world: &mut World| {
+            let (assignment, _) = world.plan();
+            for (id, spec) in &mut world.group.0.members {
+                spec.target = Some(assignment[id].clone());
+            }
+            assignment
+        };
+        for new in ids("new") {
+            run.world.group.join(&new, "0");
+            run.change(&Change::CleanDisks);
+            retarget(&mut run.world);
+        }
+        for old in ids("m0") {
+            run.world.group.0.members.get_mut(&old).unwrap().is_unresponsive = true;
+        }
+        for old in ids("m0") {
+            run.world.group.0.members.remove(&old);
+            let assignment = retarget(&mut run.world);
+            for new in ids("new") {
+                prop_assert_eq!(stateful_count(run.group(), &assignment[&new]), 0, "{}", format_assignment(&assignment));
+            }
+        }
+    }
+
+    #[test]
     fn in_memory_state_changes_threads_only_for_a_new_thread(
         scenario in scenarios(8, 14).prop_map(Scenario::with_warmups),
         dice in prop::collection::vec(0..6_i64, 97),
