@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::context::Context;
-use crate::memory::{Pool, Purpose, Reservation, VirtualTime};
+use crate::memory::{Lane, Pool, Purpose, Reservation, VirtualTime};
 use crate::types::TimestampMs;
 
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
@@ -24,8 +24,12 @@ impl WaitingSince {
     /// Records a wait for `bytes`, and returns the time as of which it queues.
     fn record(&self, pool: &Pool, bytes: usize) -> VirtualTime {
         let now = pool.now();
-        let mut lanes = self.0.lock();
-        let (since, bytes_max) = lanes[pool.lane_of(bytes) as usize].get_or_insert((now, bytes));
+        let [small, large] = &mut *self.0.lock();
+        let waiting = match pool.lane_of(bytes) {
+            Lane::Small => small,
+            Lane::Large => large,
+        };
+        let (since, bytes_max) = waiting.get_or_insert((now, bytes));
         *bytes_max = bytes.max(*bytes_max);
         *since
     }
