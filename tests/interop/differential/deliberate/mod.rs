@@ -68,6 +68,7 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("The `simple` assignor", Masked(ties::mask_share_assignments)),
     ("The reported start offset and lag", NotGenerated),
     ("If the log start offset is in the middle", NotGenerated),
+    ("If a fetch finds only transaction markers", NotGenerated),
     ("Closing a share session", NotGenerated),
     ("A fetch from a partition that is unknown", NotGenerated),
 ];
