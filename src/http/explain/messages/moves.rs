@@ -49,7 +49,8 @@ fn catch_up(under_way: &Move, now: TimestampMs) -> String {
                 "counts as caught up, although its lag is unknown"
             };
             return format!(
-                "the next assignment, and a heartbeat from {member_id}: its {role} task {id}_{partition} {state}"
+                "the next assignment, and heartbeats from {member_id} and the other members of its instance: \
+                 its {role} task {id}_{partition} {state}"
             );
         }
         Lag::StillActive => "it must first revoke the active task".to_owned(),

@@ -51,6 +51,7 @@ pub(super) struct Candidate<'a> {
     pub(super) restores: Option<&'a Arc<Restores>>,
     pub(super) omits_offsets: bool,
     pub(super) is_unresponsive: bool,
+    pub(super) may_be_replaced: bool,
 }
 
 /// The input of an assignor before the active tasks and reported offsets are copied into it. They are most of a large
@@ -114,6 +115,7 @@ pub(super) fn candidates<'a>(
             restores: soft_member.map(|member| &member.restores),
             omits_offsets: soft_member.is_some_and(|member| member.omits_offsets),
             is_unresponsive: is_unresponsive(member_id),
+            may_be_replaced: soft_member.is_some_and(|member| member.may_be_replaced),
         };
         (member_id.clone(), candidate)
     };
@@ -292,6 +294,7 @@ impl Candidate<'_> {
             is_silent: self.omits_offsets,
             target: self.target.cloned(),
             is_unresponsive: self.is_unresponsive,
+            may_be_replaced: self.may_be_replaced,
         }
     }
 }

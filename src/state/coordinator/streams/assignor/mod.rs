@@ -63,6 +63,8 @@ pub struct MemberSpec {
     pub(crate) target: Option<Tasks>,
     /// True if the member has missed heartbeats or has left temporarily, so that its reports may be out of date.
     pub(crate) is_unresponsive: bool,
+    /// True if another member of its process has joined since its last heartbeat. The process may have restarted.
+    pub(crate) may_be_replaced: bool,
 }
 
 /// A subtopology as seen by an assignor. It has one task for each partition in `0..task_count`.

@@ -34,6 +34,9 @@ pub(super) fn update_soft_state(
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     soft.meters.streams_warmups += newly_warmed_up_count(group, plan);
     store_report(group, plan, &context.request);
+    for &predecessor in &plan.predecessors {
+        group.members.entry(predecessor.clone()).or_default().may_be_replaced = true;
+    }
     group.steps.has_news |= plan.offsets.has_news;
     if plan.target.has_run || plan.target.offloaded.is_some() {
         group.steps.begin(config, env.now);
@@ -92,6 +95,7 @@ fn store_report(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>, request: &Strea
         return;
     }
     let member = group.members.entry(member_id.clone()).or_default();
+    member.may_be_replaced = false;
     member.omits_offsets = reported.omits_offsets;
     member.knows_offsets |= plan.is_join || report::has_both_lists(request);
     member.restores.clone_from(&reported.restores);

@@ -111,6 +111,9 @@ fn offload(
 /// Returns the members to assign tasks to, with this heartbeat's changes applied.
 fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> BTreeMap<MemberId, Candidate<'p>> {
     let mut candidates = target::candidates(view.group, view.soft, |member_id| view.is_unresponsive(member_id));
+    for member_id in &plan.predecessors {
+        candidates.get_mut(*member_id).expect("every member is a candidate").may_be_replaced = true;
+    }
     if let Some(replaced) = &plan.member.replaces {
         candidates.remove(replaced);
     }
@@ -126,6 +129,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         restores: Some(&plan.offsets.restores),
         omits_offsets: plan.offsets.omits_offsets,
         is_unresponsive: false,
+        may_be_replaced: false,
     };
     candidates.insert(plan.member.member_id.clone(), candidate);
     candidates

@@ -12,6 +12,7 @@ use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::RequestContext;
 use crate::state::coordinator::GroupError;
+use crate::state::coordinator::streams::config::AssignorKind;
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
 use crate::state::coordinator::streams::group::NO_TOPOLOGY_EPOCH;
 use crate::state::coordinator::streams::group_epoch::NextMetadata;
@@ -25,7 +26,7 @@ use crate::state::coordinator::streams::soft::configured;
 use crate::state::coordinator::streams::tasks::Tasks;
 use crate::state::coordinator::streams::topology_update::OfferedTopology;
 use crate::state::coordinator::streams::{StreamsGroup, member, source_regex, wire};
-use crate::types::MemberId;
+use crate::types::{MemberId, ProcessId};
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
 pub(super) struct HeartbeatPlan<'a> {
@@ -33,6 +34,8 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) is_new_group: bool,
     pub(super) is_join: bool,
     pub(super) member: ResolvedMember<'a>,
+    /// The members that are dead if this join comes from a restart of their process.
+    pub(super) predecessors: Vec<&'a MemberId>,
     pub(super) next_metadata: Option<StreamsGroupMemberMetadataValue>,
     pub(super) next_topology: Option<StreamsGroupTopologyValue>,
     pub(super) topology_epoch: i32,
@@ -103,6 +106,7 @@ pub(super) fn build<'a>(
         group: view.group,
         is_new_group: view.is_new_group,
         is_join: request.member_epoch == JOIN_EPOCH,
+        predecessors: predecessors(view, &member, &metadata.process_id),
         topology_epoch,
         next_metadata,
         next_topology,
@@ -120,6 +124,20 @@ pub(super) fn build<'a>(
     plan.next_group_metadata = bumped.or(plan.next_group_metadata);
     plan.next_current = reconcile_member(&plan)?;
     Ok(plan)
+}
+
+/// Returns the other members of a new member's process, if the assignor can wait for their next heartbeats.
+fn predecessors<'a>(
+    view: &HeartbeatView<'a, '_>,
+    member: &ResolvedMember<'_>,
+    process_id: &ProcessId,
+) -> Vec<&'a MemberId> {
+    let members = &view.group.members;
+    let is_new = member.replaces.is_none() && !members.contains_key(&member.member_id);
+    if !is_new || AssignorKind::of(&view.config) != AssignorKind::Stepwise {
+        return Vec::new();
+    }
+    members.iter().filter(|(_, other)| other.process_id == *process_id).map(|(member_id, _)| member_id).collect()
 }
 
 /// Returns the new topology if this heartbeat sets the group's first topology, or if the topics that match its source

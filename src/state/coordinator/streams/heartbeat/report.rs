@@ -106,6 +106,8 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
     let may_act = || kind == AssignorKind::Custom || has_pending_moves || has_stalled_task || is_any_task_stalled(view);
     let has_returned = view.is_unresponsive(&member.member_id);
     reported.has_news = (has_returned || restores.has_news(&before.restores, target)) && may_act();
+    // The moves that wait for this heartbeat are not known yet if their assignment is still being computed.
+    reported.has_news |= before.may_be_replaced;
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = Arc::new(restores);
 }

@@ -131,6 +131,8 @@ pub(super) struct SoftMember {
     pub(super) knows_offsets: bool,
     /// The progress of the member's replicas. Empty if the assignor never waits for them.
     pub(super) restores: Arc<Restores>,
+    /// Whether another member of its process has joined since its last heartbeat.
+    pub(super) may_be_replaced: bool,
     /// The member epoch at which the rebalance timer was armed.
     pub(super) rebalance_epoch: Option<i32>,
     /// The values last sent to the member (draft dialect only).

@@ -178,6 +178,34 @@ fn task_does_not_move_to_a_member_that_has_missed_heartbeats_until_it_is_back() 
 }
 
 #[test]
+fn task_moves_to_an_instance_with_new_members_only_if_its_earlier_member_is_alive() {
+    for is_alive in [true, false] {
+        let mut script = start(4, &["streams.num.standby.replicas=1"]);
+        let caught_up = ["offsets=0:0:100;0:1:100;0:2:100;0:3:100", "ends=0:0:100;0:1:100;0:2:100;0:3:100"];
+        heartbeat(&mut script, "A", &["timeout=60000"]);
+        heartbeat(&mut script, "B", &caught_up);
+        assert_eq!(active_count(&script, "A"), 2);
+
+        run(&mut script, "J C pB offsets= ends= timeout=60000; J D pB offsets= ends= timeout=60000");
+        for member in ["C", "D", "A"] {
+            heartbeat(&mut script, member, &caught_up);
+            assert_eq!(active_count(&script, "A"), 2);
+        }
+        if is_alive {
+            heartbeat(&mut script, "B", &[]);
+            assert_eq!(active_count(&script, "A"), 1);
+        } else {
+            let kept = script.streams_group().target_of("A").unwrap().active.clone();
+            for member in ["A", "C", "D"].repeat(6) {
+                script.command("wait 2000");
+                heartbeat(&mut script, member, &caught_up);
+                assert!(kept.is_subset(&script.streams_group().target_of("A").unwrap().active));
+            }
+        }
+    }
+}
+
+#[test]
 fn restoring_task_moves_to_its_caught_up_standby_as_soon_as_that_member_is_back() {
     let mut script = start(1, &["streams.num.standby.replicas=1", "streams.task.offset.interval.ms=15000"]);
     heartbeat(&mut script, "B", &["offsets=0:0:100", "ends=0:0:100"]);

@@ -82,6 +82,8 @@ pub(super) struct GroupState<'a> {
     pub(super) settings: &'a AssignmentSettings,
     /// Whether replicas may be assigned without a warm-up. They are then expected to lag, and stay in place if they do.
     pub(super) tolerates_lag: bool,
+    /// Whether a process may have members that were killed. Their reports are out of date, and they inflate its share.
+    pub(super) may_have_dead_members: IndexVec<ProcessIdx, bool>,
     replicas: ByTask<Replica>,
 }
 
@@ -103,7 +105,11 @@ impl<'a> GroupState<'a> {
                 collector.add_report(*member);
             }
         }
-        Self { index, settings, tolerates_lag, replicas: collector.finish() }
+        let may_have_dead_members = index.processes.map(|members| {
+            let mut specs = members.iter().map(|member| index.members[*member].spec);
+            specs.any(|spec| spec.is_unresponsive || spec.may_be_replaced)
+        });
+        Self { index, settings, tolerates_lag, may_have_dead_members, replicas: collector.finish() }
     }
 
     /// Returns the task's replicas, most valuable first.

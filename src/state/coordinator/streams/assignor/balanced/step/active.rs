@@ -36,8 +36,12 @@ pub(super) fn choose(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts)
 fn nearest(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts, task: TaskIdx) -> ProcessIdx {
     let wanted = goal.active(task);
     let replica = state.replica(task, wanted);
-    if shortcuts.skips_warmup[wanted] || replica.is_some_and(|replica| replica.progress == Progress::CaughtUp) {
+    if shortcuts.skips_warmup[wanted] {
         return wanted;
+    }
+    if replica.is_some_and(|replica| replica.progress == Progress::CaughtUp) {
+        let running = state.active_replica(task).filter(|active| active.progress == Progress::CaughtUp);
+        return running.filter(|_| state.may_have_dead_members[wanted]).map_or(wanted, |active| active.process);
     }
     let Some(best) = proven_copy(state, task).or_else(|| state.best_replica(task)) else { return wanted };
     // If the task must be restored anyway, a small head start is not worth a second move.

@@ -284,10 +284,19 @@ proptest! {
             }
             assignment
         };
+        let share = |run: &Run, assignment: &Assignment| -> usize {
+            let tasks = ids("m0").chain(ids("new")).filter_map(|id| assignment.get(&id));
+            tasks.map(|tasks| stateful_count(run.group(), tasks)).sum()
+        };
+        let before = retarget(&mut run.world);
+        for old in ids("m0") {
+            run.world.group.0.members.get_mut(&old).unwrap().may_be_replaced = true;
+        }
         for new in ids("new") {
             run.world.group.join(&new, "0");
             run.change(&Change::CleanDisks);
-            retarget(&mut run.world);
+            let assignment = retarget(&mut run.world);
+            prop_assert!(share(&run, &assignment) <= share(&run, &before), "{}", format_assignment(&assignment));
         }
         for old in ids("m0") {
             run.world.group.0.members.get_mut(&old).unwrap().is_unresponsive = true;
