@@ -3,12 +3,13 @@
 //! A pending dead letter is hard state. The journal entry that appends it to the topic also marks it as done, so each
 //! dead letter is written exactly once.
 
-use std::ops::Bound;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use super::window::{RecordState, count};
 use super::{Reply, SharePartitions, Soft};
 use crate::state::{Decision, ReplyTo};
-use crate::types::{GroupId, TopicPartition};
+use crate::types::{GroupId, TopicId, TopicPartition};
 
 /// Maximum number of dead letters in one reply.
 const DEAD_LETTERS_MAX: usize = 1_000;
@@ -22,12 +23,37 @@ pub(crate) struct DeadLetters {
     pub(crate) records: Vec<(i64, RecordState)>,
 }
 
+/// Serves the groups round-robin, and within each group its partitions.
+#[derive(Debug, Default)]
+pub(super) struct Cursor {
+    /// The partition that each group supplied in this round.
+    this_round: BTreeMap<GroupId, TopicPartition>,
+    last_round: BTreeMap<GroupId, TopicPartition>,
+}
+
+impl Cursor {
+    pub(super) fn advance<'a>(
+        &mut self,
+        pending: &'a BTreeSet<(GroupId, TopicPartition)>,
+    ) -> Option<&'a (GroupId, TopicPartition)> {
+        let highest = TopicPartition { topic_id: TopicId::from_bytes([u8::MAX; 16]), partition: i32::MAX };
+        let start = self.this_round.last_key_value().map_or(Unbounded, |(group, _)| Excluded((group.clone(), highest)));
+        let first_of_group @ (group, _) = pending.range((start, Unbounded)).next().or_else(|| {
+            self.last_round = std::mem::take(&mut self.this_round);
+            pending.first()
+        })?;
+        let following = self.last_round.get(group).and_then(|last| {
+            pending.range((Excluded((group.clone(), *last)), Included((group.clone(), highest)))).next()
+        });
+        let next @ (_, partition) = following.unwrap_or(first_of_group);
+        self.this_round.insert(group.clone(), *partition);
+        Some(next)
+    }
+}
+
 impl SharePartitions {
     pub(super) fn next_dead_letters(&self, soft: &mut Soft, to: ReplyTo) -> Decision<Self> {
-        let after_cursor = soft.dead_letter_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
-        // At the end of the index, wrap around to the first partition.
-        let next = self.dead_letters.range((after_cursor, Bound::Unbounded)).next().or(self.dead_letters.first());
-        let Some((group, partition)) = next else {
+        let Some((group, partition)) = soft.dead_letter_cursor.advance(&self.dead_letters) else {
             // Park the request until there are dead letters.
             let replaced = soft.dead_letter_writer.replace(to);
             if let Some(earlier) = replaced {
@@ -35,7 +61,6 @@ impl SharePartitions {
             }
             return Decision::empty();
         };
-        soft.dead_letter_cursor = Some((group.clone(), *partition));
 
         let stored = self.stored(group, *partition).expect("replay indexes only stored share partitions");
         let runs = stored.value.runs_from(0).filter(|(_, state)| state.is_dead_letter());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::dead_letters;
 use super::locks::Locks;
 use super::sessions::{Session, SessionId};
 use super::window::{SharePartitionValue, StateRange};
@@ -24,8 +25,7 @@ pub(crate) struct Soft {
     pub(super) timers: Timers<(GroupId, TopicPartition)>,
     /// The parked request of the dead-letter writer.
     pub(super) dead_letter_writer: Option<ReplyTo>,
-    /// The share partition that supplied the last dead letters. Partitions are served round-robin.
-    pub(super) dead_letter_cursor: Option<(GroupId, TopicPartition)>,
+    pub(super) dead_letter_cursor: dead_letters::Cursor,
     /// Parked requests that have been woken. They get `Reply::Changed` with the current decision.
     pub(super) woken: Vec<ReplyTo>,
     pub(super) meters: Meters,

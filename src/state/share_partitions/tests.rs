@@ -242,6 +242,15 @@ fn records_deleted_by_retention_and_skipped_batches_are_marked_done() {
 }
 
 #[test]
+fn group_with_many_partitions_does_not_delay_the_dead_letters_of_another() {
+    let keys = [("a", 0), ("a", 1), ("a", 2), ("b", 7)];
+    let pending = keys.map(|(group, partition)| (group.into(), TopicPartition { partition, ..P0 })).into();
+    let mut cursor = dead_letters::Cursor::default();
+    let order: Vec<i32> = (0..8).map(|_| cursor.advance(&pending).unwrap().1.partition).collect();
+    assert_eq!(order, [0, 7, 1, 7, 2, 7, 0, 7]);
+}
+
+#[test]
 fn dead_letters_survive_a_restart_and_complete_exactly_once() {
     let mut queue =
         Queue::new(1, 2, &[("errors.deadletterqueue.topic.name", "dlq.t"), ("share.delivery.count.limit", "2")]);
