@@ -13,13 +13,15 @@ use crate::types::Offset;
 /// The size of the requested records is unknown, so the first read is this small and each later read is larger.
 const FIRST_READ_BYTES: usize = 16 * 1024;
 const READ_GROWTH: usize = 4;
+/// How many offsets a read skips beyond its ranges. This is the default of a consumer's `max.poll.records`.
+const SKIP_AHEAD_OFFSETS: i64 = 500;
 
 /// A batch for a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ShareBatch {
     pub(crate) offsets: Range<i64>,
-    /// The batch as sent to the client. `None` if the batch is empty, or if it is aborted and the isolation level is
-    /// `read_committed`.
+    /// The batch as sent to the client. `None` if the batch is empty, if it is aborted and the isolation level is
+    /// `read_committed`, or if it is a marker beyond the requested offsets.
     pub(crate) bytes: Option<Bytes>,
     pub(crate) is_control: bool,
 }
@@ -48,6 +50,9 @@ pub(crate) struct ShareRead {
 impl PartitionLog {
     /// Returns the batches that overlap `ranges`, which must be sorted, up to the size limit. Returns `None` if that
     /// needs disk I/O and `may_block` is not set.
+    ///
+    /// If none of them has records to deliver, the read also skips such batches after `ranges`. Otherwise a fetch of one
+    /// record would need a read for each aborted batch and marker.
     pub(crate) fn read_for_share_group(
         &self,
         ranges: &[Range<i64>],
@@ -58,9 +63,11 @@ impl PartitionLog {
         let mut result = ShareBatches::default();
         let mut next_offset = i64::MIN;
         let mut read_bytes = FIRST_READ_BYTES;
-        while let Some(range) = pending.peek() {
+        let mut skip_end =
+            ranges.last().map_or(i64::MIN, |last| last.end.saturating_add(SKIP_AHEAD_OFFSETS).min(upper.0));
+        while pending.peek().is_some() || next_offset < skip_end {
             let remaining = options.max_bytes.saturating_sub(result.used_bytes);
-            let from = Offset(range.start.max(next_offset));
+            let from = Offset(pending.peek().map_or(next_offset, |range| range.start.max(next_offset)));
             // A batch that is known to fit is read even if it is larger than one read.
             let at_least_one = result.required_bytes.is_some();
             let limit = ReadLimit { max_bytes: read_bytes.min(remaining), at_least_one, allow_partial: false };
@@ -84,14 +91,21 @@ impl PartitionLog {
             self.bounds_for(from)?;
             let stamped = self.with_leader_epochs(read).bytes;
             for item in batch::split(&stamped) {
-                let Some(range) = pending.peek() else { break };
                 let (header, batch) = item.expect("the read has returned only complete, valid batches");
+                let is_skipped = header.record_count == 0 || aborted.iter().any(|txn| txn.contains(&header));
+                let is_control = header.attributes.is_control();
+                if !is_skipped && !is_control {
+                    skip_end = i64::MIN;
+                }
+                let range = pending.peek();
+                if range.is_none() && next_offset >= skip_end {
+                    break;
+                }
+
                 result.used_bytes = result.used_bytes.saturating_add(batch.len());
                 next_offset = header.last_offset().0.saturating_add(1);
-                if range.start < next_offset {
-                    let is_skipped = header.record_count == 0 || aborted.iter().any(|txn| txn.contains(&header));
-                    let bytes = if is_skipped { None } else { Some(stamped.slice_ref(batch)) };
-                    let is_control = header.attributes.is_control();
+                if range.is_none_or(|range| range.start < next_offset) {
+                    let bytes = if is_skipped || range.is_none() { None } else { Some(stamped.slice_ref(batch)) };
                     result.batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes, is_control });
                 }
                 // Skip the ranges that do not extend past this batch.

@@ -211,6 +211,26 @@ async fn read_committed_group_skips_aborted_and_open_transactions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn fetch_of_one_record_skips_many_aborted_transactions_without_waiting() {
+    let broker = Broker::start().await;
+    let queue = Queue::new(&broker, "aborts", &[EARLIEST, ("share.isolation.level", "read_committed")]).await;
+    broker.await_transaction(&queue.name).await;
+    let mut writer = TxnProducer::new(broker.bootstrap(), &queue.name).await;
+    for index in 0..22 {
+        assert_eq!(writer.write(&queue.name, 0, 1).await, 0);
+        assert_eq!(writer.end(index % 11 == 10).await, 0);
+        broker.settle().await;
+    }
+    let mut member = queue.join("member").await;
+    member.next_fetch.max_records = 1;
+    for offset in [20, 42] {
+        let acquired = member.poll(0).await.acquired_records;
+        let ranges: Vec<_> = acquired.iter().map(|range| (range.first_offset, range.last_offset)).collect();
+        assert_eq!(ranges, [(offset, offset)]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn size_limit_does_not_leave_a_response_with_only_a_marker() {
     let broker = Broker::start().await;
     let queue = Queue::new(&broker, "markers", &[EARLIEST]).await;
