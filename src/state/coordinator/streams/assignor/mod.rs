@@ -67,6 +67,12 @@ pub struct MemberSpec {
     pub(crate) may_be_replaced: bool,
 }
 
+impl MemberSpec {
+    fn may_be_dead(&self) -> bool {
+        self.is_unresponsive || self.may_be_replaced
+    }
+}
+
 /// A subtopology as seen by an assignor. It has one task for each partition in `0..task_count`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::state::coordinator::streams::assignor::MemberSpec;
 use crate::state::coordinator::streams::assignor::index::{
     GroupIndex, Idx, IndexVec, LocationIdx, ProcessIdx, TagIdx, ValueIdx,
 };
@@ -34,11 +35,13 @@ impl Locations {
         let mut known_values = BTreeMap::new();
         let mut known_locations = BTreeMap::new();
         for (process, members) in index.processes.iter() {
+            // The members of a process have the same tags, unless it has restarted with others.
+            let specs = members.iter().map(|member| index.members[*member].spec);
+            let all_may_be_dead = specs.clone().all(MemberSpec::may_be_dead);
+            let deciding = specs.filter(|spec| all_may_be_dead || !spec.may_be_dead());
             let mut values = Vec::new();
             for (position, key) in tags.iter().enumerate() {
-                // Kafka Streams gives all members of a process the same tags. If they differ, the lowest id decides.
-                let text = members.iter().find_map(|member| index.members[*member].spec.client_tags.get(key));
-                let Some(text) = text else { continue };
+                let Some(text) = deciding.clone().find_map(|spec| spec.client_tags.get(key)) else { continue };
                 let tag = TagIdx::new(position);
                 values.push(*known_values.entry((tag, text)).or_insert_with(|| locations.add_value(tag)));
             }

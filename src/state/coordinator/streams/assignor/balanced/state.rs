@@ -105,10 +105,8 @@ impl<'a> GroupState<'a> {
                 collector.add_report(*member);
             }
         }
-        let may_have_dead_members = index.processes.map(|members| {
-            let mut specs = members.iter().map(|member| index.members[*member].spec);
-            specs.any(|spec| spec.is_unresponsive || spec.may_be_replaced)
-        });
+        let may_have_dead_members =
+            index.processes.map(|members| members.iter().any(|member| index.members[*member].spec.may_be_dead()));
         Self { index, settings, tolerates_lag, may_have_dead_members, replicas: collector.finish() }
     }
 

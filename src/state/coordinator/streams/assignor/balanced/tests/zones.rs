@@ -70,6 +70,20 @@ fn spread_takes_priority_over_the_balance_of_standbys() {
 }
 
 #[test]
+fn restarted_instance_is_in_the_zone_of_its_live_member() {
+    let mut group = group(
+        "standbys 1 \n tags zone \n subtopology 0 of 1 stateful
+         member A on p1 tag zone=a active 0_0
+         member B on p2 tag zone=b unresponsive
+         member C on p2 tag zone=a offset 0_0=100/100
+         member D on p3 tag zone=b standby 0_0 offset 0_0=90",
+    );
+    group.0.settings.num_warmup_replicas = 2;
+    let assignment = group.assign(&BuiltIn::HighlyAvailable);
+    assert_eq!(assignment["D"].standby.len(), 1, "{}", format_assignment(&assignment));
+}
+
+#[test]
 fn first_tag_wins_if_no_member_differs_in_both() {
     let members = "subtopology 0 of 1 stateful
          member A on p1 tag zone=a cluster=x active 0_0
