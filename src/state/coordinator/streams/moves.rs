@@ -5,6 +5,7 @@ use super::assignor::lag;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{Role, SubtopologyId};
 use crate::config::GroupConfig;
+use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::types::{MemberId, TimestampMs};
 
 /// The most moves that are listed. The rest are only counted.
@@ -74,7 +75,8 @@ pub(super) fn explain(
     for role in [Role::Warmup, Role::Standby] {
         for (member_id, metadata) in &group.members {
             let Some(target) = group.target_of(member_id) else { continue };
-            let soft_member = soft.and_then(|soft| soft.members.get(member_id));
+            let has_left = group.epoch_of(member_id) == LEAVE_STATIC_EPOCH;
+            let soft_member = soft.and_then(|soft| soft.members.get(member_id)).filter(|_| !has_left);
             let tasks = if role == Role::Warmup { &target.warmup } else { &target.standby };
             for (id, partition) in tasks.iter() {
                 let next_role = pending.map(|pending| {

@@ -77,11 +77,16 @@ pub(super) fn read(
     let end_offsets = read(context.request.task_end_offsets.as_ref())?;
     let omits_offsets = offsets.is_none() && lacks_offset_support(context, view.soft_state_of(member));
     let mut reported = ReportedOffsets { offsets, end_offsets, omits_offsets, ..ReportedOffsets::default() };
-    track_restores(&mut reported, view, member);
+    track_restores(&mut reported, view, member, &context.request);
     Ok(reported)
 }
 
-fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, member: &ResolvedMember<'_>) {
+fn track_restores(
+    reported: &mut ReportedOffsets,
+    view: &HeartbeatView<'_, '_>,
+    member: &ResolvedMember<'_>,
+    request: &StreamsGroupHeartbeatRequest,
+) {
     let Some(target) = member.target else { return };
     let kind = AssignorKind::of(&view.config);
     if kind == AssignorKind::Immediate || reported.omits_offsets {
@@ -99,7 +104,9 @@ fn track_restores(reported: &mut ReportedOffsets, view: &HeartbeatView<'_, '_>, 
         are_offsets_new: reported.offsets.is_some(),
         changelog_ends: &before.changelog_ends,
     };
-    let restores = before.restores.next(&seen, &view.config, view.env.now);
+    // A member that rejoins has closed its replicas, so the time in which they stood still proves nothing.
+    let history = if request.member_epoch == JOIN_EPOCH { &no_reports.restores } else { &before.restores };
+    let restores = history.next(&seen, &view.config, view.env.now);
 
     let has_pending_moves = view.soft.is_some_and(|soft| soft.steps.has_pending_moves());
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);

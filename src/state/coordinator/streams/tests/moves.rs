@@ -116,6 +116,25 @@ fn warmup_ends_even_if_the_member_never_repeats_its_offsets() {
 }
 
 #[test]
+fn absence_of_a_static_member_does_not_end_its_warmup() {
+    let mut script = start(2, &["streams.task.offset.interval.ms=15000"]);
+    run(&mut script, "H B -1; J C pC instance=c offsets= ends=");
+    heartbeat(&mut script, "C", &["instance=c"]);
+    assert!(matches!(moves(&script).under_way[0].lag, Lag::Unknown { assumed_at: Some(_) }));
+
+    run(&mut script, "H C -2 instance=c; wait 40000");
+    assert_eq!(moves(&script).under_way[0].lag, Lag::Unknown { assumed_at: None });
+    heartbeat(&mut script, "A", &[]);
+    script.command("J D pC instance=c offsets= ends=");
+    for expected in [0, 0, 1] {
+        heartbeat(&mut script, "A", &[]);
+        heartbeat(&mut script, "D", &["instance=c"]);
+        assert_eq!(active_count(&script, "D"), expected);
+        script.command("wait 20000");
+    }
+}
+
+#[test]
 fn failover_after_a_restart_promotes_the_standby_that_has_caught_up() {
     for (offsets, heir) in [([100, 5], "B"), ([5, 100], "C")] {
         let mut script = start(1, &["streams.num.standby.replicas=2"]);
