@@ -33,6 +33,11 @@ pub(super) struct ResolvedMember<'a> {
 }
 
 impl ResolvedMember<'_> {
+    /// Whether this member makes `group` larger.
+    pub(super) fn is_new(&self, group: &StreamsGroup) -> bool {
+        self.replaces.is_none() && !group.members.contains_key(&self.member_id)
+    }
+
     /// Returns the metadata that this member abandons. An existing member that replaces a different static member
     /// abandons the metadata and tasks stored under its own id.
     pub(super) fn abandoned_metadata<'g>(

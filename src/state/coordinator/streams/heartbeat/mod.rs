@@ -179,7 +179,7 @@ fn update_member(
     let mut plan = plan::build(&view, context, offered)?;
     let HeartbeatView { config, group_id, .. } = view;
     let planned_records = records::from_plan(&group_id, &plan);
-    if plan.is_join && plan.member.replaces.is_none() && !group.members.contains_key(&plan.member.member_id) {
+    if plan.is_join && plan.member.is_new(group) {
         capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
     }
     capacity::check_fits(coordinator, env, &planned_records)?;

@@ -133,8 +133,7 @@ fn predecessors<'a>(
     process_id: &ProcessId,
 ) -> Vec<&'a MemberId> {
     let members = &view.group.members;
-    let is_new = member.replaces.is_none() && !members.contains_key(&member.member_id);
-    if !is_new || AssignorKind::of(&view.config) != AssignorKind::Stepwise {
+    if !member.is_new(view.group) || AssignorKind::of(&view.config) != AssignorKind::Stepwise {
         return Vec::new();
     }
     members.iter().filter(|(_, other)| other.process_id == *process_id).map(|(member_id, _)| member_id).collect()
