@@ -84,6 +84,8 @@ pub(super) struct GroupState<'a> {
     pub(super) tolerates_lag: bool,
     /// Whether a process may have members that were killed. Their reports are out of date, and they inflate its share.
     pub(super) may_have_dead_members: IndexVec<ProcessIdx, bool>,
+    /// Whether a task that has a standby has lost its active replica.
+    pub(super) is_failover: bool,
     replicas: ByTask<Replica>,
 }
 
@@ -107,7 +109,12 @@ impl<'a> GroupState<'a> {
         }
         let may_have_dead_members =
             index.processes.map(|members| members.iter().any(|member| index.members[*member].spec.may_be_dead()));
-        Self { index, settings, tolerates_lag, may_have_dead_members, replicas: collector.finish() }
+        let replicas = collector.finish();
+        let is_failover = index.tasks(true).any(|task| {
+            let has_role = |role: Role| replicas.of(task).iter().any(|replica| replica.role == Some(role));
+            has_role(Role::Standby) && !has_role(Role::Active)
+        });
+        Self { index, settings, tolerates_lag, may_have_dead_members, is_failover, replicas }
     }
 
     /// Returns the task's replicas, most valuable first.
@@ -130,13 +137,16 @@ impl<'a> GroupState<'a> {
     }
 
     /// Whether the replica may have been lost in a restart of its process. The new members have the process id of the
-    /// old ones, which stay in the group until their sessions expire.
+    /// old ones, which stay in the group until their sessions expire. That expiry is a failover.
+    ///
+    /// At any other time, a replica that is not open is only changing members.
     pub(super) fn may_be_lost(&self, replica: &Replica) -> bool {
         let can_report = |member: &MemberIdx| {
             let spec = self.index.members[*member].spec;
             !spec.is_unresponsive && !spec.is_silent
         };
-        !replica.is_open
+        (self.may_have_dead_members[replica.process] || self.is_failover)
+            && !replica.is_open
             && replica.progress != Progress::CaughtUp
             && self.index.processes[replica.process].iter().any(can_report)
     }

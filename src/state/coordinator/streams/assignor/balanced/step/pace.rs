@@ -3,7 +3,6 @@
 use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
 use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
 use crate::state::coordinator::streams::assignor::spreads_standbys;
-use crate::state::coordinator::streams::tasks::Role;
 
 /// When a replica moves to a process that lacks its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +28,7 @@ impl Shortcuts {
         let can_warm_up = |process: ProcessIdx| settings.num_warmup_replicas > 0 && !index.is_silent(process);
         let can_warm_up = IndexVec::new(index.processes.iter().map(|(process, _)| can_warm_up(process)).collect());
         let has_join = index.members.items().iter().any(|member| member.spec.target.is_none());
-        let is_sticky_join = pace == Pace::Sticky && has_join && !is_failover(state);
+        let is_sticky_join = pace == Pace::Sticky && has_join && !state.is_failover;
         // The members of a failed zone time out one by one. Balancing in between could give up a task's last live copy.
         let is_safe_to_balance =
             has_join || !spreads_standbys(settings.num_standby_replicas, &settings.rack_aware_assignment_tags);
@@ -45,12 +44,4 @@ impl Shortcuts {
         let assigned_count = state.replicas(task).iter().filter(|replica| replica.role.is_some()).count();
         !self.widens_by_warmups && assigned_count >= goal.len()
     }
-}
-
-/// Whether a task that has a standby has lost its active replica.
-fn is_failover(state: &GroupState<'_>) -> bool {
-    state.index.tasks(true).any(|task| {
-        let has_role = |role: Role| state.replicas(task).iter().any(|replica| replica.role == Some(role));
-        has_role(Role::Standby) && !has_role(Role::Active)
-    })
 }

@@ -87,14 +87,16 @@ fn member_that_is_away_keeps_its_task_when_the_last_standby_is_dropped() {
 #[test]
 fn restarted_instance_keeps_a_task_only_if_it_reports_the_state() {
     for (restarted, runs_task) in [
-        ("member A on p1 active 0_0 unresponsive \n member B on p1", "C"),
+        ("member A on p1 active 0_0 0_1 unresponsive \n member B on p1", "C"),
         ("member B on p1 pending 0_0", "C"),
         ("member B on p1 pending 0_0 offset 0_0=100/100", "B"),
     ] {
-        let case = "standbys 1 \n subtopology 0 of 1 stateful \n member C on p2 standby 0_0 offset 0_0=100/100";
+        let case = "standbys 1
+                    subtopology 0 of 2 stateful
+                    member C on p2 standby 0_0 0_1 offset 0_0=100/100 0_1=100/100";
         let mut group = group(&format!("{case} \n {restarted}"));
         group.0.settings.num_warmup_replicas = 2;
-        assert!(!group.assign(&BuiltIn::HighlyAvailable)[runs_task].active.is_empty(), "{restarted}");
+        assert!(group.assign(&BuiltIn::HighlyAvailable)[runs_task].active.contains("0", 0), "{restarted}");
     }
 }
 

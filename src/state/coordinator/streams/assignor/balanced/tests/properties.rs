@@ -6,7 +6,7 @@ use super::oracle::{Placement, Task, imbalance, loads, lowest_imbalance, placeme
 use super::world::World;
 use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment};
 use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn, GroupSpec, PendingMoves};
-use crate::state::coordinator::streams::tasks::Tasks;
+use crate::state::coordinator::streams::tasks::{TaskSet, Tasks};
 use crate::types::{MemberId, ProcessId};
 
 const TAGS: [&str; 3] = ["zone", "cluster", "rack"];
@@ -264,6 +264,18 @@ proptest! {
         }
         let assignment = run.world.settle();
         check_balance(run.group(), &assignment)?;
+    }
+
+    #[test]
+    fn step_during_handovers_moves_no_task(scenario in scenarios(8, 6).prop_map(Scenario::with_warmups)) {
+        let (mut run, _) = Run::played(&scenario);
+        run.world.settle();
+        let settled = run.world.settle();
+        // Each active task has been revoked from one member, and has not reached the next one.
+        for spec in run.world.group.0.members.values_mut() {
+            spec.active = TaskSet::default();
+        }
+        prop_assert_eq!(format_assignment(&run.world.plan().0), format_assignment(&settled));
     }
 
     #[test]
