@@ -96,6 +96,7 @@ fn prepare(
 /// Validates the request's topology and converts it to the stored form, without an id.
 fn validate_topology(request: &StreamsGroupInitializeRequest) -> Result<StreamsGroupTopologyValue, GroupError> {
     let requested = translate::topology(request);
+    topology::check_size(&requested)?;
     check_topic_names(&requested)?;
     check_changelogs(&requested)?;
     let converted = topology::from_wire(&requested)?;

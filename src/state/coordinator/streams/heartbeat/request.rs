@@ -18,6 +18,7 @@ use crate::types::{ErrorCode, topic_names};
 /// Validates a heartbeat. A join must carry a topology or, in the draft dialect, a topology id.
 pub(super) fn validate(request: &StreamsGroupHeartbeatRequest, has_topology_id: bool) -> Result<(), GroupError> {
     if let Some(topology) = &request.topology {
+        topology::check_size(topology)?;
         check_topic_names(topology)?;
         if topology::has_source_regex(topology) {
             return invalid("Regular expressions for source topics are not supported yet.");

@@ -59,6 +59,18 @@ fn set_topology(request: &mut StreamsGroupHeartbeatRequest, words: &str) {
 }
 
 #[test]
+fn topology_has_at_most_50_000_elements() {
+    fn set_sources(join: &mut StreamsGroupHeartbeatRequest, count: usize) {
+        set_topology(join, &format!("0: source={} sink=r 1: repartition=r changelog=c", vec!["in"; count].join(",")));
+    }
+    assert!(send(&mut Script::new(), 0, |join| set_sources(join, 49_995)).starts_with("2; "));
+    assert_join_rejected(
+        |join| set_sources(join, 49_996),
+        "STREAMS_INVALID_TOPOLOGY The topology has 50001 subtopologies, topics, topic configs and copartition entries, more than the 50000 that are supported. Split it into several applications.",
+    );
+}
+
+#[test]
 fn a3_kafka_internal_topics_are_prohibited() {
     assert_join_rejected(
         |join| {

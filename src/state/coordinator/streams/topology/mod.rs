@@ -14,6 +14,30 @@ use crate::protocol::messages::streams_group_heartbeat_request as wire;
 use crate::state::coordinator::error::GroupError;
 use crate::types::{ErrorCode, TopicName};
 
+/// The maximum number of list elements in a topology. The limit keeps a join from blocking the sequencer for long.
+const ELEMENTS_MAX: usize = 50_000;
+
+/// Rejects a topology with too many list elements. This must precede the other checks, which cost more.
+pub(crate) fn check_size(topology: &wire::Topology) -> Result<(), GroupError> {
+    let count: usize = topology.subtopologies.iter().map(element_count).sum();
+    if count > ELEMENTS_MAX {
+        return Err(invalid(format!(
+            "The topology has {count} subtopologies, topics, topic configs and copartition entries, more than the \
+             {ELEMENTS_MAX} that are supported. Split it into several applications."
+        )));
+    }
+    Ok(())
+}
+
+fn element_count(subtopology: &wire::Subtopology) -> usize {
+    let names = [&subtopology.source_topics, &subtopology.source_topic_regex, &subtopology.repartition_sink_topics];
+    let infos = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
+    let groups = subtopology.copartition_groups.iter().map(|group| {
+        1 + group.source_topics.len() + group.source_topic_regex.len() + group.repartition_source_topics.len()
+    });
+    1 + infos.map(|info| 1 + info.topic_configs.len()).chain(groups).chain(names.map(Vec::len)).sum::<usize>()
+}
+
 /// Whether any subtopology has a source topic regex, which Kafka 4.4 does not support.
 pub(crate) fn has_source_regex(topology: &wire::Topology) -> bool {
     topology.subtopologies.iter().any(|subtopology| !subtopology.source_topic_regex.is_empty())
