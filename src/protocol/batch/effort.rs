@@ -4,7 +4,7 @@
 
 use super::Compression;
 
-/// Parsing a record, in addition to its bytes.
+/// Parsing a record or a header, in addition to its bytes.
 const RECORD_COST: usize = 64;
 const DECOMPRESSED_BYTE_COST: usize = 4;
 /// Creating a decoder, in addition to its buffers.
@@ -18,6 +18,7 @@ pub(crate) struct Effort {
     /// `None` if there is no limit.
     limit: Option<usize>,
     spent: usize,
+    may_block: bool,
 }
 
 /// Validation stopped at its limit, before it had a result.
@@ -26,15 +27,20 @@ pub(super) struct Exhausted;
 
 impl Effort {
     pub(crate) const fn unlimited() -> Self {
-        Self { limit: None, spent: 0 }
+        Self { limit: None, spent: 0, may_block: true }
     }
 
     /// With this effort, validation stops when it would cost more than `limit`, or would have to wait for memory.
     pub(crate) const fn up_to(limit: usize) -> Self {
-        Self { limit: Some(limit), spent: 0 }
+        Self { limit: Some(limit), spent: 0, may_block: false }
     }
 
-    /// Whether validation has stopped early. Its results are then void, and it must be repeated without a limit.
+    /// Like [`Effort::up_to`], but validation waits for memory.
+    pub(crate) const fn blocking_up_to(limit: usize) -> Self {
+        Self { limit: Some(limit), spent: 0, may_block: true }
+    }
+
+    /// Whether validation has stopped early. Its results are then void, and it must be repeated with more effort.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.limit.is_some_and(|limit| self.spent > limit)
     }
@@ -45,6 +51,10 @@ impl Effort {
 
     pub(super) const fn is_limited(&self) -> bool {
         self.limit.is_some()
+    }
+
+    pub(super) const fn may_block(&self) -> bool {
+        self.may_block
     }
 
     /// Marks a limited effort as exhausted.
@@ -64,11 +74,16 @@ impl Effort {
 
     /// The number of bytes that may still be decompressed.
     pub(super) fn decompressed_bytes_max(&self) -> usize {
-        self.limit.map_or(usize::MAX, |limit| limit.saturating_sub(self.spent) / DECOMPRESSED_BYTE_COST)
+        self.affordable_count(DECOMPRESSED_BYTE_COST)
     }
 
-    pub(super) fn spend_on_decompression(&mut self, bytes: usize) -> Result<(), Exhausted> {
-        self.spend(bytes.saturating_mul(DECOMPRESSED_BYTE_COST))
+    /// The number of records and headers that may still be decompressed.
+    pub(super) fn decompressed_items_max(&self) -> usize {
+        self.affordable_count(RECORD_COST)
+    }
+
+    pub(super) fn spend_on_decompression(&mut self, bytes: usize, items: usize) -> Result<(), Exhausted> {
+        self.spend(bytes.saturating_mul(DECOMPRESSED_BYTE_COST).saturating_add(items.saturating_mul(RECORD_COST)))
     }
 
     pub(super) fn spend_on_compression(&mut self, codec: Compression, bytes: usize) -> Result<(), Exhausted> {
@@ -78,6 +93,10 @@ impl Effort {
             Compression::Gzip => 64,
         };
         self.spend(bytes.saturating_mul(byte_cost))
+    }
+
+    fn affordable_count(&self, cost: usize) -> usize {
+        self.limit.map_or(usize::MAX, |limit| limit.saturating_sub(self.spent) / cost)
     }
 
     fn spend(&mut self, cost: usize) -> Result<(), Exhausted> {

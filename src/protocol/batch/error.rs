@@ -72,6 +72,12 @@ pub enum BatchError {
     /// The data cannot be represented in the batch format.
     #[error("a batch cannot contain {0}")]
     Unrepresentable(&'static str),
+    /// A compressed batch has too many records and headers for its size.
+    #[error("the batch has more than {max} records and headers; use smaller batches or fewer headers")]
+    TooManyItems {
+        /// The limit.
+        max: usize,
+    },
 }
 
 impl BatchError {
@@ -92,9 +98,10 @@ impl BatchError {
         match self {
             Self::BadLength(_) | Self::BadCrc { .. } => ErrorCode::CorruptMessage,
             Self::UnknownCompression(_) => ErrorCode::UnsupportedCompressionType,
-            Self::DecompressedTooLarge { .. } | Self::MemoryLimit { .. } | Self::OutOfMemory => {
-                ErrorCode::MessageTooLarge
-            }
+            Self::DecompressedTooLarge { .. }
+            | Self::TooManyItems { .. }
+            | Self::MemoryLimit { .. }
+            | Self::OutOfMemory => ErrorCode::MessageTooLarge,
             Self::Truncated
             | Self::UnsupportedMagic(_)
             | Self::Decompress { .. }

@@ -157,11 +157,18 @@ impl<'a> RecordShapes<'a> {
         Ok(Self { cursor: RecordCursor::new(header), input })
     }
 
-    /// How many bytes have been decompressed so far.
-    pub(super) fn decompressed_bytes(&self) -> usize {
+    /// Limits the number of records and headers in a compressed batch.
+    pub(super) fn limit_items(&mut self, max: usize) {
+        if let ShapeInput::Compressed { stream, .. } = &mut self.input {
+            stream.items_max = max;
+        }
+    }
+
+    /// How many bytes, and how many records and headers, have been decompressed so far.
+    pub(super) fn decompressed(&self) -> (usize, usize) {
         match &self.input {
-            ShapeInput::Uncompressed(_) => 0,
-            ShapeInput::Compressed { stream, .. } => stream.bytes_read(),
+            ShapeInput::Uncompressed(_) => (0, 0),
+            ShapeInput::Compressed { stream, .. } => (stream.bytes_read(), stream.item_count),
         }
     }
 }

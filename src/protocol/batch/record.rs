@@ -83,9 +83,11 @@ pub(super) fn parse_record<I: ByteSource>(
     let header_count =
         u32::try_from(header_count).map_err(|_| BatchError::MalformedRecord("a negative number of headers"))?;
     let headers_len = body.remaining;
+    body.input.count_item()?;
     for _ in 0..header_count {
         // A header takes at least two bytes, so an inflated count fails as soon as the record's bytes run out.
         read_header(&mut body)?;
+        body.input.count_item()?;
     }
     if body.remaining > 0 {
         return Err(BatchError::MalformedRecord("trailing bytes after the last header"));

@@ -26,6 +26,11 @@ pub(super) trait ByteSource {
 
     /// Whether the source is exhausted.
     fn is_at_end(&mut self) -> Result<bool, BatchError>;
+
+    /// Counts a record or a header against the source's limit, if it has one.
+    fn count_item(&mut self) -> Result<(), BatchError> {
+        Ok(())
+    }
 }
 
 impl<'a> ByteSource for &'a [u8] {
@@ -54,11 +59,21 @@ pub(super) struct Stream<'a> {
     codec: Compression,
     max: usize,
     remaining: usize,
+    /// The number of records and headers so far.
+    pub(super) item_count: usize,
+    pub(super) items_max: usize,
 }
 
 impl<'a> Stream<'a> {
     pub(super) fn new(codec: Compression, payload: &'a [u8], max: usize) -> Result<Self, BatchError> {
-        Ok(Self { reader: codec.reader(payload, max)?, codec, max, remaining: max })
+        Ok(Self {
+            reader: codec.reader(payload, max)?,
+            codec,
+            max,
+            remaining: max,
+            item_count: 0,
+            items_max: usize::MAX,
+        })
     }
 
     pub(super) fn bytes_read(&self) -> usize {
@@ -109,6 +124,11 @@ impl ByteSource for Stream<'_> {
 
     fn is_at_end(&mut self) -> Result<bool, BatchError> {
         Ok(self.fill()?.is_empty())
+    }
+
+    fn count_item(&mut self) -> Result<(), BatchError> {
+        self.item_count = self.item_count.saturating_add(1);
+        if self.item_count > self.items_max { Err(BatchError::TooManyItems { max: self.items_max }) } else { Ok(()) }
     }
 }
 

@@ -9,6 +9,7 @@
 //!   timestamp that may match no record.
 //! - A record must fill its declared length, in a compressed batch as well as in an uncompressed one.
 //! - An invalid compressed stream gets `INVALID_RECORD` instead of `UNKNOWN_SERVER_ERROR`.
+//! - The number of records and headers in a compressed batch is limited.
 
 use std::borrow::Cow;
 
@@ -27,6 +28,9 @@ use crate::types::{ErrorCode, TimestampMs};
 const DECOMPRESSED_BYTES_CEILING: usize = 128 * 1024 * 1024;
 /// The allowed ratio of a batch's decompressed size to `max.message.bytes`.
 const DECOMPRESSION_RATIO: usize = 128;
+/// The number of records and headers that a batch may have per started MB of its size. Without a limit, a few kilobytes
+/// could take a minute to parse, here and in each later scan.
+const ITEMS_PER_MB_MAX: usize = 2_000_000;
 /// The maximum number of record errors reported for one batch. Clients fail the unlisted records along with their
 /// batch.
 const RECORD_ERRORS_MAX: usize = 1000;
@@ -85,7 +89,7 @@ pub struct Invalid {
     /// A description of the problem, for logging.
     pub reason: String,
     /// The error message for the response. As in Kafka, it is set if there are record errors. It is also set if the
-    /// batch needs too much memory.
+    /// batch exceeds a limit on decompression.
     pub message: Option<String>,
     /// The record errors for the response.
     pub record_errors: Vec<RecordError>,
@@ -175,14 +179,15 @@ fn check_and_convert<'a>(
         None => None,
     };
 
-    let scanned = check_records(&header, batch, rules, effort.decompressed_bytes_max());
-    if scanned.is_err() && effort.is_limited() {
-        // Either the scan reached the effort's limit, or there are invalid records, which are costly to report. In both
-        // cases, the caller must repeat the validation without a limit.
+    let scanned = scan(&header, batch, rules, effort);
+    if let Err(invalid) = &scanned
+        && effort.is_limited()
+        && (invalid.error == ErrorCode::MessageTooLarge || !effort.may_block())
+    {
+        // Either the scan may have reached the effort's limit, or there are invalid records, which are costly to report.
         return Err(effort.give_up().into());
     }
     let (largest_timestamp, decompressed_bytes) = scanned?;
-    effort.spend_on_decompression(decompressed_bytes)?;
     if let Some(target) = target {
         effort.spend_on_compression(target, decompressed_bytes.max(payload.len()))?;
     }
@@ -209,8 +214,8 @@ fn check_and_convert<'a>(
     Ok(Checked { meta, batch })
 }
 
-/// Reserves the memory to decompress `payload`, plus `extra` bytes. Returns `None` if no memory is needed. A limited
-/// effort gives up instead of waiting for memory.
+/// Reserves the memory to decompress `payload`, plus `extra` bytes. Returns `None` if no memory is needed. An effort
+/// that may not block gives up instead of waiting for memory.
 fn reserve_for_codecs(
     budget: &Budget,
     codec: Compression,
@@ -218,7 +223,7 @@ fn reserve_for_codecs(
     extra: usize,
     effort: &mut Effort,
 ) -> Result<Option<Reservation>, Invalid> {
-    if !effort.is_limited() {
+    if effort.may_block() {
         return Ok(reserve(budget, codec, payload, extra)?);
     }
     let bytes = decoder_bytes_within(budget, codec, payload)?.saturating_add(extra);
@@ -330,20 +335,34 @@ fn total_decompressed_bytes_max(rules: &Rules<'_>) -> usize {
     decompressed_bytes_max(rules.max_message_bytes).max(record_bytes_max)
 }
 
-/// Checks every record, decompressing at most `bytes_max`. Returns the largest timestamp, which is at least -1, and the
-/// number of bytes decompressed.
-fn check_records(
+/// Checks the records within the limit of `effort`, which also pays for a scan that fails. Returns the largest timestamp
+/// and the number of bytes decompressed.
+fn scan(
     header: &BatchHeader,
     batch: &[u8],
     rules: &Rules<'_>,
-    bytes_max: usize,
+    effort: &mut Effort,
 ) -> Result<(TimestampMs, usize), Invalid> {
-    let bytes_max = bytes_max.min(total_decompressed_bytes_max(rules));
+    let items_max = batch.len().div_ceil(1_000_000).saturating_mul(ITEMS_PER_MB_MAX);
+    let bytes_max = effort.decompressed_bytes_max().min(total_decompressed_bytes_max(rules));
     let record_bytes_max = usize::try_from(rules.max_decompressed_message_bytes).unwrap_or(0);
     let mut shapes = RecordShapes::new(header, batch, bytes_max, record_bytes_max)?;
+    shapes.limit_items(items_max.min(effort.decompressed_items_max()));
+    let largest_timestamp = check_records(header, &mut shapes, rules);
+    let (bytes, items) = shapes.decompressed();
+    effort.spend_on_decompression(bytes, items)?;
+    Ok((largest_timestamp?, bytes))
+}
+
+/// Checks every record. Returns the largest timestamp, which is at least -1.
+fn check_records(
+    header: &BatchHeader,
+    shapes: &mut RecordShapes<'_>,
+    rules: &Rules<'_>,
+) -> Result<TimestampMs, Invalid> {
     let mut max_timestamp = TimestampMs(-1);
     let mut violations = Violations::default();
-    for (index, shape) in (0..).zip(&mut shapes) {
+    for (index, shape) in (0..).zip(shapes) {
         let shape = shape?;
         if shape.offset_delta != index {
             let reason = format!("record {index} has offset delta {}", shape.offset_delta);
@@ -355,7 +374,7 @@ fn check_records(
         }
     }
     violations.into_result()?;
-    Ok((max_timestamp, shapes.decompressed_bytes()))
+    Ok(max_timestamp)
 }
 
 /// A validation failure of a single record.
@@ -458,7 +477,7 @@ fn recompress(
 impl From<BatchError> for Invalid {
     fn from(error: BatchError) -> Self {
         let code = error.code();
-        let message = error.is_memory_error().then(|| error.to_string());
+        let message = (code == ErrorCode::MessageTooLarge).then(|| error.to_string());
         Self {
             tells_log_start: code != ErrorCode::MessageTooLarge,
             message,

@@ -442,6 +442,36 @@ fn highly_compressible_records_are_accepted_up_to_the_record_limit() {
 }
 
 #[test]
+fn small_batch_has_at_most_two_million_records_and_headers() {
+    let headers = vec![(&b""[..], None); 999_999];
+    let mut builder = BatchBuilder::new().compression(Compression::Zstd);
+    for delta in 0..2 {
+        builder.push(&NewRecord { headers: &headers, ..record(delta) }).unwrap();
+    }
+    assert!(validate(&bytes(&builder), &rules()).is_ok());
+    builder.push(&record(2)).unwrap();
+    assert_eq!(validate(&bytes(&builder), &rules()).unwrap_err().error, ErrorCode::MessageTooLarge);
+}
+
+#[test]
+fn effort_pays_for_headers_and_for_rejected_batches() {
+    let (headers, value) = (vec![(&b""[..], None); 10_000], vec![0; 160_000]);
+    let rules = Rules { is_compacted: true, ..rules() };
+    for (record, error) in [
+        (NewRecord { headers: &headers, ..record(0) }, None),
+        (NewRecord { key: None, value: Some(&value), ..record(0) }, Some(ErrorCode::InvalidRecord)),
+    ] {
+        let mut builder = BatchBuilder::new().compression(Compression::Gzip);
+        builder.push(&record).unwrap();
+        let (batch, mut effort) = (bytes(&builder), Effort::blocking_up_to(1_000_000));
+        let first = check_and_convert(&batch, &rules, None, &mut effort);
+        assert_eq!((first.err().map(|invalid| invalid.error), effort.is_exhausted()), (error, false));
+        assert!(check_and_convert(&batch, &rules, None, &mut effort).is_err());
+        assert!(effort.is_exhausted());
+    }
+}
+
+#[test]
 fn batch_is_recompressed_with_the_topic_codec() {
     for source in Compression::ALL {
         for target in Compression::ALL {

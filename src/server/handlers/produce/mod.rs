@@ -108,13 +108,16 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     }
 
     let bytes: usize = partitions().filter_map(|partition| partition.records.as_ref()).map(Bytes::len).sum();
-    let mut effort = Effort::unlimited();
-    if offload::is_on_worker() {
+    let mut effort = if offload::is_on_worker() {
         if bytes > CODEC_BYTES_MAX && needs_codec(context, request) {
             return Work::Long;
         }
-        effort = Effort::up_to(LONG_COST);
-    }
+        Effort::up_to(LONG_COST)
+    } else if context.may_be_slow {
+        Effort::unlimited()
+    } else {
+        Effort::blocking_up_to(SLOW_COST)
+    };
 
     let Some((plan, validated)) = validate_all(context, request, &mut effort) else { return Work::Long };
     offload::spend(effort.spent());
@@ -243,9 +246,6 @@ fn validate_all(
         let validator = Validator { context, image: &image, acks: request.acks, rules };
         let mut rejections = Vec::with_capacity(partitions.len());
         for (index, partition) in partitions {
-            if effort.spent() > SLOW_COST && !context.may_be_slow {
-                return None;
-            }
             let outcome = if growth_allowance == 0 {
                 Err(ErrorCode::RequestTimedOut.into())
             } else {
