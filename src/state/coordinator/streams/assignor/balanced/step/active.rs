@@ -35,13 +35,24 @@ pub(super) fn choose(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts)
 /// Returns the process of the goal if the task can move there, and otherwise the one that runs it in the meantime.
 fn nearest(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts, task: TaskIdx) -> ProcessIdx {
     let wanted = goal.active(task);
-    let replica = state.replica(task, wanted);
     if shortcuts.skips_warmup[wanted] {
         return wanted;
     }
+    let next = by_progress(state, task, wanted);
+    if !state.may_have_dead_members[next] || state.active_replica(task).is_some_and(|active| active.process == next) {
+        return next;
+    }
+    // A dead member revokes nothing, so the task could pause there until a session expires.
+    let mut caught_up = state.replicas(task).iter().filter(|replica| replica.progress == Progress::CaughtUp);
+    let reachable = caught_up.find(|replica| replica.is_running() || !state.may_have_dead_members[replica.process]);
+    reachable.map_or(next, |replica| replica.process)
+}
+
+/// Returns `wanted`, unless another process has enough of a head start.
+fn by_progress(state: &GroupState<'_>, task: TaskIdx, wanted: ProcessIdx) -> ProcessIdx {
+    let replica = state.replica(task, wanted);
     if replica.is_some_and(|replica| replica.progress == Progress::CaughtUp) {
-        let running = state.active_replica(task).filter(|active| active.progress == Progress::CaughtUp);
-        return running.filter(|_| state.may_have_dead_members[wanted]).map_or(wanted, |active| active.process);
+        return wanted;
     }
     let Some(best) = proven_copy(state, task).or_else(|| state.best_replica(task)) else { return wanted };
     // If the task must be restored anyway, a small head start is not worth a second move.

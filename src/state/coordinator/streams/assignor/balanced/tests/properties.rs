@@ -323,6 +323,20 @@ proptest! {
     }
 
     #[test]
+    fn failover_avoids_a_process_that_may_have_dead_members(scenario in scenarios(8, 6).prop_map(Scenario::with_warmups)) {
+        let (mut run, _) = Run::played(&scenario);
+        run.change(&Change::Deploy(vec![(0, 1), (1, 1), (2, 1)]));
+        run.change(&Change::UseStandbys(2));
+        let before = run.world.settle();
+        run.world.group.0.members.get_mut("m0-0").unwrap().may_be_replaced = true;
+        run.world.group.join(&MemberId::from("new"), "0");
+        run.world.group.0.members.remove("m2-0").unwrap();
+        let (after, _) = run.world.plan();
+        let share = stateful_count(run.group(), &after["m0-0"]) + stateful_count(run.group(), &after["new"]);
+        prop_assert!(share <= stateful_count(run.group(), &before["m0-0"]), "{}", format_assignment(&after));
+    }
+
+    #[test]
     fn in_memory_state_changes_threads_only_for_a_new_thread(
         scenario in scenarios(8, 14).prop_map(Scenario::with_warmups),
         dice in prop::collection::vec(0..6_i64, 97),
