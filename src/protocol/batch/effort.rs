@@ -4,8 +4,12 @@
 
 use super::Compression;
 
-/// Parsing a record or a header, in addition to its bytes.
+/// Parsing an uncompressed record, in addition to its bytes.
 const RECORD_COST: usize = 64;
+/// Parsing a record or a header from a decoder's output, in addition to its bytes.
+const DECOMPRESSED_ITEM_COST: usize = 256;
+/// Reading a compressed byte. Empty blocks and frames take time although they have no output.
+const COMPRESSED_BYTE_COST: usize = 32;
 const DECOMPRESSED_BYTE_COST: usize = 4;
 /// Creating a decoder, in addition to its buffers.
 const DECODER_COST: usize = 16 * 1024;
@@ -63,8 +67,13 @@ impl Effort {
         Exhausted
     }
 
-    pub(super) fn spend_on_records(&mut self, count: i32) -> Result<(), Exhausted> {
-        self.spend(usize::try_from(count).unwrap_or(0).saturating_mul(RECORD_COST))
+    /// Pays for the part of a scan that is known in advance. Compressed records are paid for after decompression.
+    pub(super) fn spend_on_input(&mut self, codec: Compression, bytes: usize, records: i32) -> Result<(), Exhausted> {
+        self.spend(if codec.is_none() {
+            usize::try_from(records).unwrap_or(0).saturating_mul(RECORD_COST)
+        } else {
+            bytes.saturating_mul(COMPRESSED_BYTE_COST)
+        })
     }
 
     /// Pays for creating codecs that need this much memory.
@@ -79,11 +88,12 @@ impl Effort {
 
     /// The number of records and headers that may still be decompressed.
     pub(super) fn decompressed_items_max(&self) -> usize {
-        self.affordable_count(RECORD_COST)
+        self.affordable_count(DECOMPRESSED_ITEM_COST)
     }
 
     pub(super) fn spend_on_decompression(&mut self, bytes: usize, items: usize) -> Result<(), Exhausted> {
-        self.spend(bytes.saturating_mul(DECOMPRESSED_BYTE_COST).saturating_add(items.saturating_mul(RECORD_COST)))
+        self.spend(bytes.saturating_mul(DECOMPRESSED_BYTE_COST))?;
+        self.spend(items.saturating_mul(DECOMPRESSED_ITEM_COST))
     }
 
     pub(super) fn spend_on_compression(&mut self, codec: Compression, bytes: usize) -> Result<(), Exhausted> {

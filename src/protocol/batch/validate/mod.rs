@@ -172,7 +172,7 @@ fn check_and_convert<'a>(
     }
     let encoder_bytes = target.map_or(0, Compression::encoder_bytes);
     let recompression_bytes = if target.is_some() { encoder_bytes.saturating_add(output_bytes_max) } else { 0 };
-    effort.spend_on_records(header.record_count)?;
+    effort.spend_on_input(codec, payload.len(), header.record_count)?;
     effort.spend_on_codecs(codec.decoder_bytes(payload).saturating_add(encoder_bytes))?;
     let _memory = match budget {
         Some(budget) => reserve_for_codecs(budget, codec, payload, recompression_bytes, effort)?,

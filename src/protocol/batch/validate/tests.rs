@@ -455,7 +455,7 @@ fn small_batch_has_at_most_two_million_records_and_headers() {
 
 #[test]
 fn effort_pays_for_headers_and_for_rejected_batches() {
-    let (headers, value) = (vec![(&b""[..], None); 10_000], vec![0; 160_000]);
+    let (headers, value) = (vec![(&b""[..], None); 2_500], vec![0; 160_000]);
     let rules = Rules { is_compacted: true, ..rules() };
     for (record, error) in [
         (NewRecord { headers: &headers, ..record(0) }, None),
@@ -468,6 +468,20 @@ fn effort_pays_for_headers_and_for_rejected_batches() {
         assert_eq!((first.err().map(|invalid| invalid.error), effort.is_exhausted()), (error, false));
         assert!(check_and_convert(&batch, &rules, None, &mut effort).is_err());
         assert!(effort.is_exhausted());
+    }
+}
+
+#[test]
+fn effort_pays_for_compressed_bytes_that_have_no_output() {
+    let batch = bytes(&batch_of(1).compression(Compression::Gzip));
+    let header = BatchHeader::parse(&batch).unwrap();
+    let empty_member = Compression::Gzip.compress(&mut &b""[..], usize::MAX).unwrap();
+    for (member_count, is_exhausted) in [(0, false), (2_000, true)] {
+        let payload = [&empty_member.repeat(member_count), header.payload(&batch).unwrap()].concat();
+        let (padded, mut effort) = (assemble(&header, &payload).unwrap(), Effort::blocking_up_to(1_000_000));
+        assert!(validate(&padded, &rules()).is_ok());
+        assert_eq!(check_and_convert(&padded, &rules(), None, &mut effort).is_err(), is_exhausted);
+        assert_eq!(effort.is_exhausted(), is_exhausted);
     }
 }
 
