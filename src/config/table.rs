@@ -120,7 +120,7 @@ impl<T: Value> Value for Option<T> {
 macro_rules! config_table {
     (
         $(#[$struct_doc:meta])*
-        pub struct $table:ident, rows $rows:ident $(and $fieldless:ident)? $(, also $also:ident: $also_type:ty)* {
+        pub struct $table:ident, rows $rows:ident $(and $fieldless:ident)* $(, also $also:ident: $also_type:ty)* {
             $(
                 $(#[doc = $doc:literal])+
                 $field:ident: $ty:ty = $name:literal, $default:tt, $bounds:expr, $update:ident
@@ -148,7 +148,7 @@ macro_rules! config_table {
                 synonym: $crate::config::table::config_table!(@synonym $($synonym)?),
                 doc: concat!($($doc),+),
             },)+
-            $($fieldless,)?
+            $($fieldless,)*
         ];
 
         impl Default for $table {

@@ -1,12 +1,15 @@
 //! Typed calls to the gateway's local group coordinator. Errors are the codes to return to the client.
 
+use std::collections::BTreeSet;
+
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::protocol::{Response, StrBytes};
 use crate::runtime::{Call, Handle, Input, Unavailable, remote};
 use crate::state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
+use crate::state::coordinator::streams::TopicOffsets;
 use crate::state::metadata::TopicSpec;
 use crate::state::{ReplyTo, RequestContext};
-use crate::types::ErrorCode;
+use crate::types::{ErrorCode, Lsn, TopicName};
 
 /// The error for a reply or response of an unexpected shape, which indicates a bug.
 pub(super) const UNEXPECTED_REPLY: ErrorCode = ErrorCode::UnknownServerError;
@@ -25,8 +28,9 @@ impl Coordinator {
     pub(super) async fn heartbeat(
         &self,
         make_input: impl FnOnce(ReplyTo) -> RequestContext<StreamsGroupHeartbeatRequest>,
+        offsets: TopicOffsets,
     ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>), ErrorCode> {
-        self.call(|to| Call::gateway_heartbeat(make_input(to))).await
+        self.call(|to| Call::gateway_heartbeat(make_input(to), offsets)).await
     }
 
     /// See [`remote::Input::ConfirmOwnership`].
@@ -48,6 +52,16 @@ impl Coordinator {
         let reply = self.query(GatewayQuery::Inventory).await?;
         let GatewayReply::Inventory(inventory) = reply else { return Err(UNEXPECTED_REPLY) };
         Ok(inventory)
+    }
+
+    /// See [`GatewayQuery::TopicsToInspect`].
+    pub(super) async fn topics_to_inspect(
+        &self,
+        join: StreamsGroupHeartbeatRequest,
+    ) -> Result<(Lsn, BTreeSet<TopicName>), ErrorCode> {
+        let reply = self.query(GatewayQuery::TopicsToInspect(Box::new(join))).await?;
+        let GatewayReply::TopicsToInspect(lsn, topics) = reply else { return Err(UNEXPECTED_REPLY) };
+        Ok((lsn, topics))
     }
 
     /// Runs a `ValidateCommit` or `ValidateFetch` query. Returns `Ok` if the member may commit or fetch offsets.

@@ -39,6 +39,7 @@ mod rewrite;
 mod serve;
 #[cfg(test)]
 mod tests;
+mod topic_offsets;
 mod topics;
 mod upstream;
 pub(crate) mod watchdog;

@@ -78,6 +78,11 @@ impl TopicCache {
         Ok(changes)
     }
 
+    /// The cached partition count, which is 0 for a missing topic.
+    pub(super) fn partition_count(&self, name: &TopicName) -> i32 {
+        self.entries.get(name).and_then(|cached| cached.metadata.ok()).map_or(0, |(_, count)| count)
+    }
+
     /// Evicts the topics that are not `needed` and have not been refreshed recently.
     pub(super) fn evict(&mut self, needed: &BTreeSet<TopicName>) -> TopicChanges {
         let is_unused = |name: &TopicName, cached: &mut CachedTopic| {

@@ -10,6 +10,7 @@ use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartb
 use crate::state::coordinator::GroupExplanation;
 use crate::state::coordinator::remote::{GatewayQuery, GatewayReply};
 use crate::state::coordinator::stats::{StatsPage, StatsQuery};
+use crate::state::coordinator::streams::TopicOffsets;
 use crate::state::metadata::TopicSpec;
 use crate::state::partitions::{self, Append, ProducerDescription, TxnMarker};
 use crate::state::share_partitions::{self, DeadLetters, SessionUpdate, ShareRequest};
@@ -175,9 +176,12 @@ impl Call<offsets_topic::Output> {
 
 impl Call<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>)> {
     /// See [`remote::Input::Heartbeat`].
-    pub(crate) fn gateway_heartbeat(context: RequestContext<StreamsGroupHeartbeatRequest>) -> Self {
+    pub(crate) fn gateway_heartbeat(
+        context: RequestContext<StreamsGroupHeartbeatRequest>,
+        offsets: TopicOffsets,
+    ) -> Self {
         call!(
-            Input::Remote(remote::Input::Heartbeat(context)),
+            Input::Remote(remote::Input::Heartbeat(context, offsets)),
             Reply::GatewayHeartbeat(response, to_create) => (*response, to_create),
         )
     }

@@ -66,7 +66,7 @@ export interface Group {
 }
 
 export interface Diagnosis {
-  kind: 'topology_accepted' | 'topology_waiting' | 'topology_rejected' | 'shutdown_requested' | 'shutdown_loop';
+  kind: `topology_${'accepted' | 'waiting' | 'rejected'}` | 'partition_mismatch' | `shutdown_${'requested' | 'loop'}`;
   title: string;
   summary: string;
   differences: string[];

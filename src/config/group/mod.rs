@@ -7,8 +7,8 @@ mod topology_updates;
 
 use std::collections::BTreeMap;
 
-use self::topology_updates::TOPOLOGY_UPDATES;
 pub(crate) use self::topology_updates::TopologyUpdates;
+use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
 use super::key::{Bounds, list_elements};
 use super::table::config_table;
 use super::{BALANCED, Config, ConfigError, pairs};
@@ -16,7 +16,7 @@ use crate::types::{Image, MetadataImage};
 
 config_table! {
     /// The settings that a group may override.
-    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES {
+    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE {
         /// Time without a heartbeat after which a consumer group member is removed, in milliseconds.
         consumer_session_timeout_ms: i32 = "consumer.session.timeout.ms", "45000", Bounds::AtLeast(1), dynamic like "group.consumer.session.timeout.ms";
         /// Heartbeat interval of consumer group members, in milliseconds.

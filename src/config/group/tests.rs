@@ -13,7 +13,7 @@ fn error_message(overrides: &[(&str, &str)]) -> Option<String> {
 
 #[test]
 fn keys_and_defaults_match_kafka_4_4() {
-    let kafka_keys = GROUP_KEYS.iter().filter(|key| key.name != TopologyUpdates::GROUP_KEY);
+    let kafka_keys = GROUP_KEYS.iter().filter(|key| !key.name.starts_with("streams.topology."));
     assert_eq!(kafka_keys.count(), 27);
     let mut defaults = GroupConfig::effective(&Config::default(), []);
     assert_eq!(defaults.streams_assignor_name.take().as_deref(), Some("sticky"));

@@ -1,6 +1,6 @@
-//! The group setting `streams.topology.updates`, which Kafka does not have.
+//! The group settings for topology changes, which Kafka does not have.
 //!
-//! It has no field in [`super::GroupConfig`], because adding one would break programs that construct that struct.
+//! They have no fields in [`super::GroupConfig`], because adding one would break programs that construct that struct.
 
 use crate::config::{Bounds, Config, Key, Kind};
 use crate::types::MetadataImage;
@@ -15,7 +15,17 @@ pub(super) const TOPOLOGY_UPDATES: Key = Key {
     is_internal: true,
     synonym: Some("group.streams.topology.updates"),
     doc: "Whether the group accepts a changed topology. With `reject` it never does, as \
-          in Kafka. With `when-empty` it does while it has no live members, and keeps its offsets.",
+          in Kafka. With `when-empty` it does while it has no live members, unless the change is unsafe.",
+};
+
+pub(super) const TOPOLOGY_OVERRIDE: Key = Key {
+    name: TopologyUpdates::OVERRIDE_KEY,
+    default: None,
+    bounds: Bounds::Any,
+    synonym: None,
+    doc: "Lets `when-empty` accept one topology change that may lose or mix data. The value is the code from the \
+          rejection, which matches only that change at those offsets.",
+    ..TOPOLOGY_UPDATES
 };
 
 /// When a streams group accepts a topology that differs from the stored one.
@@ -29,6 +39,7 @@ pub(crate) enum TopologyUpdates {
 
 impl TopologyUpdates {
     pub(crate) const GROUP_KEY: &str = "streams.topology.updates";
+    pub(crate) const OVERRIDE_KEY: &str = "streams.topology.override";
     pub(crate) const WHEN_EMPTY: &str = "when-empty";
     pub(in crate::config) const VALUES: &[&str] = &["reject", Self::WHEN_EMPTY];
 

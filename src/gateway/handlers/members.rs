@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Groups, HandlerResult, Session};
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupTopologyDescriptionUpdateRequest};
-use crate::state::coordinator::streams::all_topic_names;
+use crate::state::coordinator::streams::{TopicOffsets, all_topic_names};
 use crate::types::TopicName;
 
 impl Session<'_> {
@@ -16,6 +16,7 @@ impl Session<'_> {
         self.check_fits_journal()?;
 
         let mut membership = None;
+        let mut offsets = TopicOffsets::default();
         // A join needs a static membership. Skip a join that lacks a topology or a group id, because the coordinator
         // will reject it.
         if let Some(topology) = &request.topology
@@ -26,8 +27,10 @@ impl Session<'_> {
             self.authorize_topics_describe(&topics).await?;
             membership = Some(gateway.memberships.acquire_for_join(group).await?);
             gateway.refresh_topics(&topics).await?;
+            offsets = gateway.topic_offsets(request).await?;
         }
-        let (response, to_create) = gateway.coordinator.heartbeat(|to| self.context(to, request.clone())).await?;
+        let (response, to_create) =
+            gateway.coordinator.heartbeat(|to| self.context(to, request.clone()), offsets).await?;
         drop(membership);
 
         // Most errors are fatal to the application, and a fenced gateway could derive one from stale state. So confirm

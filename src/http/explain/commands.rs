@@ -6,7 +6,6 @@ use crate::config::TopologyUpdates;
 use crate::http::call::Call;
 use crate::http::waits::routes::TIMEOUT_MAX;
 use crate::server::Running;
-use crate::types::TopicName;
 use crate::types::printable::printable;
 
 /// The time that a wait allows for stopping the application, in addition to the session timeout.
@@ -40,13 +39,6 @@ impl<'a> Commands<'a> {
             options.extend(["--http", url.as_str()]);
         }
         command_line(&options, &[self.group])
-    }
-
-    pub(super) fn delete_topics(&self, topics: &[&TopicName]) -> Option<String> {
-        // The tool takes the name of a missing topic for a regex, in which a dot would match other topics.
-        let patterns: Vec<String> = topics.iter().map(|topic| topic.replace('.', "[.]")).collect();
-        let operands: Vec<&str> = patterns.iter().map(String::as_str).collect();
-        command_line(&["topics", "delete", "--if-exists", "-b", self.bootstrap], &operands)
     }
 }
 

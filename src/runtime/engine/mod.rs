@@ -344,15 +344,18 @@ impl Engine {
     }
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
-        if let coordinator::Input::StreamsGroupHeartbeat(context) = &input
+        if let coordinator::Input::StreamsGroupHeartbeat(context) | coordinator::Input::StreamsGroupJoin(context) =
+            &input
             && self.has_logs
         {
+            let log_of = |partition| shares::offsets_of(&self.partitions.hard, partition);
             let offsets_of = |partition| {
-                let log = shares::offsets_of(&self.partitions.hard, partition);
+                let log = log_of(partition);
                 (log.start..self.partitions.hard.end_of_records(partition).0, log.end)
             };
             let MachineState { hard, soft } = &mut self.coordinator;
             hard.read_changelog_ends(soft, &self.env, &context.request, offsets_of);
+            soft.topic_offsets = hard.read_topic_offsets(&self.env.image, &context.request, log_of);
         }
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);
@@ -442,6 +445,9 @@ impl Engine {
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
+                coordinator::Effect::LogTopologyChange { group, change } => {
+                    events::groups::log_topology_change(&group, &change);
+                }
                 coordinator::Effect::ContinueRegexScan => {
                     step.later.push(Input::Coordinator(coordinator::Input::RegexScan));
                 }

@@ -7,6 +7,7 @@ use crate::protocol::Response;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::runtime::{Reply, persist};
 use crate::state::coordinator::remote::GatewayQuery;
+use crate::state::coordinator::streams::TopicOffsets;
 use crate::state::metadata::{self, TopicValue};
 use crate::state::{ReplyTo, RequestContext, coordinator};
 use crate::storage::journal::Entry;
@@ -23,7 +24,7 @@ pub(crate) enum Input {
     Topics(TopicChanges),
     /// A streams group heartbeat. The reply lists the internal topics to create. The caller must create them and report
     /// the result.
-    Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>),
+    Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>, TopicOffsets),
     /// Restarts the timeouts of a group's members. Needed while the cluster has no coordinator for the group, because
     /// their heartbeats cannot arrive then.
     ResetSessions(GroupId),
@@ -38,7 +39,10 @@ impl Engine {
     pub(super) fn step_remote(&mut self, input: Input, step: &mut Step) {
         match input {
             Input::Topics(changes) => self.update_topics(changes),
-            Input::Heartbeat(context) => self.remote_heartbeat(context, step),
+            Input::Heartbeat(context, offsets) => {
+                self.coordinator.soft.topic_offsets = offsets;
+                self.remote_heartbeat(context, step);
+            }
             Input::ResetSessions(group) => {
                 self.coordinator.hard.reset_sessions(&mut self.coordinator.soft, &self.env, &group);
             }

@@ -41,6 +41,7 @@ pub(crate) mod test_support;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 pub(crate) use classic::ClassicGroupState;
 pub(crate) use classic::explain::{ClassicWait, ExplainedClassicGroup, ExplainedClassicMember};
@@ -144,6 +145,8 @@ pub(crate) struct Soft {
     classic: classic::LiveGroups,
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     held_joins: streams::held_joins::HeldJoins,
+    /// Belongs to the next input. The runtime sets it before each streams heartbeat.
+    pub(crate) topic_offsets: streams::TopicOffsets,
     consumers: BTreeMap<GroupId, consumer::SoftGroup>,
     slow_regexes: consumer::SlowRegexes,
     shares: BTreeMap<GroupId, share::SoftGroup>,
@@ -347,6 +350,8 @@ pub(crate) enum Effect {
     InitializeShareState { group: GroupId, starts: Vec<(TopicPartition, i64)> },
     /// Deletes a group's share partitions for a topic, in the same journal entry as this decision.
     DeleteShareState { group: GroupId, topic: TopicId },
+    /// Logs what an accepted topology change does.
+    LogTopologyChange { group: GroupId, change: Arc<streams::explain::TopologyChange> },
     /// Requests an [`Input::RegexScan`] in the next commit batch.
     ContinueRegexScan,
     /// Continues [`Input::TopicsDeleted`] in the next commit batch.

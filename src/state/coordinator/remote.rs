@@ -7,6 +7,7 @@ use super::members::offset_rules::Committer;
 use super::streams::{required_topics, timers};
 use super::{Coordinator, Soft};
 use crate::protocol::StrBytes;
+use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::Env;
 use crate::types::{ErrorCode, GroupId, Lsn, TopicName};
 
@@ -17,6 +18,8 @@ pub(crate) enum GatewayQuery {
     Statuses(Vec<StrBytes>),
     /// Returns the `GroupInventory`.
     Inventory,
+    /// Returns the group's LSN, and the topics whose offsets are needed to judge this join.
+    TopicsToInspect(Box<StreamsGroupHeartbeatRequest>),
     /// Validates an offset commit.
     ValidateCommit(CommitAttempt),
     /// Validates an offset fetch.
@@ -39,6 +42,7 @@ pub(crate) struct CommitAttempt {
 pub(crate) enum GatewayReply {
     Statuses(Vec<GroupStatus>),
     Inventory(GroupInventory),
+    TopicsToInspect(Lsn, BTreeSet<TopicName>),
     Validation(Result<(), ErrorCode>),
 }
 
@@ -72,6 +76,10 @@ impl Coordinator {
                 (GatewayReply::Statuses(statuses), Lsn(0))
             }
             GatewayQuery::Inventory => (GatewayReply::Inventory(self.inventory()), Lsn(0)),
+            GatewayQuery::TopicsToInspect(join) => {
+                let topics = self.topics_to_inspect(join).unwrap_or_default();
+                (GatewayReply::TopicsToInspect(self.lsn_of(&join.group_id), topics), Lsn(0))
+            }
             GatewayQuery::ValidateCommit(commit) => {
                 let result = self.validate_remote_commit(commit);
                 (GatewayReply::Validation(result), self.lsn_of(&commit.group))

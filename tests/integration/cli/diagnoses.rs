@@ -15,7 +15,7 @@ use streamkeeper::protocol::messages::{
 };
 use streamkeeper::types::ErrorCode;
 
-use crate::support::kafka::{Member, commit_offsets, connect, create_topic};
+use crate::support::kafka::{Member, commit_offsets, connect, create_topic, produce};
 use crate::support::{Launcher, Process, gateway, http};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_streamkeeper");
@@ -103,86 +103,53 @@ async fn committed_offset(server: &Process, group: &str) -> i64 {
     partitions.next().expect("a partition").committed_offset
 }
 
-/// Deploys a topology that shifts one store, renames another and needs more partitions for a third. `server` is
-/// `cluster` itself or a gateway in front of it.
+/// Deploys a topology that renames one store and drops a repartition topic. `server` is `cluster` itself or a gateway in
+/// front of it.
 async fn deploy_as_explained(server: &Process, cluster: &Process) {
-    let changelogs = ["shop.1-totals-changelog", "shop.1-seen-changelog", "shop.1-stock-changelog"];
-    let [totals, seen, stock] = changelogs;
-    create_topics(cluster, &[("orders", 2), ("clicks", 2), ("items", 2), ("more-items", 3)]).await;
-    // A regex with an unescaped dot would match the last of these.
-    create_topics(cluster, &[(totals, 2), (seen, 2), (stock, 2), ("shopX1-seen-changelog", 1)]).await;
-    let old = [("orders", totals), ("clicks", seen), ("items", stock)];
-    assert_eq!(run_instance(server, join_request("shop.1", "old", &old)).await, 0);
-    commit_offsets(&mut connect(cluster.bootstrap()).await, "shop.1", "orders", &[7]).await;
-
-    let new = [("more-items", stock), ("clicks", "shop.1-visits-changelog"), ("orders", totals)];
-    let request = join_request("shop.1", "new", &new);
-    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
-    expect![[r"
-        Topology change rejected:
-          A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject.
-          Differences:
-            The task count of subtopology 0 changes from 2 to 3.
-            Source topic items is removed from subtopology 2.
-            Source topic more-items is added to subtopology 0.
-            Source topic orders moves from subtopology 0 to 2.
-            Changelog shop.1-seen-changelog is removed from subtopology 1.
-            Changelog shop.1-stock-changelog moves from subtopology 2 to 0.
-            Changelog shop.1-totals-changelog moves from subtopology 0 to 2.
-            Changelog shop.1-visits-changelog is added to subtopology 1.
-          Effect on state, once accepted:
-            Topic shop.1-stock-changelog has a partition count of 2, but the changed topology needs 3.
-            Store seen seems to be renamed to visits. Its state does not carry over, and is orphaned in shop.1-seen-changelog.
-            Store totals moves from subtopology 0 to 2, so its local state is rebuilt from shop.1-totals-changelog.
-            Store visits starts empty. Input that was already processed is not read again.
-            Topic more-items is read from the group's offsets if it has any, otherwise as auto.offset.reset says.
-            The offsets of topic items are kept until they expire (offsets.retention.minutes).
-          What to do:
-            1. To keep the state of a renamed store, give it its old name with Materialized.as, and name its repartition topic with Grouped.as.
-            2. Let the group accept a changed topology while it has no live members.
-               streamkeeper configs set -b BOOTSTRAP group shop.1 streams.topology.updates=when-empty
-            3. To keep the state, change the topology so that it needs the existing partition counts. Otherwise, delete the instances' local state and these topics. Their records are lost, and their stores start empty.
-               streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-stock-changelog'
-            4. Start the application with the changed topology."]].assert_eq(&first_section(server, "shop.1"));
-    assert_eq!(run_commands(&explain(server, "shop.1")), 2);
-
-    assert_eq!(run_instance(server, request).await, 0);
-    assert_eq!(committed_offset(cluster, "shop.1").await, 7);
-    expect![[r"
-        Topology change accepted:
-          A member offered a changed topology AGO. The group accepted it and kept its offsets.
-          Differences:
-            The task count of subtopology 0 changes from 2 to 3.
-            Source topic items is removed from subtopology 2.
-            Source topic more-items is added to subtopology 0.
-            Source topic orders moves from subtopology 0 to 2.
-            Changelog shop.1-seen-changelog is removed from subtopology 1.
-            Changelog shop.1-stock-changelog moves from subtopology 2 to 0.
-            Changelog shop.1-totals-changelog moves from subtopology 0 to 2.
-            Changelog shop.1-visits-changelog is added to subtopology 1.
-          Effect on state:
-            Store seen seems to be renamed to visits. Its state does not carry over, and is orphaned in shop.1-seen-changelog.
-            Store stock starts empty. Input that was already processed is not read again.
-            Store totals moves from subtopology 0 to 2, so its local state is rebuilt from shop.1-totals-changelog.
-            Store visits starts empty. Input that was already processed is not read again.
-            Topic more-items is read from the group's offsets if it has any, otherwise as auto.offset.reset says.
-            The offsets of topic items are kept until they expire (offsets.retention.minutes).
-          What to do:
-            1. Once you are sure not to roll back, delete the orphaned topics.
-               streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-seen-changelog'"]].assert_eq(&first_section(server, "shop.1"));
-    let explanation = explain(server, "shop.1");
-    for _ in 0..2 {
-        assert_eq!(run_commands(&explanation), 1);
+    let [keys, seen, visits] = ["shop-keys-repartition", "shop-seen-changelog", "shop-visits-changelog"];
+    create_topics(cluster, &[("orders", 2), (keys, 2), (seen, 2)]).await;
+    let mut old = join_request("shop", "old", &[("orders", seen)]);
+    let subtopologies = &mut old.topology.as_mut().expect("a topology").subtopologies;
+    subtopologies.first_mut().expect("a subtopology").repartition_sink_topics.push(keys.into());
+    let inputs = vec![message!(TopicInfo { name: keys.into() })];
+    subtopologies.push(message!(Subtopology { subtopology_id: "1".into(), repartition_source_topics: inputs }));
+    assert_eq!(run_instance(server, old).await, 0);
+    let mut client = connect(cluster.bootstrap()).await;
+    for (topic, partition) in [(keys, 0), (keys, 1), (seen, 1)] {
+        assert_eq!(produce(&mut client, topic, partition, 10).await.0, 0);
     }
-    let names = topic_names(cluster).await;
-    assert_eq!(names, [stock, totals, "shop.1-visits-changelog", "shopX1-seen-changelog"]);
+    commit_offsets(&mut client, "shop", "orders", &[7]).await;
+    commit_offsets(&mut client, "shop", keys, &[4]).await;
+
+    let request = join_request("shop", "new", &[("orders", visits)]);
+    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
+    expect![[""]].assert_eq(&first_section(server, "shop"));
+    assert_eq!(run_commands(&explain(server, "shop")), 1);
+    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
+    assert_eq!(run_commands(&explain(server, "shop")), 0);
+
+    commit_offsets(&mut client, "shop", keys, &[10, 10]).await;
+    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
+    let explanation = explain(server, "shop");
+    let setting = explanation.split(' ').find(|word| word.starts_with("streams.topology.override=")).expect("a code");
+    run_commands(&format!("streamkeeper configs set -b {} group shop {setting}", server.bootstrap()));
+    assert_eq!(run_instance(server, request).await, 0);
+    assert_eq!(committed_offset(cluster, "shop").await, 7);
+    expect![[""]].assert_eq(&first_section(server, "shop"));
+    assert_eq!(topic_names(cluster).await, [keys, seen, visits]);
 }
 
 #[tokio::test]
 async fn printed_commands_deploy_a_changed_topology() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let server = start(dir.path());
+    let log = dir.path().join("log");
+    let server = Launcher::ephemeral(dir.path()).argument("--dev").log(&log).start();
     Box::pin(deploy_as_explained(&server, &server)).await;
+    assert_eq!(server.terminate(), Some(0));
+    let log = std::fs::read_to_string(log).expect("the log");
+    for parts in [["WARN", "by override", "shop-seen-changelog"], ["INFO", "accepted", "Subtopology 1 is removed."]] {
+        assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{log}");
+    }
 }
 
 #[tokio::test]
@@ -194,7 +161,7 @@ async fn printed_commands_deploy_a_changed_topology_through_the_gateway() {
 }
 
 #[tokio::test]
-async fn commands_work_for_any_printable_group_id_and_spare_foreign_topics() {
+async fn commands_work_for_any_printable_group_id() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = start(dir.path());
     create_topics(&server, &[("orders", 1), ("shop-foreign", 1)]).await;
@@ -208,7 +175,6 @@ async fn commands_work_for_any_printable_group_id_and_spare_foreign_topics() {
         old.leave().await;
         assert_eq!(run_commands(&explanation), 2, "{explanation}");
         assert_eq!(run_instance(&server, request).await, 0);
-        assert_eq!(run_commands(&explain(&server, group)), 0, "the orphaned topic is not named after the group");
     }
 }
 

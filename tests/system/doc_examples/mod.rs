@@ -18,6 +18,7 @@ const PAGES: &[&str] = &[
     "docs/chaos.md",
     "docs/draft-dialect.md",
     "docs/groups.md",
+    "docs/topology-changes.md",
     "docs/operations.md",
     "docs/durability.md",
     "docs/schema-registry.md",

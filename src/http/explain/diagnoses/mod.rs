@@ -1,4 +1,5 @@
-//! Diagnoses of streams groups: a changed topology or a pending shutdown, each with the steps that resolve it.
+//! Diagnoses of streams groups: a changed topology, mismatched partition counts or a pending shutdown, each with the
+//! steps that resolve it.
 
 mod topology;
 
@@ -15,11 +16,12 @@ use crate::types::TimestampMs;
 /// A situation that needs more than one sentence, and what to do about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Diagnosis {
-    /// `topology_accepted`, `topology_waiting`, `topology_rejected`, `shutdown_requested` or `shutdown_loop`.
+    /// `topology_accepted`, `topology_waiting`, `topology_rejected`, `partition_mismatch`, `shutdown_requested` or
+    /// `shutdown_loop`.
     kind: String,
     title: String,
     summary: String,
-    /// How the offered topology differs from the one that was stored.
+    /// How the offered topology differs from the stored one, or the topics from what the topology needs.
     differences: Vec<String>,
     /// What the change means for stores, internal topics and offsets.
     state_changes: Vec<String>,
@@ -45,7 +47,8 @@ impl Step {
 pub(in crate::http) fn of(explained: &GroupExplanation, commands: &Commands<'_>, now: TimestampMs) -> Vec<Diagnosis> {
     let GroupExplanation::Streams(group) = explained else { return Vec::new() };
     let changes = group.topology_changes.iter().map(|change| topology::diagnosis(change, group, commands, now));
-    shutdown(group, commands).into_iter().chain(changes).collect()
+    let mismatch = group.mismatched_topics.as_ref().map(topology::partition_mismatch);
+    shutdown(group, commands).into_iter().chain(changes).chain(mismatch).collect()
 }
 
 /// Explains a shutdown request that restarted instances run into, or would.

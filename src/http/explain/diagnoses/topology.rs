@@ -1,4 +1,6 @@
 //! The text of a topology change: its outcome, the differences, the effect on state, and the remaining steps.
+//!
+//! No step deletes data or overrides a rejection, because the broker cannot know which copy of the state is the good one.
 
 use super::{Diagnosis, Step, stop_all_instances};
 use crate::config::TopologyUpdates;
@@ -6,9 +8,13 @@ use crate::http::explain::commands::Commands;
 use crate::http::explain::format_span;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::streams::explain::{
-    Bounded, Difference, ExplainedGroup, Outcome, StateChange, TopicRole, TopologyChange,
+    Bounded, ExplainedGroup, Finding, Kind, Outcome, Severity, TopologyChange,
 };
-use crate::types::{TimestampMs, TopicName};
+use crate::types::TimestampMs;
+
+const START_OVER: &str = "If that is not possible, use a new application.id, which leaves this group's state as it is. \
+                          The new application can rebuild its state only from the input that is still retained, and \
+                          writes its output again.";
 
 pub(super) fn diagnosis(
     change: &TopologyChange,
@@ -16,60 +22,86 @@ pub(super) fn diagnosis(
     commands: &Commands<'_>,
     now: TimestampMs,
 ) -> Diagnosis {
-    let verdict = match change.outcome {
-        Outcome::Accepted => "accepted",
-        Outcome::Waiting => "waiting",
-        Outcome::Disabled | Outcome::Unusable | Outcome::StillRunning => "rejected",
-    };
-    let steps = match change.outcome {
-        // A later attempt may be a rollback, which needs the orphaned topics.
-        Outcome::Accepted if group.topology_changes.len() > 1 => Vec::new(),
-        Outcome::Accepted => cleanup_step(change, commands).into_iter().collect(),
+    let (verdict, steps) = match change.outcome {
+        Outcome::Accepted => ("accepted", Vec::new()),
         Outcome::Waiting => {
-            vec![Step::new(
-                "Stop the instances that run the old topology, if any. The new ones retry their join.",
-                None,
-            )]
+            let text = "Stop the instances that run the old topology, if any. The new ones retry their join.";
+            ("waiting", remedies(change).chain(risk_step(change)).chain([Step::new(text, None)]).collect())
         }
-        Outcome::Disabled | Outcome::Unusable | Outcome::StillRunning => deployment_steps(change, group, commands),
+        Outcome::Disabled | Outcome::Unusable | Outcome::Unsafe | Outcome::StillRunning => {
+            ("rejected", deployment_steps(change, group, commands))
+        }
     };
     Diagnosis {
         kind: format!("topology_{verdict}"),
         title: format!("Topology change {verdict}"),
         summary: summary(change, now),
-        differences: sentences(&change.diff.differences, difference),
-        state_changes: sentences(&change.diff.state_changes, |change| state_change(change, commands.group)),
+        differences: sentences(&change.diff.differences, ToString::to_string),
+        state_changes: sentences(&change.diff.findings, labeled),
         steps,
     }
 }
 
+/// Explains internal topics that no longer match the group's own topology.
+pub(super) fn partition_mismatch(topics: &Bounded<Finding>) -> Diagnosis {
+    let summary = "The group gets no tasks, because its internal topics do not match its source topics. This happens \
+                   when partitions are added to a source topic. Do not add partitions to a changelog: the state would \
+                   stay in the old partitions while keys move to others.";
+    let keep_state = "To keep the state, deploy a topology change that repartitions the input to the old count with \
+                      Repartitioned.numberOfPartitions. Keep the names of all stores and repartition topics. The \
+                      partitioner must put each key where it was before. The default partitioners of Java and \
+                      librdkafka differ.";
+    let start_over = format!(
+        "{START_OVER} It must repartition its input, because a key's old and new records can be in different partitions."
+    );
+    Diagnosis {
+        kind: "partition_mismatch".to_owned(),
+        title: "Partition counts do not match".to_owned(),
+        summary: summary.to_owned(),
+        differences: sentences(topics, ToString::to_string),
+        state_changes: Vec::new(),
+        steps: vec![Step::new(keep_state, None), Step::new(start_over, None)],
+    }
+}
+
+fn has(change: &TopologyChange, severity: Severity) -> bool {
+    change.diff.findings_of(severity).next().is_some()
+}
+
 fn summary(change: &TopologyChange, now: TimestampMs) -> String {
     let outcome = match change.outcome {
+        Outcome::Accepted if has(change, Severity::Unsafe) => {
+            "The group accepted it by override and kept its offsets. It may lose or mix data."
+        }
+        Outcome::Accepted if has(change, Severity::Risk) => {
+            "The group accepted it and kept its offsets. It has risks that the broker cannot check."
+        }
         Outcome::Accepted => "The group accepted it and kept its offsets.",
-        Outcome::Waiting => "The group accepts it once all live members have left or their sessions have expired.",
+        Outcome::Waiting => "The group decides once all live members have left or their sessions have expired.",
         Outcome::Disabled => "Nothing was changed, because streams.topology.updates was reject.",
         Outcome::Unusable => "Nothing was changed, because it cannot run on the existing topics.",
+        Outcome::Unsafe => "Nothing was changed, because it may lose or mix data.",
         Outcome::StillRunning => "Nothing was changed, because other members kept running the group's topology.",
     };
     let summary = format!("A member offered a changed topology {} ago. {outcome}", format_span(change.at, now));
-    // Wrong partition counts are listed among the effects on state.
-    let is_wrong_count = |change: &StateChange| matches!(change, StateChange::WrongPartitionCount { .. });
-    let is_listed = change.diff.state_changes.first.iter().any(is_wrong_count);
-    match &change.problem {
-        Some(problem) if !is_listed => format!("{summary} {}.", problem.trim_end_matches('.')),
+    match (&change.problem, change.override_hint()) {
+        // Wrong partition counts are listed among the effects on state.
+        (Some(problem), _) if !has(change, Severity::Unusable) => {
+            format!("{summary} {}.", problem.trim_end_matches('.'))
+        }
+        (None, Some(hint)) if change.outcome == Outcome::Unsafe => format!("{summary} {hint}"),
         _ => summary,
     }
 }
 
-/// Returns the steps after which the group accepts a topology that it rejected.
+/// Returns the steps that deploy a rejected topology safely.
 fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
-    let mut steps = Vec::new();
-    let is_rename = |change: &StateChange| matches!(change, StateChange::StoreOrphaned { renamed_to: Some(_), .. });
-    if change.diff.state_changes.first.iter().any(is_rename) {
-        let text = "To keep the state of a renamed store, give it its old name with Materialized.as, and name its \
-                    repartition topic with Grouped.as.";
-        steps.push(Step::new(text, None));
+    let mut steps: Vec<Step> = remedies(change).collect();
+    let needs_remedy = !steps.is_empty();
+    if change.problem.is_some() && !has(change, Severity::Unusable) {
+        steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
     }
+    steps.extend(risk_step(change));
     if group.topology_updates == TopologyUpdates::Reject {
         let text = "Let the group accept a changed topology while it has no live members.";
         steps.push(Step::new(text, commands.allow_topology_updates()));
@@ -77,57 +109,64 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
     if group.members.iter().any(|member| member.epoch != LEAVE_STATIC_EPOCH) {
         steps.push(stop_all_instances(group, commands));
     }
-
-    let mut obstacles = Vec::new();
-    for state_change in &change.diff.state_changes.first {
-        if let StateChange::WrongPartitionCount { topic, is_input: false, .. } = state_change
-            && is_internal_name(topic, commands.group)
-        {
-            obstacles.push(topic);
-        }
-    }
-    if !obstacles.is_empty() {
-        let text = "To keep the state, change the topology so that it needs the existing partition counts. Otherwise, \
-                    delete the instances' local state and these topics. Their records are lost, and their stores \
-                    start empty.";
-        steps.push(Step::new(text, commands.delete_topics(&obstacles)));
-    } else if change.problem.is_some() {
-        steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
-    }
     steps.push(Step::new("Start the application with the changed topology.", None));
+    steps.extend(needs_remedy.then(|| Step::new(START_OVER, None)));
     steps
 }
 
-/// Returns the step that deletes the topics that an accepted change has orphaned.
-fn cleanup_step(change: &TopologyChange, commands: &Commands<'_>) -> Option<Step> {
-    let mut orphans = Vec::new();
-    for state_change in &change.diff.state_changes.first {
-        if let StateChange::StoreOrphaned { topic, .. } | StateChange::RepartitionOrphaned(topic) = state_change
-            && is_internal_name(topic, commands.group)
-        {
-            orphans.push(topic);
+fn risk_step(change: &TopologyChange) -> Option<Step> {
+    let text =
+        "Check each risk against the application's code, which the broker cannot see. Continue only if none does harm.";
+    has(change, Severity::Risk).then(|| Step::new(text, None))
+}
+
+/// Returns one step for each kind of finding that blocks the change.
+fn remedies(change: &TopologyChange) -> impl Iterator<Item = Step> {
+    let blocking = change.diff.findings.first.iter().filter(|finding| finding.severity() <= Severity::Unsafe);
+    let mut texts = Vec::new();
+    for text in blocking.filter_map(|finding| remedy(finding.kind)) {
+        if !texts.contains(&text) {
+            texts.push(text);
         }
     }
-    if orphans.is_empty() {
-        return None;
+    texts.into_iter().map(|text| Step::new(text, None))
+}
+
+const fn remedy(kind: Kind) -> Option<&'static str> {
+    Some(match kind {
+        Kind::WrongPartitionCount { .. } => "Change the topology so that it needs the existing partition counts.",
+        Kind::RepartitionUnused { .. } | Kind::RepartitionUnread { .. } => {
+            "Drain the repartition topics: pause the producers of the source topics, run the old version until the \
+             group has no lag, and stop it."
+        }
+        Kind::GeneratedNameKept | Kind::ChangelogReplaced => {
+            "Give every store and repartition topic the name that it has now, for example with Materialized.as and \
+             Grouped.as. Topology.describe of the old version shows these names. Give new stores names of their own."
+        }
+        Kind::PolicyChanged => {
+            "Give a store whose type changes a new name. It does not get the old state. Keep the old store in this \
+             deployment, and remove it in a later one."
+        }
+        Kind::LeftoverRecords => "Give each new store and repartition topic a name that no earlier version has used.",
+        Kind::SourceNoLongerChangelog | Kind::SourceBecomesChangelog => {
+            "Keep topology.optimization and the source tables as they are in the old version."
+        }
+        Kind::RetentionChanged
+        | Kind::InputsChanged
+        | Kind::StoreMoved
+        | Kind::ChangelogUnused
+        | Kind::ChangelogEmpty
+        | Kind::SourceAdded
+        | Kind::SourceRemoved => return None,
+    })
+}
+
+fn labeled(finding: &Finding) -> String {
+    match finding.severity() {
+        Severity::Unsafe => format!("Unsafe: {finding}"),
+        Severity::Risk => format!("Risk: {finding}"),
+        Severity::Unusable | Severity::Note => finding.to_string(),
     }
-    let text = "Once you are sure not to roll back, delete the orphaned topics.";
-    Some(Step::new(text, commands.delete_topics(&orphans)))
-}
-
-/// Whether Kafka Streams could have named this topic for the application. No other topic is suggested for deletion.
-fn is_internal_name(topic: &str, group: &str) -> bool {
-    without_group(topic, group).is_some()
-}
-
-fn without_group<'a>(topic: &'a str, group: &str) -> Option<&'a str> {
-    topic.strip_prefix(group)?.strip_prefix('-')
-}
-
-/// The name of the store with this changelog topic, or the topic's name if it does not follow the usual pattern.
-fn store_name<'a>(topic: &'a TopicName, group: &str) -> &'a str {
-    let Some(name) = without_group(topic, group) else { return topic };
-    name.strip_suffix("-changelog").unwrap_or(name)
 }
 
 fn sentences<T>(entries: &Bounded<T>, sentence: impl Fn(&T) -> String) -> Vec<String> {
@@ -136,87 +175,4 @@ fn sentences<T>(entries: &Bounded<T>, sentence: impl Fn(&T) -> String) -> Vec<St
         sentences.push(format!("… and {} more.", entries.omitted_count));
     }
     sentences
-}
-
-fn difference(difference: &Difference) -> String {
-    match difference {
-        Difference::Epoch { from, to } => format!("The topology epoch changes from {from} to {to}."),
-        Difference::SubtopologyAdded(id) => format!("Subtopology {id} is added."),
-        Difference::SubtopologyRemoved(id) => format!("Subtopology {id} is removed."),
-        Difference::TopicAdded { role, topic, subtopology } => {
-            format!("{} {topic} is added to subtopology {subtopology}.", role_name(*role))
-        }
-        Difference::TopicRemoved { role, topic, subtopology } => {
-            format!("{} {topic} is removed from subtopology {subtopology}.", role_name(*role))
-        }
-        Difference::TopicMoved { role, topic, from, to } => {
-            format!("{} {topic} moves from subtopology {from} to {to}.", role_name(*role))
-        }
-        Difference::TaskCount { subtopology, from, to } => {
-            format!("The task count of subtopology {subtopology} changes from {from} to {to}.")
-        }
-        Difference::Copartitioning { subtopology } => {
-            format!("The copartitioned topics of subtopology {subtopology} change.")
-        }
-        Difference::TopicSetting { topic, name, from, to } => {
-            let from = from.as_deref().unwrap_or("the default");
-            let to = to.as_deref().unwrap_or("the default");
-            format!("The {name} of topic {topic} changes from {from} to {to}. An existing topic is not altered.")
-        }
-        Difference::Other => "Only the order of topics or configs, or a source regex, changes.".to_owned(),
-    }
-}
-
-const fn role_name(role: TopicRole) -> &'static str {
-    match role {
-        TopicRole::Source => "Source topic",
-        TopicRole::RepartitionSink => "Repartition sink",
-        TopicRole::RepartitionSource => "Repartition source",
-        TopicRole::Changelog => "Changelog",
-    }
-}
-
-fn state_change(change: &StateChange, group: &str) -> String {
-    match change {
-        StateChange::WrongPartitionCount { topic, existing, needed, .. } => {
-            format!("Topic {topic} has a partition count of {existing}, but the changed topology needs {needed}.")
-        }
-        StateChange::StoreOrphaned { topic, renamed_to: Some(renamed_to) } => format!(
-            "Store {} seems to be renamed to {}. Its state does not carry over, and is orphaned in {topic}.",
-            store_name(topic, group),
-            store_name(renamed_to, group)
-        ),
-        StateChange::StoreOrphaned { topic, renamed_to: None } => {
-            format!("Store {} is removed. Its state is orphaned in {topic}.", store_name(topic, group))
-        }
-        StateChange::RepartitionOrphaned(topic) => {
-            format!("Topic {topic} is orphaned. Records that are still unread in it are never processed.")
-        }
-        StateChange::StoreMoved { topic, from, to } => format!(
-            "Store {} moves from subtopology {from} to {to}, so its local state is rebuilt from {topic}.",
-            store_name(topic, group)
-        ),
-        StateChange::StoreStartsEmpty(topic) => {
-            format!(
-                "Store {} starts empty. Input that was already processed is not read again.",
-                store_name(topic, group)
-            )
-        }
-        StateChange::StoreRestored { topic, is_input: true } => {
-            format!("A new store is loaded from input topic {topic}.")
-        }
-        StateChange::StoreRestored { topic, is_input: false } => format!(
-            "Store {} is restored from the existing topic {topic}, which lacks all input that was processed without \
-             the store.",
-            store_name(topic, group)
-        ),
-        StateChange::SourceAdded(topic) => {
-            format!(
-                "Topic {topic} is read from the group's offsets if it has any, otherwise as auto.offset.reset says."
-            )
-        }
-        StateChange::SourceRemoved(topic) => {
-            format!("The offsets of topic {topic} are kept until they expire (offsets.retention.minutes).")
-        }
-    }
 }

@@ -12,9 +12,11 @@ use super::reconcile::MemberState;
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
 use super::soft::configured;
 pub(crate) use super::soft::topology_changes::{Outcome, TopologyChange};
+use super::status::Status;
 use super::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
-pub(crate) use super::topology::diff::{Bounded, Difference, TopicRole};
-pub(crate) use super::topology::state_changes::StateChange;
+pub(crate) use super::topology::diff::Bounded;
+use super::topology::diff::mismatched_topics;
+pub(crate) use super::topology::finding::{Finding, Kind, Severity};
 use super::{StreamsGroup, StreamsGroupState, config};
 use crate::config::{GroupConfig, TopologyUpdates};
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
@@ -41,6 +43,8 @@ pub(crate) struct ExplainedGroup {
     pub(crate) history: History,
     /// The recent attempts to change the topology, newest first.
     pub(crate) topology_changes: Vec<Arc<TopologyChange>>,
+    /// The internal topics whose partition counts no longer match those of the source topics.
+    pub(crate) mismatched_topics: Option<Bounded<Finding>>,
     pub(crate) topology_updates: TopologyUpdates,
     pub(crate) session_timeout_ms: i32,
 }
@@ -115,6 +119,7 @@ pub(in crate::state::coordinator) fn group(
         sources: explainer.sources(),
         history: soft_group.map(|soft| soft.history.clone()).unwrap_or_default(),
         topology_changes: soft_group.map(|soft| soft.topology_changes.recent(env.now)).unwrap_or_default(),
+        mismatched_topics: explainer.mismatched_topics(),
         topology_updates: TopologyUpdates::of(&env.config, &env.image, group_id),
         session_timeout_ms: config.streams_session_timeout_ms,
     }
@@ -157,6 +162,15 @@ impl Explainer<'_> {
             waits.push(self.assignment_wait());
         }
         waits
+    }
+
+    fn mismatched_topics(&self) -> Option<Bounded<Finding>> {
+        let topology = self.group.topology.as_ref()?;
+        let configured = configured(self.soft.streams.get(self.group_id), topology, &self.env.image).ok()?;
+        if configured.problem.as_ref()?.status != Status::IncorrectlyPartitionedTopics {
+            return None;
+        }
+        mismatched_topics(topology, &self.env.image)
     }
 
     fn assignment_wait(&self) -> StreamsGroupWait {

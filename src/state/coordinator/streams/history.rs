@@ -83,7 +83,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
 /// If a decision replaces the group's topology, returns the records after the replacement, which are those of the join.
 fn after_topology_update<'a>(group: &StreamsGroup, records: &'a [Record]) -> Option<&'a [Record]> {
     let stored = group.topology.as_ref()?;
-    let is_update = |record: &Record| matches!(record, Record::StreamsGroupTopology { value: Some(next), .. } if topology::is_update(next, stored));
+    let is_update = |record: &Record| matches!(record, Record::StreamsGroupTopology { value: Some(next), .. } if !topology::is_same(next, stored));
     let index = records.iter().position(is_update)?;
     records.get(index + 1..)
 }

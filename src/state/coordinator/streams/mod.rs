@@ -52,4 +52,5 @@ pub(crate) use soft::SoftGroup;
 pub(super) use soft::account_task_offsets;
 pub(crate) use state::StreamsGroupState;
 pub(crate) use target::AssignorInput;
+pub(crate) use topology::topic_offsets::TopicOffsets;
 pub(crate) use topology::{all_topic_names, required_topics};

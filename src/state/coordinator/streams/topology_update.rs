@@ -8,6 +8,8 @@
 //! The stored topology epoch is the one that the client sent, which is always 0 in Kafka 4.4. A changed topology
 //! therefore need not have a new epoch, and everything that is keyed by that epoch is reset here.
 //!
+//! A change that may lose or mix data is rejected, unless the group's override names exactly that change.
+//!
 //! A member is live unless it is a static member that has left temporarily. The members of a killed application are
 //! live until their sessions expire, so a join that finds live members gets a retriable error for one session timeout.
 //! After that the error is fatal. Otherwise a forgotten old instance would roll the topology back at the next restart.
@@ -23,6 +25,7 @@ use super::records::{
 use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
 use super::topology::diff::TopologyDiff;
+use super::topology::finding::Severity;
 use super::{StreamsGroup, config, topology};
 use crate::config::{GroupConfig, TopologyUpdates};
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
@@ -30,13 +33,13 @@ use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{GroupError, Record, Soft};
+use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
 use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
 
 /// The topology of a request, compared with that of the group.
 pub(super) enum OfferedTopology {
-    /// The request is no join, or has the group's topology or one with an older epoch. A member with an older epoch is
-    /// assigned tasks of the group's topology and gets the `STALE_TOPOLOGY` status.
+    /// The request is no join, or has the group's topology. In a group that rejects changes, an older epoch is not new
+    /// either: its member is assigned tasks of the group's topology and gets the `STALE_TOPOLOGY` status.
     NothingNew,
     /// The group has no topology yet.
     First(StreamsGroupTopologyValue),
@@ -47,7 +50,7 @@ pub(super) enum OfferedTopology {
 }
 
 impl OfferedTopology {
-    pub(super) fn of(request: &StreamsGroupHeartbeatRequest, group: &StreamsGroup) -> Self {
+    pub(super) fn of(request: &StreamsGroupHeartbeatRequest, group: &StreamsGroup, env: &Env) -> Self {
         if request.member_epoch != JOIN_EPOCH {
             return Self::NothingNew;
         }
@@ -56,10 +59,12 @@ impl OfferedTopology {
             Ok(converted) => converted,
             Err(error) => return Self::Malformed(error),
         };
+        let is_fixed = || TopologyUpdates::of(&env.config, &env.image, &request.group_id) == TopologyUpdates::Reject;
         match &group.topology {
             None => Self::First(converted),
-            Some(stored) if topology::is_update(&converted, stored) => Self::Changed(converted),
-            Some(_) => Self::NothingNew,
+            Some(stored) if topology::is_same(&converted, stored) => Self::NothingNew,
+            Some(stored) if converted.epoch < stored.epoch && is_fixed() => Self::NothingNew,
+            Some(_) => Self::Changed(converted),
         }
     }
 }
@@ -68,7 +73,7 @@ impl OfferedTopology {
 pub(super) struct TopologyUpdate {
     /// The group after the update and before the join: it has the new topology and no members.
     pub(super) next_group: StreamsGroup,
-    change: Arc<TopologyChange>,
+    pub(super) change: Arc<TopologyChange>,
 }
 
 /// Returns the update if `request` is a join with a changed topology that the group accepts now.
@@ -76,25 +81,46 @@ pub(super) struct TopologyUpdate {
 /// Returns `None` for any other request, and also if the group rejects all changes. The join then fails as in Kafka.
 /// An attempt that is not accepted is recorded for explanations.
 pub(super) fn prepare(
-    group: &StreamsGroup,
+    coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
     group_id: &GroupId,
     request: &StreamsGroupHeartbeatRequest,
     offered: &OfferedTopology,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
-    let Some(stored) = &group.topology else { return Ok(None) };
     let OfferedTopology::Changed(offered) = offered else { return Ok(None) };
+    let Some(group) = coordinator.streams_group(group_id) else { return Ok(None) };
+    let Some(stored) = &group.topology else { return Ok(None) };
+    let updates = TopologyUpdates::of(&env.config, &env.image, group_id);
+    let offsets = std::mem::take(&mut soft.topic_offsets);
+    if updates == TopologyUpdates::WhenEmpty && offsets.group_lsn.is_some_and(|lsn| lsn != coordinator.lsn_of(group_id))
+    {
+        let text = "The group changed while its offsets were read.";
+        return Err(GroupError::new(ErrorCode::CoordinatorLoadInProgress, text));
+    }
+
+    // The joining member does not count, because it gives up its tasks by joining.
+    let joining_id = MemberId::from(&*request.member_id);
+    let others = group.members.keys().filter(|member_id| **member_id != joining_id);
+    let live: Vec<&MemberId> = others.filter(|member_id| group.epoch_of(member_id) != LEAVE_STATIC_EPOCH).collect();
+    let had_live_members = !live.is_empty();
+
+    let diff = TopologyDiff::new(stored, offered, &env.image, &offsets);
+    let override_code = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY);
+    let override_matches = override_code.map(|code| diff.override_code.as_deref() == Some(code.trim()));
+    // Live members may still catch up.
+    let hazard = diff.findings_of(Severity::Unsafe).find(|finding| !(had_live_members && finding.kind.is_lag()));
+    let hazard = hazard.filter(|_| override_matches != Some(true)).map(ToString::to_string);
 
     // Check the topics first, so that the user learns of a problem before stopping the running application.
     let problem = find_problem(offered, &env.image);
-    let outcome = match TopologyUpdates::of(&env.config, &env.image, group_id) {
+    let outcome = match updates {
         TopologyUpdates::Reject => Outcome::Disabled,
         TopologyUpdates::WhenEmpty if problem.is_some() => Outcome::Unusable,
-        TopologyUpdates::WhenEmpty => check_members(group, soft, env, group_id, &MemberId::from(&*request.member_id)),
+        TopologyUpdates::WhenEmpty if hazard.is_some() => Outcome::Unsafe,
+        TopologyUpdates::WhenEmpty => check_members(group, soft, env, group_id, &joining_id, &live),
     };
-    let diff = TopologyDiff::new(stored, offered, &env.image);
-    let change = Arc::new(TopologyChange { at: env.now, outcome, diff, problem });
+    let change = Arc::new(TopologyChange { at: env.now, outcome, diff, problem, had_live_members, override_matches });
     if outcome == Outcome::Accepted {
         return Ok(Some(TopologyUpdate { next_group: next_group(group, offered.clone()), change }));
     }
@@ -105,6 +131,15 @@ pub(super) fn prepare(
         Outcome::Unusable => {
             let problem = change.problem.as_deref().unwrap_or_default();
             let text = format!("The changed topology cannot run on the existing topics. {problem}");
+            Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
+        }
+        Outcome::Unsafe => {
+            let text = format!(
+                "The changed topology may lose or mix data. {} Run `streamkeeper explain` on the group for all effects \
+                 and a safe way to deploy. {}",
+                hazard.unwrap_or_default(),
+                change.override_hint().unwrap_or_default()
+            );
             Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
         }
         Outcome::Waiting => Err(GroupError::new(
@@ -135,16 +170,15 @@ fn find_problem(offered: &StreamsGroupTopologyValue, image: &MetadataImage) -> O
     is_obstacle.then(|| shortened(problem.detail))
 }
 
-/// Decides by the group's live members. The joining member does not count, because it gives up its tasks by joining.
+/// Decides by the group's live members.
 fn check_members(
     group: &StreamsGroup,
     soft: &mut Soft,
     env: &Env,
     group_id: &GroupId,
     joining_id: &MemberId,
+    live: &[&MemberId],
 ) -> Outcome {
-    let others = group.members.keys().filter(|member_id| *member_id != joining_id);
-    let live: Vec<&MemberId> = others.filter(|member_id| group.epoch_of(member_id) != LEAVE_STATIC_EPOCH).collect();
     if live.is_empty() {
         return Outcome::Accepted;
     }

@@ -18,6 +18,8 @@ pub(super) mod request;
 mod response;
 pub(super) mod unchanged;
 
+use std::sync::Arc;
+
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
@@ -26,7 +28,7 @@ use super::{StreamsGroup, config, explain, history, leave, offload, timers, topo
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
+use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, TimerKey, capacity};
 use crate::state::{Decision, Env, RequestContext, Timers};
 use crate::types::{Authorizer, GroupId, Lsn, MemberId};
 
@@ -157,8 +159,8 @@ fn update_member(
     let empty_group = StreamsGroup::default();
     let group_id = GroupId::from(&*request.group_id);
     let stored = existing.unwrap_or(&empty_group);
-    let offered = OfferedTopology::of(request, stored);
-    let update = topology_update::prepare(stored, soft, env, &group_id, request, &offered)?;
+    let offered = OfferedTopology::of(request, stored, env);
+    let update = topology_update::prepare(coordinator, soft, env, &group_id, request, &offered)?;
     // After an update, the group already has the offered topology.
     let offered = if update.is_some() { OfferedTopology::NothingNew } else { offered };
     let group = update.as_ref().map_or(stored, |update| &update.next_group);
@@ -189,6 +191,9 @@ fn update_member(
         None => Vec::new(),
     };
     let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
+    if let Some(update) = &update {
+        effects.push(Effect::LogTopologyChange { group: group_id.clone(), change: Arc::clone(&update.change) });
+    }
     if let Some(task) = plan.target.offloaded.take() {
         effects.push(offload::begin(soft, task));
     }

@@ -2,25 +2,45 @@
 
 use std::sync::Arc;
 
+use crate::config::TopologyUpdates;
 use crate::state::coordinator::streams::topology::diff::TopologyDiff;
 use crate::types::TimestampMs;
 
-/// How long an attempt is reported. Its remedies can delete topics, so they must not outlive the deployment by much.
+/// How long an attempt is reported.
 const REPORTED_MS: i64 = 24 * 3_600_000;
 /// How long a member counts as waiting after its last attempt. Clients retry about once a second.
 const WAITING_MS: i64 = 60_000;
 
 /// A join with a changed topology. The topology itself is not kept, so the size is bounded.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct TopologyChange {
     pub(crate) at: TimestampMs,
     pub(crate) outcome: Outcome,
     pub(crate) diff: TopologyDiff,
     /// Why the offered topology cannot run on the existing topics.
     pub(crate) problem: Option<String>,
+    pub(crate) had_live_members: bool,
+    /// Whether the group's override matched the change. `None` if the group had no override.
+    pub(crate) override_matches: Option<bool>,
 }
 
 impl TopologyChange {
+    /// Says how to get an unsafe change accepted. The code is withheld while live members can still invalidate it.
+    pub(crate) fn override_hint(&self) -> Option<String> {
+        const KEY: &str = TopologyUpdates::OVERRIDE_KEY;
+        let code = self.diff.override_code.as_ref()?;
+        let mismatch = match self.override_matches {
+            Some(true) => return None,
+            Some(false) => " The group's override did not match this change and these offsets.",
+            None => "",
+        };
+        Some(if self.had_live_members {
+            format!("An attempt on the empty group shows a code for {KEY}, if one is still needed.{mismatch}")
+        } else {
+            format!("To accept the unsafe effects, set {KEY}={code} on the group.{mismatch}")
+        })
+    }
+
     fn reported_until(&self) -> TimestampMs {
         self.at.plus_ms(if self.outcome == Outcome::Waiting { WAITING_MS } else { REPORTED_MS })
     }
@@ -36,6 +56,8 @@ pub(crate) enum Outcome {
     Disabled,
     /// Rejected, because of [`TopologyChange::problem`].
     Unusable,
+    /// Rejected, because it may lose or mix data.
+    Unsafe,
     /// Rejected, because members kept running the stored topology.
     StillRunning,
 }

@@ -10,13 +10,13 @@ use crate::state::coordinator::streams::explain::{ExplainedGroup, MemberWait, Ou
 use crate::state::coordinator::streams::history::Cause;
 use crate::types::GroupId;
 
-fn run(script: &mut Script, commands: &str) {
+pub(super) fn run(script: &mut Script, commands: &str) {
     for command in commands.lines() {
         script.command(command);
     }
 }
 
-fn explain(script: &Script) -> ExplainedGroup {
+pub(super) fn explain(script: &Script) -> ExplainedGroup {
     let harness = &script.harness;
     let (explained, _) = harness.coordinator.explain(&harness.soft, &harness.env, &GroupId::from("g"));
     let GroupExplanation::Streams(group) = explained else { panic!("{explained:?}") };
@@ -98,8 +98,8 @@ fn diff(topics: &str, old: &str, new: &str) -> String {
     for difference in &diff.differences.first {
         writeln!(out, "{difference:?}").unwrap();
     }
-    for change in &diff.state_changes.first {
-        writeln!(out, "-> {change:?}").unwrap();
+    for finding in &diff.findings.first {
+        writeln!(out, "-> {:?} {}", finding.kind, finding.topic).unwrap();
     }
     out
 }
@@ -184,17 +184,26 @@ fn difference_to_a_large_topology_is_bounded() {
     );
     let group = explain(&script);
     let diff = &group.topology_changes[0].diff;
-    assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (50, 453));
-    assert_eq!((diff.state_changes.first.len(), diff.state_changes.omitted_count), (50, 450));
-    assert!(format!("{diff:?}").len() < 20_000);
+    assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (200, 303));
+    assert_eq!((diff.findings.first.len(), diff.findings.omitted_count), (200, 300));
+    assert!(format!("{diff:?}").len() < 90_000);
 }
 
 #[test]
-fn store_with_an_existing_changelog_is_restored() {
-    let text = diff("topic in 2\ntopic g-old 2", "0: source=in", "0: source=in changelog=g-old,in");
-    let effects: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("-> ")).collect();
-    let stale = r#"StoreRestored { topic: "g-old", is_input: false }"#;
-    assert_eq!(effects, [stale, r#"StoreRestored { topic: "in", is_input: true }"#]);
+fn added_source_partitions_list_every_mismatched_topic_of_an_empty_group() {
+    let mut script = Script::new();
+    run(
+        &mut script,
+        "topic in 2\ntopology 0: source=in sink=r 1: repartition=r changelog=c\nJ A pA\ncreate-topics\nL A",
+    );
+    assert_eq!(explain(&script).mismatched_topics, None);
+    run(&mut script, "topic in +3");
+    let found: Vec<String> =
+        explain(&script).mismatched_topics.unwrap().first.iter().map(ToString::to_string).collect();
+    assert_eq!(
+        found,
+        ["c", "r"].map(|name| format!("Topic {name} has a partition count of 2, but the topology needs 3."))
+    );
 }
 
 #[test]

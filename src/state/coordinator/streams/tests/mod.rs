@@ -29,6 +29,7 @@ mod topics;
 mod topology_updates;
 mod traces;
 mod unchanged;
+mod unsafe_changes;
 mod validation;
 
 use script::{Script, check, check_records};

@@ -93,6 +93,7 @@ pub(super) fn effects(effects: &[Effect]) -> Vec<String> {
             format!("! create {}", items.collect::<Vec<_>>().join(" "))
         }
         Effect::ComputeAssignment(task) => format!("! assign e{} by {}", task.epoch, task.assignor),
+        Effect::LogTopologyChange { .. } => "! log the topology change".to_owned(),
         other => panic!("{other:?} is not a streams group effect"),
     };
     effects.iter().map(show).collect()

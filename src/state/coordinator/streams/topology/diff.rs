@@ -3,25 +3,30 @@
 //! The result has a bounded size, because the coordinator keeps it for explanations.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
-use super::state_changes::{self, StateChange};
+use super::finding::{Finding, Severity};
+use super::state_changes;
+use super::topic_offsets::TopicOffsets;
 use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use crate::types::{MetadataImage, TopicName};
 
 /// The maximum number of entries in each list of a [`TopologyDiff`]. Further entries are only counted.
-const ENTRIES_MAX: usize = 50;
+const ENTRIES_MAX: usize = 200;
 
 /// How two topologies differ, and what the change means for the application's state.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct TopologyDiff {
     pub(crate) differences: Bounded<Difference>,
-    pub(crate) state_changes: Bounded<StateChange>,
+    pub(crate) findings: Bounded<Finding>,
+    /// Identifies the two topologies and the data at stake. `None` if no finding is unsafe.
+    pub(crate) override_code: Option<String>,
 }
 
 /// The first entries of a list.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Bounded<T> {
     pub(crate) first: Vec<T>,
     pub(crate) omitted_count: usize,
@@ -81,6 +86,49 @@ pub(crate) enum Difference {
     Other,
 }
 
+impl fmt::Display for Difference {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Epoch { from, to } => write!(out, "The topology epoch changes from {from} to {to}."),
+            Self::SubtopologyAdded(id) => write!(out, "Subtopology {id} is added."),
+            Self::SubtopologyRemoved(id) => write!(out, "Subtopology {id} is removed."),
+            Self::TopicAdded { role, topic, subtopology } => {
+                write!(out, "{} {topic} is added to subtopology {subtopology}.", role_name(*role))
+            }
+            Self::TopicRemoved { role, topic, subtopology } => {
+                write!(out, "{} {topic} is removed from subtopology {subtopology}.", role_name(*role))
+            }
+            Self::TopicMoved { role, topic, from, to } => {
+                write!(out, "{} {topic} moves from subtopology {from} to {to}.", role_name(*role))
+            }
+            Self::TaskCount { subtopology, from, to } => {
+                write!(out, "The task count of subtopology {subtopology} changes from {from} to {to}.")
+            }
+            Self::Copartitioning { subtopology } => {
+                write!(out, "The copartitioned topics of subtopology {subtopology} change.")
+            }
+            Self::TopicSetting { topic, name, from, to } => {
+                let from = from.as_deref().unwrap_or("the default");
+                let to = to.as_deref().unwrap_or("the default");
+                write!(
+                    out,
+                    "The requested {name} of topic {topic} changes from {from} to {to}. An existing topic is not altered."
+                )
+            }
+            Self::Other => write!(out, "Only the order of topics or configs, or a source regex, changes."),
+        }
+    }
+}
+
+const fn role_name(role: TopicRole) -> &'static str {
+    match role {
+        TopicRole::Source => "Source topic",
+        TopicRole::RepartitionSink => "Repartition sink",
+        TopicRole::RepartitionSource => "Repartition source",
+        TopicRole::Changelog => "Changelog",
+    }
+}
+
 /// A topology, indexed for the comparison.
 pub(super) struct Indexed<'a> {
     subtopologies: BTreeMap<&'a str, &'a Subtopology>,
@@ -96,6 +144,7 @@ impl TopologyDiff {
         stored: &StreamsGroupTopologyValue,
         offered: &StreamsGroupTopologyValue,
         image: &MetadataImage,
+        offsets: &TopicOffsets,
     ) -> Self {
         let before = Indexed::new(stored, image);
         let after = Indexed::new(offered, image);
@@ -109,16 +158,40 @@ impl TopologyDiff {
         if differences.is_empty() {
             differences.push(Difference::Other);
         }
-        let state_changes = state_changes::find(&before, &after, image);
-        Self { differences: Bounded::new(differences), state_changes: Bounded::new(state_changes) }
+        let findings = state_changes::find(&before, &after, image, offsets);
+
+        // The code changes when the application processes more of the data, but not when a source topic grows.
+        let sources = after.topics(TopicRole::Source);
+        let mut at_stake = Vec::new();
+        for Finding { topic, .. } in findings.iter().filter(|finding| finding.severity() == Severity::Unsafe) {
+            let sums = offsets.of(topic);
+            at_stake.push((topic, if sources.contains_key(topic) { sums.position } else { sums.end }));
+        }
+        let checksum = || crc32c::crc32c(format!("{stored:?}{offered:?}{at_stake:?}").as_bytes());
+        let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
+        Self { differences: Bounded::new(differences), findings: Bounded::new(findings), override_code }
     }
 
-    /// An upper bound on the memory of the diff. An entry has at most two topic names and three excerpts.
+    /// The listed findings of one severity.
+    pub(crate) fn findings_of(&self, severity: Severity) -> impl Iterator<Item = &Finding> {
+        self.findings.first.iter().filter(move |finding| finding.severity() == severity)
+    }
+
+    /// An upper bound on the memory of the diff. An entry has at most one topic name and three excerpts.
     pub(crate) fn bytes_max(&self) -> usize {
         const TOPIC_NAME_BYTES_MAX: usize = 249;
-        let entry_bytes = size_of::<Difference>() + 2 * TOPIC_NAME_BYTES_MAX + 3 * EXCERPT_BYTES_MAX;
-        size_of::<Self>() + (self.differences.first.len() + self.state_changes.first.len()) * entry_bytes
+        let entry_bytes = size_of::<Difference>() + TOPIC_NAME_BYTES_MAX + 3 * EXCERPT_BYTES_MAX;
+        size_of::<Self>() + (self.differences.first.len() + self.findings.first.len()) * entry_bytes
     }
+}
+
+/// Returns the internal topics whose partition counts do not match those of the source topics, if there are any.
+pub(crate) fn mismatched_topics(
+    topology: &StreamsGroupTopologyValue,
+    image: &MetadataImage,
+) -> Option<Bounded<Finding>> {
+    let findings = state_changes::wrong_partition_counts(&from_source_topics(topology, image)?, image);
+    (!findings.is_empty()).then(|| Bounded::new(findings))
 }
 
 impl<T> Bounded<T> {
@@ -157,6 +230,17 @@ impl<'a> Indexed<'a> {
         }
     }
 
+    /// Returns the source and repartition topics that each subtopology reads.
+    pub(super) fn inputs(&self) -> BTreeMap<&'a str, BTreeSet<&'a TopicName>> {
+        self.subtopologies.iter().map(|(id, subtopology)| (*id, subtopology.inputs().collect())).collect()
+    }
+
+    /// Returns a config that the topology requests for an internal topic.
+    pub(super) fn config(&self, topic: &TopicName, name: &str) -> Option<&'a str> {
+        let (_, value) = self.internal_topics.get(topic)?.topic_configs.iter().find(|(key, _)| key == name)?;
+        Some(value)
+    }
+
     /// Returns the topics that have `role`, each with the first subtopology that uses it.
     pub(super) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
         let with_role = self.users.iter().filter(|(key, _)| key.0 == role);
@@ -165,7 +249,7 @@ impl<'a> Indexed<'a> {
 }
 
 /// Bounds a text that the client chose.
-pub(super) fn excerpt(text: &str) -> String {
+fn excerpt(text: &str) -> String {
     abbreviated(text, EXCERPT_BYTES_MAX).into_owned()
 }
 

@@ -4,7 +4,9 @@
 //! Checks that depend on the cluster's topics are in [`super::configure`].
 
 pub(super) mod diff;
-pub(super) mod state_changes;
+pub(super) mod finding;
+mod state_changes;
+pub(super) mod topic_offsets;
 
 use std::collections::BTreeSet;
 
@@ -94,11 +96,6 @@ pub(crate) fn is_same(requested: &StreamsGroupTopologyValue, stored: &StreamsGro
     let is_from_draft = stored.topology_id.is_some() && stored.subtopologies.iter().all(is_draft_form);
     let form = if is_from_draft { to_draft_form } else { as_sent };
     requested.epoch == stored.epoch && normalize(requested, form) == normalize(stored, form)
-}
-
-/// Whether `requested` would replace the `stored` topology. A topology with an older epoch is only stale.
-pub(crate) fn is_update(requested: &StreamsGroupTopologyValue, stored: &StreamsGroupTopologyValue) -> bool {
-    requested.epoch >= stored.epoch && !is_same(requested, stored)
 }
 
 /// Whether two topologies are equal when reduced to the fields of the draft dialect. Epochs are ignored.

@@ -1,151 +1,207 @@
 //! Finds what a topology change means for an application's stores, internal topics and offsets.
+//!
+//! A topology lists only the topics of each subtopology. It does not show which input feeds which store, nor serdes,
+//! partitioners or local files. A store is identified by its changelog topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::{Indexed, TopicRole, excerpt};
+use super::diff::{Indexed, TopicRole};
+use super::finding::{Finding, Kind};
+use super::topic_offsets::TopicOffsets;
+use crate::state::coordinator::streams::configure::ConfiguredSubtopologies;
 use crate::types::{MetadataImage, TopicName};
-
-/// One consequence of a topology change. A store is identified by its changelog topic.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum StateChange {
-    /// An internal topic exists with another partition count than the offered topology needs. It `is_input` if it is
-    /// also a source topic, as the changelog of an optimized table is.
-    WrongPartitionCount {
-        topic: TopicName,
-        existing: i32,
-        needed: i32,
-        is_input: bool,
-    },
-    /// Nothing uses this changelog any more. `renamed_to` is the new changelog that seems to replace it.
-    StoreOrphaned {
-        topic: TopicName,
-        renamed_to: Option<TopicName>,
-    },
-    /// Nothing uses this repartition topic any more.
-    RepartitionOrphaned(TopicName),
-    /// The store moves to another subtopology. Its task ids change, and with them its local directories.
-    StoreMoved {
-        topic: TopicName,
-        from: String,
-        to: String,
-    },
-    /// The store's changelog does not exist, because the store is new or the topic was deleted.
-    StoreStartsEmpty(TopicName),
-    /// The store is new, but its changelog exists, for example after a rollback. Unless it `is_input`, it is stale.
-    StoreRestored {
-        topic: TopicName,
-        is_input: bool,
-    },
-    SourceAdded(TopicName),
-    SourceRemoved(TopicName),
-}
 
 /// Topics, each with the id of a subtopology that uses it.
 type Topics<'a> = BTreeMap<&'a TopicName, &'a str>;
 
-/// Returns the consequences, the most serious first.
-pub(super) fn find<'a>(before: &Indexed<'a>, after: &Indexed<'a>, image: &MetadataImage) -> Vec<StateChange> {
-    let old_sources = before.topics(TopicRole::Source);
-    let new_sources = after.topics(TopicRole::Source);
-    let inputs: BTreeSet<&TopicName> = old_sources.keys().chain(new_sources.keys()).copied().collect();
-    let old_stores = before.topics(TopicRole::Changelog);
-    let new_stores = after.topics(TopicRole::Changelog);
-    let old_repartitions = before.topics(TopicRole::RepartitionSource);
-    let new_repartitions = after.topics(TopicRole::RepartitionSource);
-    let is_orphaned = |topic: &TopicName| {
-        let is_used = inputs.contains(topic) || new_stores.contains_key(topic) || new_repartitions.contains_key(topic);
-        !is_used && image.topic(topic).is_some()
-    };
-
-    let mut changes = wrong_partition_counts(after, &inputs, image);
-    let added_stores = without(&new_stores, &old_stores);
-    let renames = renames(&without(&old_stores, &new_stores), &added_stores);
-    for topic in old_stores.keys().copied().filter(|topic| is_orphaned(topic)) {
-        let renamed_to = renames.get(topic).copied().cloned();
-        changes.push(StateChange::StoreOrphaned { topic: topic.clone(), renamed_to });
-    }
-    let orphaned = old_repartitions.keys().copied().filter(|topic| is_orphaned(topic));
-    changes.extend(orphaned.cloned().map(StateChange::RepartitionOrphaned));
-    for (topic, to) in &new_stores {
-        let topic = TopicName::clone(topic);
-        let Some(changelog) = image.topic(&topic) else {
-            changes.push(StateChange::StoreStartsEmpty(topic));
-            continue;
-        };
-        let is_usable = after.configured.get(*to).is_none_or(|owner| owner.task_count == changelog.partition_count);
-        if !is_usable {
-            continue;
-        }
-        match old_stores.get(&topic) {
-            Some(from) if from == to => {}
-            Some(from) => changes.push(StateChange::StoreMoved { from: excerpt(from), to: excerpt(to), topic }),
-            None => changes.push(StateChange::StoreRestored { is_input: inputs.contains(&topic), topic }),
-        }
-    }
-    changes.extend(without(&new_sources, &old_sources).into_keys().cloned().map(StateChange::SourceAdded));
-    let removed_sources = without(&old_sources, &new_sources).into_keys().filter(|topic| image.topic(topic).is_some());
-    changes.extend(removed_sources.cloned().map(StateChange::SourceRemoved));
-    changes
+/// The topics that have one role, before and after the change.
+struct Versions<'a> {
+    old: Topics<'a>,
+    new: Topics<'a>,
 }
 
-fn without<'a>(topics: &Topics<'a>, excluded: &Topics<'a>) -> Topics<'a> {
-    let mut remaining = topics.clone();
-    remaining.retain(|topic, _| !excluded.contains_key(topic));
-    remaining
+impl<'a> Versions<'a> {
+    fn removed(&self) -> impl Iterator<Item = &'a TopicName> {
+        self.old.keys().copied().filter(|topic| !self.new.contains_key(topic))
+    }
+
+    fn added(&self) -> impl Iterator<Item = &'a TopicName> {
+        self.new.keys().copied().filter(|topic| !self.old.contains_key(topic))
+    }
+
+    /// Yields each kept topic with its old and its new subtopology.
+    fn kept(&self) -> impl Iterator<Item = (&'a TopicName, (&'a str, &'a str))> {
+        self.new.iter().filter_map(|(topic, to)| Some((*topic, (*self.old.get(topic)?, *to))))
+    }
 }
 
-fn wrong_partition_counts(
-    offered: &Indexed<'_>,
-    inputs: &BTreeSet<&TopicName>,
+/// How the input topics of a store's subtopology change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Inputs {
+    Same,
+    Extended,
+    /// At least one input is no longer among them.
+    Replaced,
+}
+
+struct Comparison<'a> {
+    before: &'a Indexed<'a>,
+    after: &'a Indexed<'a>,
+    offsets: &'a TopicOffsets,
+    sources: Versions<'a>,
+    stores: Versions<'a>,
+    repartitions: Versions<'a>,
+    /// The old and the new subtopology of every kept store.
+    store_moves: BTreeMap<(&'a str, &'a str), Inputs>,
+    /// The generated names that disappear, without their numbers.
+    shifted_names: BTreeSet<(&'a str, &'a str)>,
+}
+
+/// Returns the findings, the most serious first.
+pub(super) fn find<'a>(
+    before: &'a Indexed<'a>,
+    after: &'a Indexed<'a>,
     image: &MetadataImage,
-) -> Vec<StateChange> {
-    let mut changes = Vec::new();
-    for subtopology in offered.configured.values() {
-        for topic in subtopology.repartition_source_topics.values().chain(subtopology.changelog_topics.values()) {
-            let Some(existing) = image.topic(&topic.name) else { continue };
-            if existing.partition_count != topic.partition_count {
-                changes.push(StateChange::WrongPartitionCount {
-                    topic: topic.name.clone(),
-                    existing: existing.partition_count,
-                    needed: topic.partition_count,
-                    is_input: inputs.contains(&topic.name),
-                });
+    offsets: &'a TopicOffsets,
+) -> Vec<Finding> {
+    let roles = [TopicRole::Source, TopicRole::Changelog, TopicRole::RepartitionSource];
+    let [sources, stores, repartitions] =
+        roles.map(|role| Versions { old: before.topics(role), new: after.topics(role) });
+    let store_moves = store_moves(before, after, &stores);
+    let shifted_names = stores.removed().chain(repartitions.removed()).filter_map(without_generated_number).collect();
+    let comparison = Comparison { before, after, offsets, sources, stores, repartitions, store_moves, shifted_names };
+
+    let mut findings = wrong_partition_counts(&after.configured, image);
+    comparison.kept_stores(image, &mut findings);
+    comparison.removed_stores(&mut findings);
+    comparison.added_stores(&mut findings);
+    comparison.repartition_topics(&mut findings);
+    findings.extend(comparison.sources.added().map(|topic| Kind::SourceAdded.of(topic)));
+    findings.extend(comparison.sources.removed().map(|topic| Kind::SourceRemoved.of(topic)));
+    findings.sort_by_key(Finding::severity);
+    findings
+}
+
+fn store_moves<'a>(
+    before: &Indexed<'a>,
+    after: &Indexed<'a>,
+    stores: &Versions<'a>,
+) -> BTreeMap<(&'a str, &'a str), Inputs> {
+    let (old_inputs, new_inputs) = (before.inputs(), after.inputs());
+    let mut moves = BTreeMap::new();
+    for (_, (from, to)) in stores.kept() {
+        moves.entry((from, to)).or_insert_with(|| match (old_inputs.get(from), new_inputs.get(to)) {
+            (old, new) if old == new => Inputs::Same,
+            (Some(old), Some(new)) if old.is_subset(new) => Inputs::Extended,
+            _ => Inputs::Replaced,
+        });
+    }
+    moves
+}
+
+impl Comparison<'_> {
+    fn is_source(&self, topic: &TopicName) -> bool {
+        self.sources.old.contains_key(topic) || self.sources.new.contains_key(topic)
+    }
+
+    /// Whether the topic has a generated name, and another one of the same kind disappears.
+    fn is_shifted(&self, topic: &TopicName) -> bool {
+        without_generated_number(topic).is_some_and(|name| self.shifted_names.contains(&name))
+    }
+
+    fn kept_stores(&self, image: &MetadataImage, findings: &mut Vec<Finding>) {
+        for (topic, (from, to)) in self.stores.kept() {
+            if image.topic(topic).is_none() {
+                findings.push(Kind::ChangelogEmpty.of(topic));
+                continue;
+            }
+            let has_records = self.offsets.has_records(topic);
+            let inputs = self.store_moves.get(&(from, to));
+            if without_generated_number(topic).is_some() {
+                let is_suspect = self.is_shifted(topic) || inputs == Some(&Inputs::Replaced);
+                findings.push(Kind::GeneratedNameKept.of(topic).unsafe_if(has_records && is_suspect));
+            }
+            let differs = |config| self.before.config(topic, config) != self.after.config(topic, config);
+            if differs("cleanup.policy") {
+                findings.push(Kind::PolicyChanged.of(topic).unsafe_if(has_records));
+            } else if differs("retention.ms") || differs("min.compaction.lag.ms") {
+                findings.push(Kind::RetentionChanged.of(topic));
+            }
+            if inputs != Some(&Inputs::Same) {
+                findings.push(Kind::InputsChanged.of(topic));
+            }
+            if from != to {
+                findings.push(Kind::StoreMoved.of(topic));
             }
         }
     }
-    changes
-}
 
-/// Guesses which added store replaces which removed one.
-///
-/// Kafka Streams numbers unnamed stores, so an added operator changes the digits in their names. Failing such a match,
-/// a subtopology that loses one store and gains one has probably renamed it.
-fn renames<'a>(removed: &Topics<'a>, added: &Topics<'a>) -> BTreeMap<&'a TopicName, &'a TopicName> {
-    let mut renames = unique_pairs(removed, added, |topic, _| topic.replace(|char: char| char.is_ascii_digit(), ""));
-    let paired: Topics<'a> = renames.iter().flat_map(|(from, to)| [(*from, ""), (*to, "")]).collect();
-    renames.extend(unique_pairs(&without(removed, &paired), &without(added, &paired), |_, subtopology| subtopology));
-    renames
-}
-
-/// Pairs a removed and an added topic if they are the only ones with their key.
-fn unique_pairs<'a, K: Ord>(
-    removed: &Topics<'a>,
-    added: &Topics<'a>,
-    key: impl Fn(&'a str, &'a str) -> K,
-) -> BTreeMap<&'a TopicName, &'a TopicName> {
-    let by_key = |topics: &Topics<'a>| {
-        let mut by_key: BTreeMap<K, Vec<&'a TopicName>> = BTreeMap::new();
-        for (&topic, &subtopology) in topics {
-            by_key.entry(key(topic.as_str(), subtopology)).or_default().push(topic);
-        }
-        by_key
-    };
-    let added = by_key(added);
-    let mut pairs = BTreeMap::new();
-    for (key, candidates) in by_key(removed) {
-        if let ([from], Some([to])) = (candidates.as_slice(), added.get(&key).map(Vec::as_slice)) {
-            pairs.insert(*from, *to);
+    fn removed_stores(&self, findings: &mut Vec<Finding>) {
+        let adds_changelog = self.stores.added().any(|topic| !self.is_source(topic));
+        for topic in self.stores.removed() {
+            if !self.is_source(topic) {
+                let kind = if adds_changelog { Kind::ChangelogReplaced } else { Kind::ChangelogUnused };
+                findings.push(kind.of(topic).unsafe_if(adds_changelog && self.offsets.has_records(topic)));
+            } else if self.sources.new.contains_key(topic) {
+                let sums = self.offsets.of(topic);
+                let is_lost = adds_changelog && sums.position > sums.start;
+                findings.push(Kind::SourceNoLongerChangelog.of(topic).unsafe_if(is_lost));
+            }
         }
     }
-    pairs
+
+    fn added_stores(&self, findings: &mut Vec<Finding>) {
+        let drops_state = self.stores.removed().any(|topic| !self.is_source(topic) && self.offsets.has_records(topic));
+        for topic in self.stores.added() {
+            findings.push(if self.is_source(topic) {
+                let is_truncated = self.sources.old.contains_key(topic) && self.offsets.of(topic).start > 0;
+                Kind::SourceBecomesChangelog.of(topic).unsafe_if(drops_state && is_truncated)
+            } else if self.offsets.has_records(topic) {
+                leftover(topic)
+            } else {
+                Kind::ChangelogEmpty.of(topic)
+            });
+        }
+    }
+
+    fn repartition_topics(&self, findings: &mut Vec<Finding>) {
+        let rerouted = self.store_moves.iter().filter(|(_, inputs)| **inputs == Inputs::Replaced);
+        let (left, entered): (BTreeSet<&str>, BTreeSet<&str>) = rerouted.map(|(ids, _)| *ids).unzip();
+        for topic in self.repartitions.removed() {
+            let lag = self.offsets.lag(topic);
+            findings.push(Kind::RepartitionUnused { lag }.of(topic).unsafe_if(lag > 0));
+        }
+        for (topic, (from, to)) in self.repartitions.kept() {
+            let lag = self.offsets.lag(topic);
+            let is_suspect = self.is_shifted(topic) || left.contains(from) || entered.contains(to);
+            if lag > 0 {
+                findings.push(Kind::RepartitionUnread { lag }.of(topic).unsafe_if(is_suspect));
+            }
+        }
+        findings.extend(self.repartitions.added().filter(|topic| self.offsets.lag(topic) > 0).map(leftover));
+    }
+}
+
+/// Under a generated name, the records of an earlier version can belong to any operator.
+fn leftover(topic: &TopicName) -> Finding {
+    Kind::LeftoverRecords.of(topic).unsafe_if(without_generated_number(topic).is_some())
+}
+
+/// Splits a name such as `app-KSTREAM-REDUCE-STATE-STORE-0000000003-changelog` around the operator's ten-digit number.
+fn without_generated_number(topic: &TopicName) -> Option<(&str, &str)> {
+    let (prefix, rest) = topic.as_str().rsplit_once("-00000")?;
+    let (digits, suffix) = rest.split_at_checked(5)?;
+    let follows_operator = prefix.ends_with(|char: char| char.is_ascii_uppercase());
+    (follows_operator && digits.bytes().all(|byte| byte.is_ascii_digit())).then_some((prefix, suffix))
+}
+
+/// Returns the internal topics that exist with another partition count than the subtopologies need.
+pub(super) fn wrong_partition_counts(subtopologies: &ConfiguredSubtopologies, image: &MetadataImage) -> Vec<Finding> {
+    let changelogs = subtopologies.values().flat_map(|subtopology| subtopology.changelog_topics.values());
+    let repartitions = subtopologies.values().flat_map(|subtopology| subtopology.repartition_source_topics.values());
+    let findings = changelogs.chain(repartitions).filter_map(|topic| {
+        let (existing, needed) = (image.topic(&topic.name)?.partition_count, topic.partition_count);
+        (existing != needed).then(|| Kind::WrongPartitionCount { existing, needed }.of(&topic.name))
+    });
+    findings.collect()
 }

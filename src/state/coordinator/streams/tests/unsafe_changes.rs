@@ -1,0 +1,112 @@
+//! Tests which topology changes `when-empty` rejects as unsafe, and the override.
+
+use super::Script;
+use super::explain::{explain, run};
+use crate::types::Lsn;
+
+const UNSAFE: &str = "STREAMS_INVALID_TOPOLOGY The changed topology may lose or mix data.";
+
+/// Each line has the old topology, the new one, a topic with its start, committed and end offsets, and the findings.
+/// `$` starts a generated name, and `@` is a subtopology that feeds the repartition topic `r`.
+const CASES: &str = "
+    0: source=in changelog=a | 0: source=in changelog=a,b | a 0 0 9 | Risk ChangelogEmpty b
+    0: source=in changelog=a,b | 0: source=in changelog=a | b 0 0 9 | Risk ChangelogUnused b
+    0: source=in changelog=a | 0: source=in changelog=b | a 0 0 9 | Unsafe ChangelogReplaced a, Risk ChangelogEmpty b
+    0: source=in changelog=a | 0: source=in changelog=b | a 9 9 9 | Risk ChangelogReplaced a, Risk ChangelogEmpty b
+    0: source=in changelog=a | 0: source=in,t changelog=a | a 0 0 9 | Risk InputsChanged a, Note SourceAdded t
+    0: source=in changelog=a | 0: source=t 1: source=in changelog=a | a 0 0 9 | Note StoreMoved a, Note SourceAdded t
+    0: source=in changelog=a | @ 1: repartition=r changelog=a | a 0 0 9 | Risk InputsChanged a, Note StoreMoved a
+    0: source=in changelog=$1 | 0: source=in changelog=$1,$3 | $1 0 0 9 | Risk GeneratedNameKept $1, Risk ChangelogEmpty $3
+    0: source=in changelog=$1,$3 | 0: source=in changelog=$1 | $1 0 0 9 | Unsafe GeneratedNameKept $1, Risk ChangelogUnused $3
+    0: source=in,t changelog=$1 | 0: source=t changelog=$1 | $1 0 0 9 | Unsafe GeneratedNameKept $1, Risk InputsChanged $1, Note SourceRemoved in
+    0: source=in changelog=a+cleanup.policy=compact | 0: source=in changelog=a | a 0 0 9 | Unsafe PolicyChanged a
+    0: source=in changelog=a+retention.ms=1 | 0: source=in changelog=a+retention.ms=2 | a 0 0 9 | Risk RetentionChanged a
+    0: source=in | 0: source=in changelog=a | a 0 0 9 | Risk LeftoverRecords a
+    0: source=in | 0: source=in changelog=$1 | $1 0 0 9 | Unsafe LeftoverRecords $1
+    0: source=t changelog=t | 0: source=t changelog=a | t 0 5 9 | Unsafe SourceNoLongerChangelog t, Risk ChangelogEmpty a
+    0: source=t changelog=t | 0: source=t changelog=a | t 0 0 9 | Risk SourceNoLongerChangelog t, Risk ChangelogEmpty a
+    0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 0 9 9 | Risk ChangelogUnused a, Risk SourceBecomesChangelog t
+    0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 2 9 9 | Unsafe SourceBecomesChangelog t, Risk ChangelogUnused a
+    0: source=in,t changelog=t | 0: source=in | t 0 9 9 | Note SourceRemoved t
+    @ 1: repartition=r | 0: source=in | r 2 5 9 | Unsafe RepartitionUnused { lag: 4 } r
+    @ 1: repartition=r | 0: source=in | r 2 12 9 | Unsafe RepartitionUnused { lag: 7 } r
+    @ 1: repartition=r | 0: source=in | r 2 9 9 | Note RepartitionUnused { lag: 0 } r
+    @ 1: repartition=r | @ 1: repartition=r changelog=a | r 0 5 9 | Risk ChangelogEmpty a, Risk RepartitionUnread { lag: 4 } r
+    @ 1: repartition=r changelog=a | @ changelog=a 1: repartition=r | r 0 5 9 | Unsafe RepartitionUnread { lag: 4 } r, Risk InputsChanged a, Note StoreMoved a
+    @ changelog=a 1: repartition=r | @ 1: repartition=r changelog=a | r 0 5 9 | Unsafe RepartitionUnread { lag: 4 } r, Risk InputsChanged a, Note StoreMoved a";
+
+/// Returns a group in which member A runs `old`. Later joins offer `new`.
+fn running(old: &str, new: &str) -> Script {
+    let mut script = Script::new();
+    run(&mut script, "topic in 1\ntopic t 1\nconfig streams.topology.updates=when-empty");
+    run(&mut script, &format!("topology {old}\nJ A pA\ncreate-topics\ntopology {new}"));
+    script
+}
+
+/// Member B joins while the topics have these offsets. Returns the response.
+fn join(script: &mut Script, offsets: &str) -> String {
+    for words in offsets.split(' ').collect::<Vec<_>>().chunks(4) {
+        let [start, committed, end] = [1, 2, 3].map(|index| words[index].parse().unwrap());
+        script.harness.soft.topic_offsets.add_partition(&words[0].into(), start..end, Some(committed));
+    }
+    script.command("J B pB").to_owned()
+}
+
+fn is_accepted(script: &Script) -> bool {
+    script.streams_group().members.contains_key("B")
+}
+
+#[test]
+fn change_is_rejected_only_if_data_is_at_stake() {
+    for case in CASES.trim().replace('$', "g-STORE-000000000").replace('@', "0: source=in sink=r").lines() {
+        let [old, new, offsets, expected] = case.split(" | ").collect::<Vec<_>>()[..] else { panic!("{case}") };
+        let mut script = running(old, new);
+        script.command("L A");
+        let is_unsafe = expected.starts_with("Unsafe");
+        assert_eq!(join(&mut script, offsets).contains(UNSAFE), is_unsafe, "{case}");
+        assert_eq!(is_accepted(&script), !is_unsafe, "{case}");
+        let group = explain(&script);
+        let findings = group.topology_changes[0].diff.findings.first.iter();
+        let found: Vec<_> =
+            findings.map(|found| format!("{:?} {:?} {}", found.severity(), found.kind, found.topic)).collect();
+        assert_eq!(found.join(", "), expected, "{case}");
+    }
+}
+
+#[test]
+fn override_matches_one_change_at_one_set_of_offsets() {
+    let mut script = running("0: source=in changelog=a", "0: source=in changelog=b");
+    let early = join(&mut script, "a 0 0 5");
+    assert!(early.contains(UNSAFE) && !early.contains("override="), "{early}");
+    script.command("L A");
+    let rejection = join(&mut script, "a 0 0 9");
+    let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
+    run(&mut script, &format!("config {setting}\nrestart"));
+
+    assert!(join(&mut script, "a 0 0 10").contains("override did not match"));
+    script.command("topology 0: source=in changelog=c");
+    assert!(join(&mut script, "a 0 0 9").contains("override did not match"));
+    script.command("topology 0: source=in changelog=b");
+    join(&mut script, "a 0 0 9");
+    assert!(is_accepted(&script));
+}
+
+#[test]
+fn lag_is_judged_by_current_offsets_once_the_members_have_left() {
+    let mut script = running("0: source=in sink=r 1: repartition=r", "0: source=in");
+    assert!(join(&mut script, "r 0 5 9").contains("Waiting for the group's members"));
+    script.command("L A");
+    assert!(join(&mut script, "r 0 5 9").contains("a lag of 4"));
+    script.harness.soft.topic_offsets.group_lsn = Some(Lsn(1));
+    assert!(join(&mut script, "r 0 5 5").contains("COORDINATOR_LOAD_IN_PROGRESS The group changed"));
+    join(&mut script, "r 0 9 9");
+    assert!(is_accepted(&script));
+}
+
+#[test]
+fn older_epoch_is_a_change_like_any_other() {
+    let mut script = running("epoch=1 0: source=t 1: source=in", "epoch=0 0: source=in");
+    assert!(script.command("J B pB").contains("Waiting for the group's members"));
+    script.command("L A");
+    assert_eq!(script.command("J B pB"), "J B pB\n  4; A{0:[0]} S{} W{}; eie 0 []\n");
+}

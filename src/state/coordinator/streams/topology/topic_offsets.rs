@@ -1,0 +1,85 @@
+//! The offsets that show which internal topics hold data. The runtime reads them before a join that changes the topology.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::{check_size, from_wire, is_same};
+use crate::protocol::member_epoch::JOIN_EPOCH;
+use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::state::coordinator::Coordinator;
+use crate::state::coordinator::streams::records::Subtopology;
+use crate::types::{Lsn, MetadataImage, TopicName, TopicPartition};
+
+/// The offsets of the internal topics of two topologies.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TopicOffsets {
+    /// The group's LSN before the offsets were read, if they were read outside the sequencer. They are stale if the
+    /// group has changed since.
+    pub(crate) group_lsn: Option<Lsn>,
+    topics: BTreeMap<TopicName, OffsetSums>,
+}
+
+/// The offsets of a topic, summed over its partitions.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct OffsetSums {
+    pub(super) start: i64,
+    /// Where the group continues to read. This is the start if it has committed no offset.
+    pub(super) position: i64,
+    pub(super) end: i64,
+}
+
+impl TopicOffsets {
+    pub(crate) fn add_partition(&mut self, topic: &TopicName, log: Range<i64>, committed: Option<i64>) {
+        let position = committed.filter(|offset| (log.start..=log.end).contains(offset)).unwrap_or(log.start);
+        let sums = self.topics.entry(topic.clone()).or_default();
+        sums.start = sums.start.saturating_add(log.start);
+        sums.position = sums.position.saturating_add(position);
+        sums.end = sums.end.saturating_add(log.end);
+    }
+
+    /// All sums are 0 for a topic that does not exist.
+    pub(super) fn of(&self, topic: &TopicName) -> OffsetSums {
+        self.topics.get(topic).copied().unwrap_or_default()
+    }
+
+    pub(super) fn has_records(&self, topic: &TopicName) -> bool {
+        let sums = self.of(topic);
+        sums.end > sums.start
+    }
+
+    /// The number of unread offsets, including those of transaction markers and aborted records.
+    pub(super) fn lag(&self, topic: &TopicName) -> i64 {
+        let sums = self.of(topic);
+        sums.end.saturating_sub(sums.position)
+    }
+}
+
+impl Coordinator {
+    /// Returns the topics whose offsets are needed to judge a request, or `None` if it changes no topology.
+    pub(crate) fn topics_to_inspect(&self, request: &StreamsGroupHeartbeatRequest) -> Option<BTreeSet<TopicName>> {
+        let requested = request.topology.as_ref().filter(|_| request.member_epoch == JOIN_EPOCH)?;
+        let stored = self.streams_group(&request.group_id)?.topology.as_ref()?;
+        check_size(requested).ok()?;
+        let offered = from_wire(requested).ok().filter(|offered| !is_same(offered, stored))?;
+        let subtopologies = stored.subtopologies.iter().chain(&offered.subtopologies);
+        Some(subtopologies.flat_map(Subtopology::internal_topics).map(|topic| topic.name.clone()).collect())
+    }
+
+    /// Reads the offsets of [`Coordinator::topics_to_inspect`], in a runtime that has the logs.
+    pub(crate) fn read_topic_offsets(
+        &self,
+        image: &MetadataImage,
+        request: &StreamsGroupHeartbeatRequest,
+        log_of: impl Fn(TopicPartition) -> Range<i64>,
+    ) -> TopicOffsets {
+        let mut offsets = TopicOffsets::default();
+        for topic in self.topics_to_inspect(request).iter().flatten().filter_map(|name| image.topic(name)) {
+            let group = self.groups.get(&*request.group_id);
+            for partition in 0..topic.partition_count {
+                let committed = group.and_then(|group| Some(group.offsets.get(topic, partition)?.offset));
+                offsets.add_partition(&topic.name, log_of(TopicPartition { topic_id: topic.id, partition }), committed);
+            }
+        }
+        offsets
+    }
+}
