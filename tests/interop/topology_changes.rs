@@ -1,5 +1,7 @@
-//! An unmodified exactly-once Streams application gains a store and a source topic, and continues without a reset. The
-//! server is killed during the change.
+//! Unmodified Streams applications change their topology without a reset.
+//!
+//! One gains a store and a source topic while the server is killed. Others are generated from seeds, and their output
+//! must agree with what the server said about the change. `STREAMKEEPER_TOPOLOGY_SEEDS` sets a count or a range.
 
 use std::process::Command;
 
@@ -9,6 +11,15 @@ use crate::toolchains::java;
 
 /// Delays the first assignment after the change, so that the server is killed before it.
 pub const INITIAL_DELAY: &str = "group.streams.initial.rebalance.delay.ms=1500";
+
+/// The default seeds, and the outcome that each was chosen for.
+const SEEDS: [(&str, &str); 5] = [
+    ("1", "(harmless)"),
+    ("4", "rejected (old names)"),
+    ("27", "rejected (drain"),
+    ("36", "overridden and wrong"),
+    ("52", "warned and wrong"),
+];
 
 /// Runs both releases of the application against `server`, which `restart` starts again on the same port.
 pub fn change_topology(mut server: Process, restart: &mut Command) {
@@ -27,6 +38,30 @@ pub fn change_topology(mut server: Process, restart: &mut Command) {
 
     application.wait_for("EXACT");
     assert_eq!(application.exit_code(), Some(0));
+}
+
+/// Deploys edits to generated applications, and checks the verdicts of `server` against their output.
+pub fn deploy_generated_changes(server: &Process) {
+    let seeds = std::env::var("STREAMKEEPER_TOPOLOGY_SEEDS").ok();
+    let default_seeds = SEEDS.map(|(seed, _)| seed).join(",");
+    let mut program = java("4.4.0", "streamkeeper.topology.GeneratedChanges");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    program.env("JDK_JAVA_OPTIONS", format!("-Djava.io.tmpdir={}", dir.path().display()));
+    program.args([env!("CARGO_BIN_EXE_streamkeeper"), server.bootstrap(), server.http()]);
+    let mut deployments = JavaProcess::start(program.arg(seeds.as_ref().unwrap_or(&default_seeds)));
+    let tally = deployments.wait_for("TALLY");
+    assert_eq!(deployments.exit_code(), Some(0), "{tally}");
+    if seeds.is_none() {
+        for (seed, outcome) in SEEDS {
+            assert!(tally.contains(outcome), "seed {seed} no longer covers {outcome:?}: {tally}");
+        }
+    }
+}
+
+#[test]
+fn generated_changes_are_exact_or_rejected_or_warned_about() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    deploy_generated_changes(&Launcher::ephemeral(dir.path()).argument("--dev").start());
 }
 
 #[test]

@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::streams::JavaProcess;
 use crate::support::gateway::{active, command};
 use crate::toolchains::java;
-use crate::topology_changes::{INITIAL_DELAY, change_topology};
+use crate::topology_changes::{INITIAL_DELAY, change_topology, deploy_generated_changes};
 use cluster::Cluster;
 
 /// Polls until `poll` returns a value, and panics after five minutes. Changes take a moment to propagate through a
@@ -53,6 +53,7 @@ fn run_against_kafka(version: &'static str) {
     let mut application = JavaProcess::start(java.args([gateway.bootstrap(), "word-count", "exactly_once_v2", "500"]));
     let counts = application.wait_for("COUNTS");
     assert_eq!(application.exit_code(), Some(0), "the counts are wrong: {counts}");
+    deploy_generated_changes(&gateway);
 }
 
 fn run_all_clients_against_kafka(version: &'static str, protocols: &[&str]) {
