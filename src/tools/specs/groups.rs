@@ -41,10 +41,7 @@ const TOPICS: &[OptionSpec] = &[
 ];
 const INPUT_TOPICS: &[OptionSpec] = &[
     OptionSpec::value("input-topic", TOPIC, TOPIC_HELP),
-    OptionSpec::flag(
-        "all-input-topics",
-        "Act on all input topics the group has offsets for. Repartition topics are excluded.",
-    ),
+    OptionSpec::flag("all-input-topics", "Act on the topology's source topics that the group has offsets for."),
 ];
 
 const VIEWS: &[OptionSpec] = &[

@@ -1,6 +1,6 @@
 //! The text of a topology change: its outcome, the differences, the effect on state, and the remaining steps.
 //!
-//! No step deletes data or overrides a rejection, because the broker cannot know which copy of the state is the good one.
+//! No command deletes data or overrides a rejection, because the broker cannot know which copy of the state is good.
 
 use super::{Diagnosis, Step, stop_all_instances};
 use crate::config::TopologyUpdates;
@@ -26,7 +26,7 @@ pub(super) fn diagnosis(
         Outcome::Accepted => ("accepted", Vec::new()),
         Outcome::Waiting => {
             let text = "Stop the instances that run the old topology, if any. The new ones retry their join.";
-            ("waiting", remedies(change).chain(risk_step(change)).chain([Step::new(text, None)]).collect())
+            ("waiting", remedies(change, group).chain(risk_step(change)).chain([Step::new(text, None)]).collect())
         }
         Outcome::Disabled | Outcome::Unusable | Outcome::Unsafe | Outcome::StillRunning => {
             ("rejected", deployment_steps(change, group, commands))
@@ -96,7 +96,7 @@ fn summary(change: &TopologyChange, now: TimestampMs) -> String {
 
 /// Returns the steps that deploy a rejected topology safely.
 fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
-    let mut steps: Vec<Step> = remedies(change).collect();
+    let mut steps: Vec<Step> = remedies(change, group).collect();
     let needs_remedy = !steps.is_empty();
     if change.problem.is_some() && !has(change, Severity::Unusable) {
         steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
@@ -110,6 +110,11 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
         steps.push(stop_all_instances(group, commands));
     }
     steps.push(Step::new("Start the application with the changed topology.", None));
+    if has(change, Severity::Unsafe) {
+        let text = "If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override \
+                    from that rejection and start it once more.";
+        steps.push(Step::new(text, None));
+    }
     steps.extend(needs_remedy.then(|| Step::new(START_OVER, None)));
     steps
 }
@@ -121,10 +126,10 @@ fn risk_step(change: &TopologyChange) -> Option<Step> {
 }
 
 /// Returns one step for each kind of finding that blocks the change.
-fn remedies(change: &TopologyChange) -> impl Iterator<Item = Step> {
+fn remedies(change: &TopologyChange, group: &ExplainedGroup) -> impl Iterator<Item = Step> {
     let blocking = change.diff.findings.first.iter().filter(|finding| finding.severity() <= Severity::Unsafe);
     let mut texts = Vec::new();
-    for text in blocking.filter_map(|finding| remedy(finding.kind)) {
+    for text in blocking.filter_map(|finding| remedy(finding.kind, group.mismatched_topics.is_none())) {
         if !texts.contains(&text) {
             texts.push(text);
         }
@@ -132,22 +137,35 @@ fn remedies(change: &TopologyChange) -> impl Iterator<Item = Step> {
     texts.into_iter().map(|text| Step::new(text, None))
 }
 
-const fn remedy(kind: Kind) -> Option<&'static str> {
+/// Each text also says when the finding is harmless, which only the user can know.
+const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
     Some(match kind {
         Kind::WrongPartitionCount { .. } => "Change the topology so that it needs the existing partition counts.",
+        Kind::RepartitionUnused { .. } | Kind::RepartitionUnread { .. } if can_old_version_run => {
+            "Drain the repartition topics: pause the producers of the source topics, run the old version until it has \
+             caught up, and stop it. A lag of only transaction markers and aborted records can remain, and is harmless."
+        }
         Kind::RepartitionUnused { .. } | Kind::RepartitionUnread { .. } => {
-            "Drain the repartition topics: pause the producers of the source topics, run the old version until the \
-             group has no lag, and stop it."
+            "Keep each repartition topic that has lag, with Repartitioned.as and its current partition count. The lag \
+             is harmless if the same operators read it. The old version cannot run to drain it."
         }
         Kind::GeneratedNameKept | Kind::ChangelogReplaced => {
-            "Give every store and repartition topic the name that it has now, for example with Materialized.as and \
-             Grouped.as. Topology.describe of the old version shows these names. Give new stores names of their own."
+            "Give every store and repartition topic the name that it has now, unless this is a rollback. \
+             Topology.describe of the old version shows the names. Set them with Materialized.as or Grouped.as, and \
+             name new stores too. Where a name cannot be set, as for suppress, foreign-key joins and merged repartition \
+             topics, keep the earlier operators and topology.optimization unchanged. A generated name is harmless if \
+             it stays with the same store."
         }
         Kind::PolicyChanged => {
-            "Give a store whose type changes a new name. It does not get the old state. Keep the old store in this \
-             deployment, and remove it in a later one."
+            "Give a store whose type changes a new name, and keep the old store until a later deployment. The new one \
+             does not get the old state. Skip this if the changelog's records were written by a store of the new type: \
+             the change is then harmless."
         }
-        Kind::LeftoverRecords => "Give each new store and repartition topic a name that no earlier version has used.",
+        Kind::LeftoverRecords => {
+            "Give each new store and repartition topic a name that no earlier version has used, unless this is a \
+             rollback to the version that wrote the records. A rollback is harmless only if the group's offsets have \
+             not moved since that version ran."
+        }
         Kind::SourceNoLongerChangelog | Kind::SourceBecomesChangelog => {
             "Keep topology.optimization and the source tables as they are in the old version."
         }

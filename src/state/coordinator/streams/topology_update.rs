@@ -105,7 +105,9 @@ pub(super) fn prepare(
     let live: Vec<&MemberId> = others.filter(|member_id| group.epoch_of(member_id) != LEAVE_STATIC_EPOCH).collect();
     let had_live_members = !live.is_empty();
 
-    let diff = TopologyDiff::new(stored, offered, &env.image, &offsets);
+    // Each removal of a member bumps the epoch, so this is the epoch that the group will have when it is empty.
+    let final_epoch = i64::from(group.epoch()).saturating_add_unsigned(group.members.len() as u64);
+    let diff = TopologyDiff::new(stored, offered, &env.image, &offsets, final_epoch);
     let override_code = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY);
     let override_matches = override_code.map(|code| diff.override_code.as_deref() == Some(code.trim()));
     // Live members may still catch up.

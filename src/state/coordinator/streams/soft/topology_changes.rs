@@ -31,7 +31,7 @@ impl TopologyChange {
         let code = self.diff.override_code.as_ref()?;
         let mismatch = match self.override_matches {
             Some(true) => return None,
-            Some(false) => " The group's override did not match this change and these offsets.",
+            Some(false) => " The group's override did not match: it is for another change, or is outdated.",
             None => "",
         };
         Some(if self.had_live_members {

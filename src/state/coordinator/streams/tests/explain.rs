@@ -136,9 +136,10 @@ fn inserted_operator_shifts_a_subtopology_and_renumbers_its_store() {
         TopicRemoved { role: Changelog, topic: "g-STORE-01-changelog", subtopology: "0" }
         TopicAdded { role: Changelog, topic: "g-STORE-03-changelog", subtopology: "1" }
         TopicMoved { role: Changelog, topic: "g-named-changelog", from: "0", to: "1" }
-        -> StoreOrphaned { topic: "g-STORE-01-changelog", renamed_to: Some("g-STORE-03-changelog") }
-        -> StoreStartsEmpty("g-STORE-03-changelog")
-        -> StoreMoved { topic: "g-named-changelog", from: "0", to: "1" }
+        -> InputsChanged g-named-changelog
+        -> ChangelogReplaced g-STORE-01-changelog
+        -> ChangelogEmpty g-STORE-03-changelog
+        -> StoreMoved g-named-changelog
     "#]]
     .assert_eq(&diff("topic in 2", old, new));
 }
@@ -150,8 +151,8 @@ fn wrong_partition_counts_are_found_after_a_repartition_topic_too() {
     expect![[r#"
         TaskCount { subtopology: "1", from: 2, to: 3 }
         TopicSetting { topic: "g-r", name: "partition count", from: None, to: Some("3") }
-        -> WrongPartitionCount { topic: "g-r", existing: 2, needed: 3, is_input: false }
-        -> WrongPartitionCount { topic: "g-c", existing: 2, needed: 3, is_input: false }
+        -> WrongPartitionCount { existing: 2, needed: 3 } g-c
+        -> WrongPartitionCount { existing: 2, needed: 3 } g-r
     "#]]
     .assert_eq(&diff("topic in 2", old, new));
 }
@@ -163,7 +164,7 @@ fn source_topic_that_served_as_a_changelog_is_not_orphaned() {
         Copartitioning { subtopology: "0" }
         TopicRemoved { role: Source, topic: "g-table", subtopology: "0" }
         TopicRemoved { role: Changelog, topic: "g-table", subtopology: "0" }
-        -> SourceRemoved("g-table")
+        -> SourceRemoved g-table
     "#]]
     .assert_eq(&diff("topic in 2\ntopic g-table 2", old, "0: source=in"));
 }

@@ -93,10 +93,9 @@ pub(super) fn effects(effects: &[Effect]) -> Vec<String> {
             format!("! create {}", items.collect::<Vec<_>>().join(" "))
         }
         Effect::ComputeAssignment(task) => format!("! assign e{} by {}", task.epoch, task.assignor),
-        Effect::LogTopologyChange { .. } => "! log the topology change".to_owned(),
         other => panic!("{other:?} is not a streams group effect"),
     };
-    effects.iter().map(show).collect()
+    effects.iter().filter(|effect| !matches!(effect, Effect::LogTopologyChange { .. })).map(show).collect()
 }
 
 /// Formats a record, starting with its record type: 17 is group metadata, 19 member metadata, 20 target assignment

@@ -21,8 +21,9 @@ const CASES: &str = "
     0: source=in,t changelog=$1 | 0: source=t changelog=$1 | $1 0 0 9 | Unsafe GeneratedNameKept $1, Risk InputsChanged $1, Note SourceRemoved in
     0: source=in changelog=a+cleanup.policy=compact | 0: source=in changelog=a | a 0 0 9 | Unsafe PolicyChanged a
     0: source=in changelog=a+retention.ms=1 | 0: source=in changelog=a+retention.ms=2 | a 0 0 9 | Risk RetentionChanged a
-    0: source=in | 0: source=in changelog=a | a 0 0 9 | Risk LeftoverRecords a
-    0: source=in | 0: source=in changelog=$1 | $1 0 0 9 | Unsafe LeftoverRecords $1
+    0: source=in | 0: source=in changelog=a | a 0 0 9 | Unsafe LeftoverRecords a
+    0: source=in | @ 1: repartition=r | r 0 5 9 | Unsafe LeftoverRecords r
+    0: source=in changelog=a+cleanup.policy=delete | 0: source=in changelog=a | a 0 0 9 | Risk RetentionChanged a
     0: source=t changelog=t | 0: source=t changelog=a | t 0 5 9 | Unsafe SourceNoLongerChangelog t, Risk ChangelogEmpty a
     0: source=t changelog=t | 0: source=t changelog=a | t 0 0 9 | Risk SourceNoLongerChangelog t, Risk ChangelogEmpty a
     0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 0 9 9 | Risk ChangelogUnused a, Risk SourceBecomesChangelog t
@@ -89,6 +90,20 @@ fn override_matches_one_change_at_one_set_of_offsets() {
     script.command("topology 0: source=in changelog=b");
     join(&mut script, "a 0 0 9");
     assert!(is_accepted(&script));
+}
+
+#[test]
+fn override_outlives_static_members_but_not_another_run() {
+    for (between, is_valid) in [("wait 45000", true), ("J D pD\nL D", false)] {
+        let (old, new) = ("0: source=in changelog=a", "0: source=in changelog=b");
+        let mut script = running(old, old);
+        run(&mut script, &format!("J C pC instance=i\nL A\nL C -2 instance=i\ntopology {new}"));
+        let rejection = join(&mut script, "a 0 0 9");
+        let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
+        run(&mut script, &format!("config {setting}\ntopology {old}\n{between}\ntopology {new}"));
+        join(&mut script, "a 0 0 9");
+        assert_eq!(is_accepted(&script), is_valid, "{between}");
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ const ENTRIES_MAX: usize = 200;
 pub(crate) struct TopologyDiff {
     pub(crate) differences: Bounded<Difference>,
     pub(crate) findings: Bounded<Finding>,
-    /// Identifies the two topologies and the data at stake. `None` if no finding is unsafe.
+    /// Identifies the two topologies, the application's last run and the data at stake. `None` if nothing is unsafe.
     pub(crate) override_code: Option<String>,
 }
 
@@ -140,11 +140,13 @@ pub(super) struct Indexed<'a> {
 }
 
 impl TopologyDiff {
+    /// `run` is a number that changes when the application runs again.
     pub(crate) fn new(
         stored: &StreamsGroupTopologyValue,
         offered: &StreamsGroupTopologyValue,
         image: &MetadataImage,
         offsets: &TopicOffsets,
+        run: i64,
     ) -> Self {
         let before = Indexed::new(stored, image);
         let after = Indexed::new(offered, image);
@@ -160,14 +162,17 @@ impl TopologyDiff {
         }
         let findings = state_changes::find(&before, &after, image, offsets);
 
-        // The code changes when the application processes more of the data, but not when a source topic grows.
+        // Producers may keep writing to a source topic, so its end is not part of the code.
         let sources = after.topics(TopicRole::Source);
         let mut at_stake = Vec::new();
         for Finding { topic, .. } in findings.iter().filter(|finding| finding.severity() == Severity::Unsafe) {
             let sums = offsets.of(topic);
-            at_stake.push((topic, if sources.contains_key(topic) { sums.position } else { sums.end }));
+            at_stake.push((
+                image.topic(topic).map(|topic| topic.id),
+                if sources.contains_key(topic) { sums.position } else { sums.end },
+            ));
         }
-        let checksum = || crc32c::crc32c(format!("{stored:?}{offered:?}{at_stake:?}").as_bytes());
+        let checksum = || crc32c::crc32c(format!("{stored:?}{offered:?}{run}{at_stake:?}").as_bytes());
         let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
         Self { differences: Bounded::new(differences), findings: Bounded::new(findings), override_code }
     }

@@ -45,7 +45,7 @@ pub(crate) enum Severity {
 
 impl Kind {
     pub(super) fn of(self, topic: &TopicName) -> Finding {
-        Finding { topic: topic.clone(), kind: self, is_unsafe: false }
+        Finding { topic: topic.clone(), kind: self, is_unsafe: self == Self::LeftoverRecords }
     }
 
     /// Whether the finding ends when the old topology has caught up.
@@ -72,6 +72,7 @@ impl Finding {
 }
 
 impl fmt::Display for Finding {
+    #[allow(clippy::too_many_lines, reason = "a table with one text for each kind")]
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let topic = &self.topic;
         match self.kind {
@@ -106,7 +107,11 @@ impl fmt::Display for Finding {
                 "Changelog {topic} is no longer used, and another one is added. If its store was renamed, the state \
                  does not carry over."
             ),
-            Kind::ChangelogUnused => write!(out, "Changelog {topic} is no longer read or updated."),
+            Kind::ChangelogUnused => write!(
+                out,
+                "Changelog {topic} is no longer read or updated. If its store is removed, any results that it still \
+                 buffers are not emitted."
+            ),
             Kind::ChangelogEmpty => write!(
                 out,
                 "Changelog {topic} starts without records, and input before the group's offsets is not read again. If \
@@ -114,32 +119,32 @@ impl fmt::Display for Finding {
             ),
             Kind::SourceNoLongerChangelog => write!(
                 out,
-                "Source topic {topic} no longer serves as a changelog. If its table remains, the records that were \
+                "Source topic {topic} no longer serves as a changelog. If its table remains, any records that were \
                  already read are not restored to it. Local state can hide that until you delete state.dir or a task \
                  moves."
             ),
             Kind::SourceBecomesChangelog => write!(
                 out,
                 "Source topic {topic} becomes a changelog. A table that is restored from it lacks any records that the \
-                 topic no longer retains."
+                 topic no longer retains. If the table had another source, its local state may still hold those rows."
             ),
             Kind::LeftoverRecords => write!(
                 out,
-                "Topic {topic} is new to the topology, but already has records. They may be outdated, or belong to a \
-                 different operator."
+                "Topic {topic} is new to the topology, but already has records. They may not match the group's offsets, \
+                 or belong to a different operator."
             ),
             Kind::RepartitionUnused { lag: ..=0 } => {
                 write!(out, "Repartition topic {topic} is no longer used. It had no lag.")
             }
             Kind::RepartitionUnused { lag } => write!(
                 out,
-                "Repartition topic {topic} is no longer used, but had a lag of {lag}. Its unread records are not \
+                "Repartition topic {topic} is no longer used, but had a lag of {lag}. Any unread records are not \
                  processed."
             ),
             Kind::RepartitionUnread { lag } => write!(
                 out,
-                "Repartition topic {topic} had a lag of {lag}. Its unread records may reach other operators than those \
-                 that they were written for."
+                "Repartition topic {topic} had a lag of {lag}. If other operators read it now, its unread records can \
+                 be missed, misread or counted twice."
             ),
             Kind::SourceAdded => write!(
                 out,

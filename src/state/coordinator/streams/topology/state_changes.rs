@@ -122,9 +122,11 @@ impl Comparison<'_> {
                 findings.push(Kind::GeneratedNameKept.of(topic).unsafe_if(has_records && is_suspect));
             }
             let differs = |config| self.before.config(topic, config) != self.after.config(topic, config);
-            if differs("cleanup.policy") {
+            // A window store requests `delete`, with or without `compact`.
+            let is_key_value = |topology: &Indexed<'_>| topology.config(topic, "cleanup.policy") == Some("compact");
+            if is_key_value(self.before) != is_key_value(self.after) {
                 findings.push(Kind::PolicyChanged.of(topic).unsafe_if(has_records));
-            } else if differs("retention.ms") || differs("min.compaction.lag.ms") {
+            } else if ["cleanup.policy", "retention.ms", "min.compaction.lag.ms"].into_iter().any(differs) {
                 findings.push(Kind::RetentionChanged.of(topic));
             }
             if inputs != Some(&Inputs::Same) {
@@ -157,7 +159,7 @@ impl Comparison<'_> {
                 let is_truncated = self.sources.old.contains_key(topic) && self.offsets.of(topic).start > 0;
                 Kind::SourceBecomesChangelog.of(topic).unsafe_if(drops_state && is_truncated)
             } else if self.offsets.has_records(topic) {
-                leftover(topic)
+                Kind::LeftoverRecords.of(topic)
             } else {
                 Kind::ChangelogEmpty.of(topic)
             });
@@ -178,13 +180,9 @@ impl Comparison<'_> {
                 findings.push(Kind::RepartitionUnread { lag }.of(topic).unsafe_if(is_suspect));
             }
         }
-        findings.extend(self.repartitions.added().filter(|topic| self.offsets.lag(topic) > 0).map(leftover));
+        let leftovers = self.repartitions.added().filter(|topic| self.offsets.lag(topic) > 0);
+        findings.extend(leftovers.map(|topic| Kind::LeftoverRecords.of(topic)));
     }
-}
-
-/// Under a generated name, the records of an earlier version can belong to any operator.
-fn leftover(topic: &TopicName) -> Finding {
-    Kind::LeftoverRecords.of(topic).unsafe_if(without_generated_number(topic).is_some())
 }
 
 /// Splits a name such as `app-KSTREAM-REDUCE-STATE-STORE-0000000003-changelog` around the operator's ten-digit number.

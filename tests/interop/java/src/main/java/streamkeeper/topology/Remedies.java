@@ -11,7 +11,8 @@ import streamkeeper.topology.Pipeline.Routing;
 /** Changes a rejected release as the printed steps say, like a developer who knows the application and its producers. */
 final class Remedies {
     private static final List<String> STEPS_WITHOUT_EDIT = List.of(
-        "Drain", "Check each risk", "Let the group accept", "Stop all instances", "Start the application", "If that is not possible");
+        "Drain", "Check each risk", "Let the group accept", "Stop all instances", "Start the application",
+        "If it is rejected again", "If that is not possible");
 
     /** The remedies used so far, for the tally. */
     final Set<String> used = new TreeSet<>();
@@ -37,7 +38,7 @@ final class Remedies {
                 release = note("new name", release, nameNewStore(release));
             } else if (step.startsWith("Keep topology.optimization")) {
                 release = note("old optimization", release, release.withOptimization(scenario.before().isOptimized()));
-            } else if (STEPS_WITHOUT_EDIT.stream().noneMatch(step::startsWith) && !step.contains("override")) {
+            } else if (STEPS_WITHOUT_EDIT.stream().noneMatch(step::startsWith)) {
                 throw new AssertionError("unknown step: " + step);
             }
         }
