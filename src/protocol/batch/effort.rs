@@ -100,7 +100,8 @@ impl Effort {
         let byte_cost = match codec {
             Compression::None => 4,
             Compression::Snappy | Compression::Lz4 | Compression::Zstd => 16,
-            Compression::Gzip => 64,
+            // Text with a small alphabet takes four times as long.
+            Compression::Gzip => 256,
         };
         self.spend(bytes.saturating_mul(byte_cost))
     }

@@ -124,6 +124,7 @@ async fn produce_is_judged_by_its_recompression_records_and_batches() {
         ("plain", 3, &zeros(Compression::None, 1000, 1000), true),
         ("plain", 1, &zeros(Compression::None, 70_000, 0), true),
         ("plain", 1, &medium, false),
+        ("gzip", 1, &zeros(Compression::None, 1, 30 * KIB), true),
         ("gzip", 1, &medium, true),
         ("gzip", 1, &tiny, false),
         ("gzip", 100, &tiny, true),
