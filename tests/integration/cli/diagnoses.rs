@@ -123,7 +123,28 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
 
     let request = join_request("shop", "new", &[("orders", visits)]);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
-    expect![[""]].assert_eq(&first_section(server, "shop"));
+    expect![[r"
+        Topology change rejected:
+          A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject.
+          Differences:
+            Subtopology 1 is removed.
+            Repartition sink shop-keys-repartition is removed from subtopology 0.
+            Repartition source shop-keys-repartition is removed from subtopology 1.
+            Changelog shop-seen-changelog is removed from subtopology 0.
+            Changelog shop-visits-changelog is added to subtopology 0.
+          Effect on state, once accepted:
+            Unsafe: Changelog shop-seen-changelog is no longer used, and another one is added. If its store was renamed, the state does not carry over.
+            Unsafe: Repartition topic shop-keys-repartition is no longer used, but had a lag of 16. Any unread records are not processed.
+            Risk: Changelog shop-visits-changelog starts without records, and input before the group's offsets is not read again. If an instance has local state for its store, that state is not in the changelog.
+          What to do:
+            1. Give every store and repartition topic the name that it has now, unless this is a rollback. Topology.describe of the old version shows the names. Set them with Materialized.as or Grouped.as, and name new stores too. Where that does not work, as for suppress, most joins and merged repartition topics, keep the earlier operators and topology.optimization unchanged. A generated name is harmless if it stays with the same store.
+            2. Drain the repartition topics: pause the producers of the source topics, run the old version until it has caught up, and stop it. A lag of only transaction markers and aborted records can remain, and is harmless.
+            3. Check each risk against the application's code, which the broker cannot see. Continue only if none does harm.
+            4. Let the group accept a changed topology while it has no live members.
+               streamkeeper configs set -b BOOTSTRAP group shop streams.topology.updates=when-empty
+            5. Start the application with the changed topology.
+            6. If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override from that rejection and start it once more.
+            7. If that is not possible, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&first_section(server, "shop"));
     assert_eq!(run_commands(&explain(server, "shop")), 1);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     assert_eq!(run_commands(&explain(server, "shop")), 0);
@@ -135,7 +156,19 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     run_commands(&format!("streamkeeper configs set -b {} group shop {setting}", server.bootstrap()));
     assert_eq!(run_instance(server, request).await, 0);
     assert_eq!(committed_offset(cluster, "shop").await, 7);
-    expect![[""]].assert_eq(&first_section(server, "shop"));
+    expect![[r"
+        Topology change accepted:
+          A member offered a changed topology AGO. The group accepted it by override and kept its offsets. It may lose or mix data.
+          Differences:
+            Subtopology 1 is removed.
+            Repartition sink shop-keys-repartition is removed from subtopology 0.
+            Repartition source shop-keys-repartition is removed from subtopology 1.
+            Changelog shop-seen-changelog is removed from subtopology 0.
+            Changelog shop-visits-changelog is added to subtopology 0.
+          Effect on state:
+            Unsafe: Changelog shop-seen-changelog is no longer used, and another one is added. If its store was renamed, the state does not carry over.
+            Risk: Changelog shop-visits-changelog starts without records, and input before the group's offsets is not read again. If an instance has local state for its store, that state is not in the changelog.
+            Repartition topic shop-keys-repartition is no longer used. It had no lag."]].assert_eq(&first_section(server, "shop"));
     assert_eq!(topic_names(cluster).await, [keys, seen, visits]);
 }
 

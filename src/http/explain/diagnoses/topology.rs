@@ -129,7 +129,7 @@ fn risk_step(change: &TopologyChange) -> Option<Step> {
 fn remedies(change: &TopologyChange, group: &ExplainedGroup) -> impl Iterator<Item = Step> {
     let blocking = change.diff.findings.first.iter().filter(|finding| finding.severity() <= Severity::Unsafe);
     let mut texts = Vec::new();
-    for text in blocking.filter_map(|finding| remedy(finding.kind, group.mismatched_topics.is_none())) {
+    for text in blocking.filter_map(|finding| remedy(finding.kind, group.can_run)) {
         if !texts.contains(&text) {
             texts.push(text);
         }
@@ -152,14 +152,14 @@ const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
         Kind::GeneratedNameKept | Kind::ChangelogReplaced => {
             "Give every store and repartition topic the name that it has now, unless this is a rollback. \
              Topology.describe of the old version shows the names. Set them with Materialized.as or Grouped.as, and \
-             name new stores too. Where a name cannot be set, as for suppress, foreign-key joins and merged repartition \
+             name new stores too. Where that does not work, as for suppress, most joins and merged repartition \
              topics, keep the earlier operators and topology.optimization unchanged. A generated name is harmless if \
              it stays with the same store."
         }
         Kind::PolicyChanged => {
             "Give a store whose type changes a new name, and keep the old store until a later deployment. The new one \
-             does not get the old state. Skip this if the changelog's records were written by a store of the new type: \
-             the change is then harmless."
+             does not get the old state. The old name is harmless only if the topic already has the requested \
+             cleanup.policy, and all its records were written by a store of the new type."
         }
         Kind::LeftoverRecords => {
             "Give each new store and repartition topic a name that no earlier version has used, unless this is a \
@@ -174,6 +174,7 @@ const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
         | Kind::StoreMoved
         | Kind::ChangelogUnused
         | Kind::ChangelogEmpty
+        | Kind::ChangelogReused
         | Kind::SourceAdded
         | Kind::SourceRemoved => return None,
     })

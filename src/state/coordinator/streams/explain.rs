@@ -43,6 +43,8 @@ pub(crate) struct ExplainedGroup {
     pub(crate) history: History,
     /// The recent attempts to change the topology, newest first.
     pub(crate) topology_changes: Vec<Arc<TopologyChange>>,
+    /// Whether the existing topics allow the stored topology to run.
+    pub(crate) can_run: bool,
     /// The internal topics whose partition counts no longer match those of the source topics.
     pub(crate) mismatched_topics: Option<Bounded<Finding>>,
     pub(crate) topology_updates: TopologyUpdates,
@@ -109,6 +111,7 @@ pub(in crate::state::coordinator) fn group(
     let config = config::effective(env, group_id, group);
     let explainer = Explainer { group_id, group, soft, env, config: &config };
     let soft_group = soft.streams.get(group_id);
+    let obstacle = explainer.obstacle();
     ExplainedGroup {
         state: group.state(),
         epoch: group.epoch(),
@@ -119,7 +122,8 @@ pub(in crate::state::coordinator) fn group(
         sources: explainer.sources(),
         history: soft_group.map(|soft| soft.history.clone()).unwrap_or_default(),
         topology_changes: soft_group.map(|soft| soft.topology_changes.recent(env.now)).unwrap_or_default(),
-        mismatched_topics: explainer.mismatched_topics(),
+        can_run: obstacle.is_none(),
+        mismatched_topics: obstacle.and_then(|_| mismatched_topics(group.topology.as_ref()?, &env.image)),
         topology_updates: TopologyUpdates::of(&env.config, &env.image, group_id),
         session_timeout_ms: config.streams_session_timeout_ms,
     }
@@ -164,13 +168,15 @@ impl Explainer<'_> {
         waits
     }
 
-    fn mismatched_topics(&self) -> Option<Bounded<Finding>> {
+    /// The status that keeps the group's own topology from running. Missing internal topics are created on demand.
+    fn obstacle(&self) -> Option<Status> {
         let topology = self.group.topology.as_ref()?;
         let configured = configured(self.soft.streams.get(self.group_id), topology, &self.env.image).ok()?;
-        if configured.problem.as_ref()?.status != Status::IncorrectlyPartitionedTopics {
-            return None;
-        }
-        mismatched_topics(topology, &self.env.image)
+        configured
+            .problem
+            .as_ref()
+            .map(|problem| problem.status)
+            .filter(|status| *status != Status::MissingInternalTopics)
     }
 
     fn assignment_wait(&self) -> StreamsGroupWait {

@@ -208,6 +208,15 @@ fn added_source_partitions_list_every_mismatched_topic_of_an_empty_group() {
 }
 
 #[test]
+fn topology_cannot_run_without_its_source_topic() {
+    let mut script = Script::new();
+    run(&mut script, "topic in 2\ntopology 0: source=in changelog=c\nJ A pA\nL A");
+    assert!(explain(&script).can_run);
+    run(&mut script, "topic in gone");
+    assert!(!explain(&script).can_run);
+}
+
+#[test]
 fn standby_in_another_process_does_not_hold_up_an_active_task() {
     let mut script = Script::new();
     run(

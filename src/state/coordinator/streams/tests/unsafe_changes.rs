@@ -22,6 +22,8 @@ const CASES: &str = "
     0: source=in changelog=a+cleanup.policy=compact | 0: source=in changelog=a | a 0 0 9 | Unsafe PolicyChanged a
     0: source=in changelog=a+retention.ms=1 | 0: source=in changelog=a+retention.ms=2 | a 0 0 9 | Risk RetentionChanged a
     0: source=in | 0: source=in changelog=a | a 0 0 9 | Unsafe LeftoverRecords a
+    0: source=in changelog=a | 0: source=in changelog=a+cleanup.policy=compact | a 0 0 0 | Unsafe PolicyChanged a
+    0: source=in | 0: source=in changelog=t | t 0 0 0 | Risk ChangelogReused t
     0: source=in | @ 1: repartition=r | r 0 5 9 | Unsafe LeftoverRecords r
     0: source=in changelog=a+cleanup.policy=delete | 0: source=in changelog=a | a 0 0 9 | Risk RetentionChanged a
     0: source=t changelog=t | 0: source=t changelog=a | t 0 5 9 | Unsafe SourceNoLongerChangelog t, Risk ChangelogEmpty a

@@ -23,6 +23,7 @@ pub(crate) enum Kind {
     ChangelogReplaced,
     ChangelogUnused,
     ChangelogEmpty,
+    ChangelogReused,
     SourceNoLongerChangelog,
     SourceBecomesChangelog,
     LeftoverRecords,
@@ -86,13 +87,14 @@ impl fmt::Display for Finding {
             ),
             Kind::PolicyChanged => write!(
                 out,
-                "The requested cleanup.policy of {topic} changes. If its store changes type, for example to a windowed \
-                 one, it may misread the old state or fail."
+                "The requested cleanup.policy of {topic} changes, but the topic is not altered. Its records expire if \
+                 its policy includes delete. If its store changes type, for example to a windowed one, it may misread \
+                 the old state or fail."
             ),
             Kind::RetentionChanged => write!(
                 out,
-                "The requested retention of {topic} changes, but the topic is not altered. If its store changes its \
-                 type or window size, it may misread the old state or fail."
+                "The requested retention of {topic} changes, but the topic is not altered, so state may expire early. \
+                 If its store changes its type or window size, it may misread the old state or fail."
             ),
             Kind::InputsChanged => write!(
                 out,
@@ -116,6 +118,11 @@ impl fmt::Display for Finding {
                 out,
                 "Changelog {topic} starts without records, and input before the group's offsets is not read again. If \
                  an instance has local state for its store, that state is not in the changelog."
+            ),
+            Kind::ChangelogReused => write!(
+                out,
+                "Changelog {topic} exists without records, and input before the group's offsets is not read again. The \
+                 topic keeps its configs. If its cleanup.policy or retention does not suit the store, state may expire."
             ),
             Kind::SourceNoLongerChangelog => write!(
                 out,

@@ -74,7 +74,7 @@ pub(super) fn find<'a>(
     let mut findings = wrong_partition_counts(&after.configured, image);
     comparison.kept_stores(image, &mut findings);
     comparison.removed_stores(&mut findings);
-    comparison.added_stores(&mut findings);
+    comparison.added_stores(image, &mut findings);
     comparison.repartition_topics(&mut findings);
     findings.extend(comparison.sources.added().map(|topic| Kind::SourceAdded.of(topic)));
     findings.extend(comparison.sources.removed().map(|topic| Kind::SourceRemoved.of(topic)));
@@ -122,10 +122,10 @@ impl Comparison<'_> {
                 findings.push(Kind::GeneratedNameKept.of(topic).unsafe_if(has_records && is_suspect));
             }
             let differs = |config| self.before.config(topic, config) != self.after.config(topic, config);
-            // A window store requests `delete`, with or without `compact`.
+            // A window store requests `delete`, with or without `compact`. Under that policy, key-value state expires.
             let is_key_value = |topology: &Indexed<'_>| topology.config(topic, "cleanup.policy") == Some("compact");
             if is_key_value(self.before) != is_key_value(self.after) {
-                findings.push(Kind::PolicyChanged.of(topic).unsafe_if(has_records));
+                findings.push(Kind::PolicyChanged.of(topic).unsafe_if(has_records || is_key_value(self.after)));
             } else if ["cleanup.policy", "retention.ms", "min.compaction.lag.ms"].into_iter().any(differs) {
                 findings.push(Kind::RetentionChanged.of(topic));
             }
@@ -152,7 +152,7 @@ impl Comparison<'_> {
         }
     }
 
-    fn added_stores(&self, findings: &mut Vec<Finding>) {
+    fn added_stores(&self, image: &MetadataImage, findings: &mut Vec<Finding>) {
         let drops_state = self.stores.removed().any(|topic| !self.is_source(topic) && self.offsets.has_records(topic));
         for topic in self.stores.added() {
             findings.push(if self.is_source(topic) {
@@ -160,6 +160,8 @@ impl Comparison<'_> {
                 Kind::SourceBecomesChangelog.of(topic).unsafe_if(drops_state && is_truncated)
             } else if self.offsets.has_records(topic) {
                 Kind::LeftoverRecords.of(topic)
+            } else if image.topic(topic).is_some() {
+                Kind::ChangelogReused.of(topic)
             } else {
                 Kind::ChangelogEmpty.of(topic)
             });
