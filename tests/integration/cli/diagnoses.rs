@@ -144,7 +144,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
                streamkeeper configs set -b BOOTSTRAP group shop streams.topology.updates=when-empty
             5. Start the application with the changed topology.
             6. If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override from that rejection and start it once more.
-            7. If that is not possible, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&first_section(server, "shop"));
+            7. If the change cannot be made safe, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&first_section(server, "shop"));
     assert_eq!(run_commands(&explain(server, "shop")), 1);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     assert_eq!(run_commands(&explain(server, "shop")), 0);

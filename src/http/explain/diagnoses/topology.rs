@@ -12,9 +12,9 @@ use crate::state::coordinator::streams::explain::{
 };
 use crate::types::TimestampMs;
 
-const START_OVER: &str = "If that is not possible, use a new application.id, which leaves this group's state as it is. \
-                          The new application can rebuild its state only from the input that is still retained, and \
-                          writes its output again.";
+const START_OVER: &str = "If the change cannot be made safe, use a new application.id, which leaves this group's state \
+                          as it is. The new application can rebuild its state only from the input that is still \
+                          retained, and writes its output again.";
 
 pub(super) fn diagnosis(
     change: &TopologyChange,
@@ -52,7 +52,8 @@ pub(super) fn partition_mismatch(topics: &Bounded<Finding>) -> Diagnosis {
                       partitioner must put each key where it was before. The default partitioners of Java and \
                       librdkafka differ.";
     let start_over = format!(
-        "{START_OVER} It must repartition its input, because a key's old and new records can be in different partitions."
+        "{START_OVER} It must repartition its input, because a key's old and new records can be in different \
+         partitions."
     );
     Diagnosis {
         kind: "partition_mismatch".to_owned(),
@@ -111,8 +112,8 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
     }
     steps.push(Step::new("Start the application with the changed topology.", None));
     if has(change, Severity::Unsafe) {
-        let text = "If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override \
-                    from that rejection and start it once more.";
+        let text = "If it is rejected again, and every remaining unsafe effect is harmless or intended, set the \
+                    override from that rejection and start it once more.";
         steps.push(Step::new(text, None));
     }
     steps.extend(needs_remedy.then(|| Step::new(START_OVER, None)));
@@ -159,7 +160,8 @@ const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
         Kind::PolicyChanged => {
             "Give a store whose type changes a new name, and keep the old store until a later deployment. The new one \
              does not get the old state. The old name is harmless only if the topic already has the requested \
-             cleanup.policy, and all its records were written by a store of the new type."
+             cleanup.policy, and all its records were written by a store of the new type. If only the policy changes, \
+             set it on the topic."
         }
         Kind::LeftoverRecords => {
             "Give each new store and repartition topic a name that no earlier version has used, unless this is a \

@@ -93,13 +93,14 @@ impl fmt::Display for Finding {
             ),
             Kind::RetentionChanged => write!(
                 out,
-                "The requested retention of {topic} changes, but the topic is not altered, so state may expire early. \
-                 If its store changes its type or window size, it may misread the old state or fail."
+                "A requested retention or compaction config of {topic} changes, but the topic is not altered, so state \
+                 may expire early. If its store changes its type or window size, it may misread the old state or fail."
             ),
             Kind::InputsChanged => write!(
                 out,
                 "The input topics change for the subtopology with the store in {topic}. If they partition keys \
-                 differently, records miss their existing state. The default partitioners of Java and librdkafka differ."
+                 differently, records miss their existing state. The default partitioners of Java and librdkafka \
+                 differ."
             ),
             Kind::StoreMoved => {
                 write!(out, "The store in {topic} gets other task ids, and thus other directories in state.dir.")
@@ -137,8 +138,8 @@ impl fmt::Display for Finding {
             ),
             Kind::LeftoverRecords => write!(
                 out,
-                "Topic {topic} is new to the topology, but already has records. They may not match the group's offsets, \
-                 or belong to a different operator."
+                "Topic {topic} is new to the topology, but already has records. They may not match the group's \
+                 offsets, or belong to a different operator."
             ),
             Kind::RepartitionUnused { lag: ..=0 } => {
                 write!(out, "Repartition topic {topic} is no longer used. It had no lag.")

@@ -1,4 +1,4 @@
-//! The offsets that show which internal topics hold data. The runtime reads them before a join that changes the topology.
+//! The offsets that show which internal topics hold data. The runtime reads them before a topology change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -154,7 +154,7 @@ final class Deployment {
     }
 
     private String useNewApplicationId(Diagnosis rejection, String remedy) throws Exception {
-        check(rejection.hasStep("If that is not possible"), "no step suggests a new application.id");
+        check(rejection.hasStep("If the change cannot be made safe"), "no step suggests a new application.id");
         namespace = namespace.withNewApplicationId();
         createOutputs();
         offer(scenario.after());

@@ -12,7 +12,7 @@ import streamkeeper.topology.Pipeline.Routing;
 final class Remedies {
     private static final List<String> STEPS_WITHOUT_EDIT = List.of(
         "Drain", "Check each risk", "Let the group accept", "Stop all instances", "Start the application",
-        "If it is rejected again", "If that is not possible");
+        "If it is rejected again", "If the change cannot be made safe");
 
     /** The remedies used so far, for the tally. */
     final Set<String> used = new TreeSet<>();
