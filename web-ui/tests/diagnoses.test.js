@@ -21,19 +21,15 @@ test('a topology change is shown with its differences, its effect on state and i
   await wire.heartbeat('shop', 'wide', { topology: [{ sources: ['orders', 'refunds'], changelogs }], tags });
   await page.goto(`${url}#/group?id=shop`);
   await expectText(page, '.diagnosis', /^Topology change rejected\..*Source topic refunds is added to subtopology 0/);
-  await expectText(
-    page,
-    '.command code',
-    /^streamkeeper explain --wait empty .* shop\nstreamkeeper topics delete .* shop-seen-changelog shop-totals-changelog$/,
-  );
+  await expectText(page, '.command code', /^streamkeeper explain --wait empty .* shop$/);
   await checkAppearance(page, 'topology-rejected');
 
   await wire.heartbeat('shop', 'old', { epoch: -1 });
   const renamed = ['shop-totals-changelog', 'shop-visits-changelog'];
   await wire.heartbeat('shop', 'new', { topology: [{ sources: ['orders'], changelogs: renamed }], tags });
   await page.getByText('Topology change accepted').click();
-  await expectText(page, '.diagnosis[open]', /Store seen seems to be renamed to visits/);
-  await expectText(page, '.command code', /^streamkeeper topics delete .* shop-seen-changelog$/);
+  await expectText(page, '.diagnosis[open]', /Risk: Changelog shop-seen-changelog is no longer used/);
+  assert.equal(await page.locator('.command').count(), 0);
   await checkAppearance(page, 'topology-accepted');
 });
 
