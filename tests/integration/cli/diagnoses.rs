@@ -113,7 +113,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     subtopologies.first_mut().expect("a subtopology").repartition_sink_topics.push(keys.into());
     let inputs = vec![message!(TopicInfo { name: keys.into() })];
     subtopologies.push(message!(Subtopology { subtopology_id: "1".into(), repartition_source_topics: inputs }));
-    assert_eq!(run_instance(server, old).await, 0);
+    assert_eq!(run_instance(server, old.clone()).await, 0);
     let mut client = connect(cluster.bootstrap()).await;
     for (topic, partition) in [(keys, 0), (keys, 1), (seen, 1)] {
         assert_eq!(produce(&mut client, topic, partition, 10).await.0, 0);
@@ -149,6 +149,10 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     assert_eq!(run_commands(&explain(server, "shop")), 0);
 
+    let mut draining = Member::new(server.bootstrap(), 1, old).await;
+    assert_eq!(draining.heartbeat().await.error_code, 0);
+    assert!(explain(server, "shop").contains("A member has joined since."));
+    draining.leave().await;
     commit_offsets(&mut client, "shop", keys, &[10, 10]).await;
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     let explanation = explain(server, "shop");

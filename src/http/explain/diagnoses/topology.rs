@@ -35,7 +35,7 @@ pub(super) fn diagnosis(
     Diagnosis {
         kind: format!("topology_{verdict}"),
         title: format!("Topology change {verdict}"),
-        summary: summary(change, now),
+        summary: summary(change, group, now),
         differences: sentences(&change.diff.differences, ToString::to_string),
         state_changes: sentences(&change.diff.findings, labeled),
         steps,
@@ -65,11 +65,15 @@ pub(super) fn partition_mismatch(topics: &Bounded<Finding>) -> Diagnosis {
     }
 }
 
+fn has_live_members(group: &ExplainedGroup) -> bool {
+    group.members.iter().any(|member| member.epoch != LEAVE_STATIC_EPOCH)
+}
+
 fn has(change: &TopologyChange, severity: Severity) -> bool {
     change.diff.findings_of(severity).next().is_some()
 }
 
-fn summary(change: &TopologyChange, now: TimestampMs) -> String {
+fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) -> String {
     let outcome = match change.outcome {
         Outcome::Accepted if has(change, Severity::Unsafe) => {
             "The group accepted it by override and kept its offsets. It may lose or mix data."
@@ -85,14 +89,18 @@ fn summary(change: &TopologyChange, now: TimestampMs) -> String {
         Outcome::StillRunning => "Nothing was changed, because other members kept running the group's topology.",
     };
     let summary = format!("A member offered a changed topology {} ago. {outcome}", format_span(change.at, now));
-    match (&change.problem, change.override_hint()) {
+    let summary = match (&change.problem, change.override_hint()) {
         // Wrong partition counts are listed among the effects on state.
         (Some(problem), _) if !has(change, Severity::Unusable) => {
             format!("{summary} {}.", problem.trim_end_matches('.'))
         }
         (None, Some(hint)) if change.outcome == Outcome::Unsafe => format!("{summary} {hint}"),
         _ => summary,
+    };
+    if change.outcome != Outcome::Accepted && !change.had_live_members && has_live_members(group) {
+        return format!("{summary} A member has joined since. If it runs a corrected version, skip the steps.");
     }
+    summary
 }
 
 /// Returns the steps that deploy a rejected topology safely.
@@ -107,7 +115,7 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
         let text = "Let the group accept a changed topology while it has no live members.";
         steps.push(Step::new(text, commands.allow_topology_updates()));
     }
-    if group.members.iter().any(|member| member.epoch != LEAVE_STATIC_EPOCH) {
+    if has_live_members(group) {
         steps.push(stop_all_instances(group, commands));
     }
     steps.push(Step::new("Start the application with the changed topology.", None));

@@ -106,7 +106,7 @@ pub(crate) struct StreamsGroupCurrentMemberAssignmentValue {
 }
 
 /// The topology as the client sent it (record type 23).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct StreamsGroupTopologyValue {
     /// The topology epoch.
@@ -118,7 +118,7 @@ pub(crate) struct StreamsGroupTopologyValue {
 }
 
 /// A connected component of the processor graph.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[allow(clippy::struct_field_names, reason = "the field name matches Kafka's schema")]
 pub(crate) struct Subtopology {
@@ -166,7 +166,7 @@ impl Subtopology {
 }
 
 /// An internal topic as the client describes it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct TopicInfo {
     pub(crate) name: TopicName,
@@ -179,7 +179,7 @@ pub(crate) struct TopicInfo {
 }
 
 /// A set of copartitioned topics, given as indexes into the subtopology's topic lists.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct CopartitionGroup {
     /// Indexes into `source_topics`.

@@ -37,7 +37,10 @@ impl TopologyChange {
         Some(if self.had_live_members {
             format!("An attempt on the empty group shows a code for {KEY}, if one is still needed.{mismatch}")
         } else {
-            format!("To accept the unsafe effects, set {KEY}={code} on the group.{mismatch}")
+            format!(
+                "Unless the application has run or its topics have changed since this attempt, setting {KEY}={code} on \
+                 the group accepts the unsafe effects.{mismatch}"
+            )
         })
     }
 

@@ -4,6 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault};
+
+use crc32c::Crc32cHasher;
 
 use super::finding::{Finding, Severity};
 use super::state_changes;
@@ -172,7 +175,7 @@ impl TopologyDiff {
                 if sources.contains_key(topic) { sums.position } else { sums.end },
             ));
         }
-        let checksum = || crc32c::crc32c(format!("{stored:?}{offered:?}{run}{at_stake:?}").as_bytes());
+        let checksum = || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake));
         let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
         Self { differences: Bounded::new(differences), findings: Bounded::new(findings), override_code }
     }
