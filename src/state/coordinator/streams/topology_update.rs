@@ -33,7 +33,7 @@ use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
+use crate::state::coordinator::{Coordinator, Effect, GroupError, Record, Soft, capacity};
 use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
 
 /// The topology of a request, compared with that of the group.
@@ -73,7 +73,7 @@ impl OfferedTopology {
 pub(super) struct TopologyUpdate {
     /// The group after the update and before the join: it has the new topology and no members.
     pub(super) next_group: StreamsGroup,
-    pub(super) change: Arc<TopologyChange>,
+    change: Arc<TopologyChange>,
 }
 
 /// Returns the update if `request` is a join with a changed topology that the group accepts now.
@@ -97,6 +97,12 @@ pub(super) fn prepare(
     {
         let text = "The group changed while its offsets were read.";
         return Err(GroupError::new(ErrorCode::CoordinatorLoadInProgress, text));
+    }
+
+    // A comparison takes several times the memory of the topology, so skip it if the topology cannot be stored.
+    let record = Record::StreamsGroupTopology { group: group_id.clone(), value: Some(offered.clone()) };
+    if let Err(error) = capacity::check_fits(coordinator, env, &[record]) {
+        return if updates == TopologyUpdates::Reject { Ok(None) } else { Err(error) };
     }
 
     // The joining member does not count, because it gives up its tasks by joining.
@@ -128,8 +134,13 @@ pub(super) fn prepare(
     }
 
     soft.streams.entry(group_id.clone()).or_default().topology_changes.record(Arc::clone(&change));
-    match outcome {
-        Outcome::Accepted | Outcome::Disabled => Ok(None),
+    check_outcome(&change, hazard).map(|()| None)
+}
+
+/// Returns the error for a join whose change must wait or is rejected. `hazard` describes an unsafe effect.
+fn check_outcome(change: &TopologyChange, hazard: Option<String>) -> Result<(), GroupError> {
+    match change.outcome {
+        Outcome::Accepted | Outcome::Disabled => Ok(()),
         Outcome::Unusable => {
             let problem = change.problem.as_deref().unwrap_or_default();
             let text = format!("The changed topology cannot run on the existing topics. {problem}");
@@ -219,17 +230,23 @@ fn next_group(group: &StreamsGroup, topology: StreamsGroupTopologyValue) -> Stre
 }
 
 impl TopologyUpdate {
-    /// Drops the soft state of the old topology and its members, and returns the records that precede the join's.
-    ///
-    /// The group metadata is not among them. The join of a first member always bumps the group epoch, and writes it.
-    pub(super) fn apply(&self, group: &StreamsGroup, soft: &mut Soft, group_id: &GroupId) -> Vec<Record> {
+    /// Drops the soft state of the old topology and its members, and returns the effect that logs the change.
+    pub(super) fn apply(&self, group: &StreamsGroup, soft: &mut Soft, group_id: &GroupId) -> Effect {
         let soft_group = soft.streams.entry(group_id.clone()).or_default();
         soft_group.forget_topology();
         soft_group.topology_changes.record(Arc::clone(&self.change));
-
-        let mut records = Vec::new();
         for member_id in group.members.keys() {
             timers::cancel_member(&mut soft.timers, group_id, member_id);
+        }
+        Effect::LogTopologyChange { group: group_id.clone(), change: Arc::clone(&self.change) }
+    }
+
+    /// Returns the records that precede the join's.
+    ///
+    /// The group metadata is not among them. The join of a first member always bumps the group epoch, and writes it.
+    pub(super) fn records(&self, group: &StreamsGroup, group_id: &GroupId) -> Vec<Record> {
+        let mut records = Vec::new();
+        for member_id in group.members.keys() {
             records.extend(tombstones(group_id, member_id));
         }
         if group.topology_description.is_some() {

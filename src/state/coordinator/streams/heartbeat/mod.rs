@@ -18,8 +18,6 @@ pub(super) mod request;
 mod response;
 pub(super) mod unchanged;
 
-use std::sync::Arc;
-
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
@@ -28,7 +26,7 @@ use super::{StreamsGroup, config, explain, history, leave, offload, timers, topo
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, TimerKey, capacity};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
 use crate::state::{Decision, Env, RequestContext, Timers};
 use crate::types::{Authorizer, GroupId, Lsn, MemberId};
 
@@ -180,20 +178,18 @@ fn update_member(
     };
     let mut plan = plan::build(&view, context, offered)?;
     let HeartbeatView { config, group_id, .. } = view;
-    let planned_records = records::from_plan(&group_id, &plan);
+    let mut records = records::from_plan(&group_id, &plan);
+    if let Some(update) = &update {
+        records.splice(..0, update.records(stored, &group_id));
+    }
     if plan.is_join && plan.member.is_new(group) {
         capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
     }
-    capacity::check_fits(coordinator, env, &planned_records)?;
+    capacity::check_fits(coordinator, env, &records)?;
 
-    let mut records = match &update {
-        Some(update) => update.apply(stored, soft, &group_id),
-        None => Vec::new(),
-    };
+    let log_update = update.as_ref().map(|update| update.apply(stored, soft, &group_id));
     let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
-    if let Some(update) = &update {
-        effects.push(Effect::LogTopologyChange { group: group_id.clone(), change: Arc::clone(&update.change) });
-    }
+    effects.extend(log_update);
     if let Some(task) = plan.target.offloaded.take() {
         effects.push(offload::begin(soft, task));
     }
@@ -205,7 +201,6 @@ fn update_member(
             soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now);
     }
     soft_group.settled = unchanged::settled(&plan, config, env);
-    records.extend(planned_records);
     Ok((response, Decision { records, effects, ..Decision::empty() }))
 }
 

@@ -121,6 +121,19 @@ fn lag_is_judged_by_current_offsets_once_the_members_have_left() {
 }
 
 #[test]
+fn changed_topology_has_the_size_limit_of_a_first_one() {
+    let large = format!("0: source=in changelog=a+retention.ms={}", "1".repeat(20_000));
+    let mut script = running("0: source=in", &large);
+    script.command("L A");
+    script.harness.env.limits.decision_bytes = 20_000;
+    assert!(script.command("J B pB").contains("exceeds 20000 bytes"));
+    assert!(explain(&script).topology_changes.is_empty());
+    script.harness.env.limits.decision_bytes = 40_000;
+    script.command("J B pB");
+    assert!(is_accepted(&script));
+}
+
+#[test]
 fn older_epoch_is_a_change_like_any_other() {
     let mut script = running("epoch=1 0: source=t 1: source=in", "epoch=0 0: source=in");
     assert!(script.command("J B pB").contains("Waiting for the group's members"));
