@@ -88,8 +88,9 @@ async fn flipped_bit_gives_an_exact_restore_or_a_named_loss_and_the_next_backup_
         let bits = |path: &PathBuf| 8 * usize::try_from(path.metadata().expect("a file").len()).expect("a small file");
         files.sort_by_key(bits);
         let all_bits: Vec<_> = files.iter().flat_map(|path| (0..bits(path)).map(move |bit| (path, bit))).collect();
-        let random = usize::try_from((seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40).expect("24 bits");
-        let (path, bit) = all_bits[random % all_bits.len()];
+        // Multiples of the golden ratio spread the flips evenly, whatever the size of the backup.
+        let fraction = usize::try_from((seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40).expect("24 bits");
+        let (path, bit) = all_bits[(fraction * all_bits.len()) >> 24];
         flip(path, bit);
         let case = format!("seed {seed}, bit {bit} of {}", path.display());
 
