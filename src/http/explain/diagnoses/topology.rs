@@ -173,8 +173,8 @@ const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
         }
         Kind::LeftoverRecords => {
             "Give each new store and repartition topic a name that no earlier version has used, unless this is a \
-             rollback to the version that wrote the records. A rollback is harmless only if the group's offsets have \
-             not moved since that version ran."
+             rollback to the version that wrote the records. After a rollback, a store lacks any of its input that the \
+             group has consumed since that version ran."
         }
         Kind::SourceNoLongerChangelog | Kind::SourceBecomesChangelog => {
             "Keep topology.optimization and the source tables as they are in the old version."
@@ -182,6 +182,7 @@ const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
         Kind::RetentionChanged
         | Kind::InputsChanged
         | Kind::StoreMoved
+        | Kind::SourceTableMoved
         | Kind::ChangelogUnused
         | Kind::ChangelogEmpty
         | Kind::ChangelogReused

@@ -38,7 +38,7 @@ impl TopologyChange {
             format!("An attempt on the empty group shows a code for {KEY}, if one is still needed.{mismatch}")
         } else {
             format!(
-                "Unless the application has run or its topics have changed since this attempt, setting {KEY}={code} on \
+                "Unless the group, its offsets or its topics have changed since this attempt, setting {KEY}={code} on \
                  the group accepts the unsafe effects.{mismatch}"
             )
         })

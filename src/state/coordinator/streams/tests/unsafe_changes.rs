@@ -30,7 +30,8 @@ const CASES: &str = "
     0: source=t changelog=t | 0: source=t changelog=a | t 0 0 9 | Risk SourceNoLongerChangelog t, Risk ChangelogEmpty a
     0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 0 9 9 | Risk ChangelogUnused a, Risk SourceBecomesChangelog t
     0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 2 9 9 | Unsafe SourceBecomesChangelog t, Risk ChangelogUnused a
-    0: source=in,t changelog=t | 0: source=in | t 0 9 9 | Note SourceRemoved t
+    0: source=in,t changelog=t | 0: source=in | t 0 9 9 | Risk SourceNoLongerChangelog t, Note SourceRemoved t
+    0: source=in 1: source=t changelog=t | 0: source=t changelog=t 1: source=in | t 0 9 9 | Risk SourceTableMoved t
     @ 1: repartition=r | 0: source=in | r 2 5 9 | Unsafe RepartitionUnused { lag: 4 } r
     @ 1: repartition=r | 0: source=in | r 2 12 9 | Unsafe RepartitionUnused { lag: 7 } r
     @ 1: repartition=r | 0: source=in | r 2 9 9 | Note RepartitionUnused { lag: 0 } r

@@ -8,7 +8,7 @@ use crate::types::TopicName;
 pub(crate) struct Finding {
     pub(crate) topic: TopicName,
     pub(crate) kind: Kind,
-    /// Whether the change is rejected for this finding, unless it is overridden.
+    /// Whether the topics and their offsets make this finding unsafe, whatever its kind.
     is_unsafe: bool,
 }
 
@@ -20,6 +20,7 @@ pub(crate) enum Kind {
     RetentionChanged,
     InputsChanged,
     StoreMoved,
+    SourceTableMoved,
     ChangelogReplaced,
     ChangelogUnused,
     ChangelogEmpty,
@@ -46,7 +47,7 @@ pub(crate) enum Severity {
 
 impl Kind {
     pub(super) fn of(self, topic: &TopicName) -> Finding {
-        Finding { topic: topic.clone(), kind: self, is_unsafe: self == Self::LeftoverRecords }
+        Finding { topic: topic.clone(), kind: self, is_unsafe: false }
     }
 
     /// Whether the finding ends when the old topology has caught up.
@@ -63,6 +64,7 @@ impl Finding {
     pub(crate) const fn severity(&self) -> Severity {
         match self.kind {
             _ if self.is_unsafe => Severity::Unsafe,
+            Kind::LeftoverRecords => Severity::Unsafe,
             Kind::WrongPartitionCount { .. } => Severity::Unusable,
             Kind::StoreMoved | Kind::RepartitionUnused { .. } | Kind::SourceAdded | Kind::SourceRemoved => {
                 Severity::Note
@@ -105,6 +107,11 @@ impl fmt::Display for Finding {
             Kind::StoreMoved => {
                 write!(out, "The store in {topic} gets other task ids, and thus other directories in state.dir.")
             }
+            Kind::SourceTableMoved => write!(
+                out,
+                "The table on source topic {topic} gets other task ids. If another store had its name in those tasks, it \
+                 may continue from that store's local state until you delete state.dir."
+            ),
             Kind::ChangelogReplaced => write!(
                 out,
                 "Changelog {topic} is no longer used, and another one is added. If its store was renamed, the state \
@@ -129,7 +136,7 @@ impl fmt::Display for Finding {
                 out,
                 "Source topic {topic} no longer serves as a changelog. If its table remains, any records that were \
                  already read are not restored to it. Local state can hide that until you delete state.dir or a task \
-                 moves."
+                 moves. A store that takes over the table's name may find its rows in local state."
             ),
             Kind::SourceBecomesChangelog => write!(
                 out,
@@ -159,9 +166,11 @@ impl fmt::Display for Finding {
                 "Topic {topic} is read from the group's offsets if it has any, otherwise by the application's offset \
                  reset policy."
             ),
-            Kind::SourceRemoved => {
-                write!(out, "Topic {topic} is no longer a source. Any offsets for it are kept until they expire.")
-            }
+            Kind::SourceRemoved => write!(
+                out,
+                "Topic {topic} is no longer a source. Any unread records are not processed, and any offsets for it are \
+                 kept until they expire."
+            ),
         }
     }
 }

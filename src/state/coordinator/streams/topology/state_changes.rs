@@ -1,7 +1,8 @@
 //! Finds what a topology change means for an application's stores, internal topics and offsets.
 //!
 //! A topology lists only the topics of each subtopology. It does not show which input feeds which store, nor serdes,
-//! partitioners or local files. A store is identified by its changelog topic.
+//! partitioners or local files. A store is identified by its changelog topic. If that is a source topic, the store's
+//! name is unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -133,7 +134,8 @@ impl Comparison<'_> {
                 findings.push(Kind::InputsChanged.of(topic));
             }
             if from != to {
-                findings.push(Kind::StoreMoved.of(topic));
+                let kind = if self.is_source(topic) { Kind::SourceTableMoved } else { Kind::StoreMoved };
+                findings.push(kind.of(topic));
             }
         }
     }
@@ -141,13 +143,13 @@ impl Comparison<'_> {
     fn removed_stores(&self, findings: &mut Vec<Finding>) {
         let adds_changelog = self.stores.added().any(|topic| !self.is_source(topic));
         for topic in self.stores.removed() {
-            if !self.is_source(topic) {
+            if self.is_source(topic) {
+                let sums = self.offsets.of(topic);
+                let is_lost = adds_changelog && self.sources.new.contains_key(topic) && sums.position > sums.start;
+                findings.push(Kind::SourceNoLongerChangelog.of(topic).unsafe_if(is_lost));
+            } else {
                 let kind = if adds_changelog { Kind::ChangelogReplaced } else { Kind::ChangelogUnused };
                 findings.push(kind.of(topic).unsafe_if(adds_changelog && self.offsets.has_records(topic)));
-            } else if self.sources.new.contains_key(topic) {
-                let sums = self.offsets.of(topic);
-                let is_lost = adds_changelog && sums.position > sums.start;
-                findings.push(Kind::SourceNoLongerChangelog.of(topic).unsafe_if(is_lost));
             }
         }
     }
