@@ -22,6 +22,10 @@ const SOFT_BYTES_MAX: usize = 256 * MIB;
 const BASE_BYTES: usize = 64 * MIB;
 /// If the members' subscriptions differ, an assignor takes about a microsecond for each.
 const INLINE_SUBSCRIPTIONS_MAX: usize = 50_000;
+/// Keeps a join from blocking the sequencer for long.
+const TOPOLOGY_ELEMENTS_MAX: usize = 50_000;
+/// A topology may have one element for this much of the memory limit. A topology change takes about 3 KiB for each.
+const MEMORY_PER_TOPOLOGY_ELEMENT: usize = 32 * 1024;
 
 /// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
 pub(crate) trait StoredSize {
@@ -46,6 +50,8 @@ pub(crate) struct Limits {
     pub(crate) state_bytes: usize,
     /// The most subscribed topics, summed over its members, with which a consumer group is assigned on the sequencer.
     pub(crate) inline_subscriptions: usize,
+    /// The most list elements in a streams topology.
+    pub(crate) topology_elements: usize,
 }
 
 impl Default for Limits {
@@ -57,6 +63,7 @@ impl Default for Limits {
             soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
             state_bytes: (memory.saturating_sub(BASE_BYTES) / 3 * 2).max(memory / 4),
             inline_subscriptions: INLINE_SUBSCRIPTIONS_MAX,
+            topology_elements: (memory / MEMORY_PER_TOPOLOGY_ELEMENT).min(TOPOLOGY_ELEMENTS_MAX),
         }
     }
 }

@@ -355,7 +355,7 @@ impl Engine {
             };
             let MachineState { hard, soft } = &mut self.coordinator;
             hard.read_changelog_ends(soft, &self.env, &context.request, offsets_of);
-            soft.topic_offsets = hard.read_topic_offsets(&self.env.image, &context.request, log_of);
+            soft.topic_offsets = hard.read_topic_offsets(&self.env, &context.request, log_of);
         }
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);

@@ -56,8 +56,8 @@ impl Engine {
     }
 
     fn remote_query(&mut self, to: ReplyTo, query: &GatewayQuery, step: &mut Step) {
-        let result = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, |machine, _, _| {
-            machine.query(query)
+        let result = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, |machine, _, env| {
+            machine.query(env, query)
         });
         let Some((value, required_lsn)) = result else { return };
         self.finish(Vec::new(), required_lsn, vec![(to, Box::new(value))], Reply::GatewayQuery, step);

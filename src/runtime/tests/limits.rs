@@ -24,6 +24,7 @@ const LIMITS: Limits = Limits {
     soft_bytes: 256 << 10,
     state_bytes: usize::MAX,
     inline_subscriptions: usize::MAX,
+    topology_elements: usize::MAX,
 };
 const DAY_MS: i64 = 86_400_000;
 

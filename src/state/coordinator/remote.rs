@@ -69,7 +69,7 @@ impl Coordinator {
     /// Returns the reply and the LSN that must be durable before the reply is sent. Only validation results reach
     /// clients and need to wait. The other replies only route requests and have LSN 0, so that requests for groups in
     /// the other cluster do not wait for the journal.
-    pub(crate) fn query(&self, query: &GatewayQuery) -> (GatewayReply, Lsn) {
+    pub(crate) fn query(&self, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
         match query {
             GatewayQuery::Statuses(ids) => {
                 let statuses = ids.iter().map(|id| self.group_status(id)).collect();
@@ -77,7 +77,7 @@ impl Coordinator {
             }
             GatewayQuery::Inventory => (GatewayReply::Inventory(self.inventory()), Lsn(0)),
             GatewayQuery::TopicsToInspect(join) => {
-                let topics = self.topics_to_inspect(join).unwrap_or_default();
+                let topics = self.topics_to_inspect(join, env.limits).unwrap_or_default();
                 (GatewayReply::TopicsToInspect(self.lsn_of(&join.group_id), topics), Lsn(0))
             }
             GatewayQuery::ValidateCommit(commit) => {

@@ -70,7 +70,7 @@ fn prepare(
     let Some(group) = coordinator.streams_group(group_id) else {
         return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {group_id} not found.")));
     };
-    let requested = validate_topology(&context.request)?;
+    let requested = validate_topology(env, &context.request)?;
     if let Some(stored) = &group.topology
         && !topology::is_same_in_draft_form(&requested, stored)
     {
@@ -94,9 +94,12 @@ fn prepare(
 }
 
 /// Validates the request's topology and converts it to the stored form, without an id.
-fn validate_topology(request: &StreamsGroupInitializeRequest) -> Result<StreamsGroupTopologyValue, GroupError> {
+fn validate_topology(
+    env: &Env,
+    request: &StreamsGroupInitializeRequest,
+) -> Result<StreamsGroupTopologyValue, GroupError> {
     let requested = translate::topology(request);
-    topology::check_size(&requested)?;
+    topology::check_size(&requested, env.limits)?;
     check_topic_names(&requested)?;
     check_changelogs(&requested)?;
     let converted = topology::from_wire(&requested)?;

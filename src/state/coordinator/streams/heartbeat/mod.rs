@@ -146,7 +146,7 @@ fn update_member(
     };
     let request = &context.request;
     GroupType::Streams.check_enabled(&env.config)?;
-    request::validate(request, topology_id.is_some())?;
+    request::validate(request, topology_id.is_some(), env.limits)?;
     let existing = lookup::resolve_group(coordinator, soft, request)?;
     if request.member_epoch < JOIN_EPOCH
         && let Some(group) = existing

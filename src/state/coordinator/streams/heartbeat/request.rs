@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
+use crate::state::Limits;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::validation::{
     NO_REBALANCE_TIMEOUT, check_not_blank, check_null_or_not_blank, invalid,
@@ -16,9 +17,13 @@ use crate::state::coordinator::streams::topology;
 use crate::types::{ErrorCode, topic_names};
 
 /// Validates a heartbeat. A join must carry a topology or, in the draft dialect, a topology id.
-pub(super) fn validate(request: &StreamsGroupHeartbeatRequest, has_topology_id: bool) -> Result<(), GroupError> {
+pub(super) fn validate(
+    request: &StreamsGroupHeartbeatRequest,
+    has_topology_id: bool,
+    limits: Limits,
+) -> Result<(), GroupError> {
     if let Some(topology) = &request.topology {
-        topology::check_size(topology)?;
+        topology::check_size(topology, limits)?;
         check_topic_names(topology)?;
         if topology::has_source_regex(topology) {
             return invalid("Regular expressions for source topics are not supported yet.");

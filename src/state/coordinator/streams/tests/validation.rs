@@ -59,14 +59,22 @@ fn set_topology(request: &mut StreamsGroupHeartbeatRequest, words: &str) {
 }
 
 #[test]
-fn topology_has_at_most_50_000_elements() {
-    fn set_sources(join: &mut StreamsGroupHeartbeatRequest, count: usize) {
-        set_topology(join, &format!("0: source={} sink=r 1: repartition=r changelog=c", vec!["in"; count].join(",")));
-    }
-    assert!(send(&mut Script::new(), 0, |join| set_sources(join, 49_995)).starts_with("2; "));
+fn topology_is_limited_in_its_elements_and_ids() {
+    let join = |limit, edit: fn(&mut StreamsGroupHeartbeatRequest)| {
+        let mut script = Script::new();
+        script.harness.env.limits.topology_elements = limit;
+        send(&mut script, 0, edit)
+    };
+    let six_elements: fn(&mut _) = |join| set_topology(join, "0: source=in sink=r 1: repartition=r changelog=c");
+    assert!(join(6, six_elements).starts_with("2; "));
+    assert_eq!(
+        join(5, six_elements),
+        "STREAMS_INVALID_TOPOLOGY The topology has 6 subtopologies, topics, topic configs and copartition entries, more than the 5 that this broker supports. Split it into several applications.",
+    );
+    assert!(join(6, |join| set_topology(join, &format!("{:0255}: source=in", 0))).starts_with("2; "));
     assert_join_rejected(
-        |join| set_sources(join, 49_996),
-        "STREAMS_INVALID_TOPOLOGY The topology has 50001 subtopologies, topics, topic configs and copartition entries, more than the 50000 that are supported. Split it into several applications.",
+        |join| set_topology(join, &format!("{:0256}: source=in", 0)),
+        "STREAMS_INVALID_TOPOLOGY A subtopology id is longer than 255 bytes.",
     );
 }
 

@@ -13,20 +13,25 @@ use std::collections::BTreeSet;
 use super::records::{CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use crate::protocol::StrBytes;
 use crate::protocol::messages::streams_group_heartbeat_request as wire;
+use crate::state::Limits;
 use crate::state::coordinator::error::GroupError;
 use crate::types::{ErrorCode, TopicName};
 
-/// The maximum number of list elements in a topology. The limit keeps a join from blocking the sequencer for long.
-const ELEMENTS_MAX: usize = 50_000;
+/// A subtopology id is compared several times for each of its tasks. Kafka Streams uses small numbers.
+const ID_BYTES_MAX: usize = 255;
 
-/// Rejects a topology with too many list elements. This must precede the other checks, which cost more.
-pub(crate) fn check_size(topology: &wire::Topology) -> Result<(), GroupError> {
+/// Rejects a topology that is too large. This must precede the other checks, which cost more.
+pub(crate) fn check_size(topology: &wire::Topology, limits: Limits) -> Result<(), GroupError> {
     let count: usize = topology.subtopologies.iter().map(element_count).sum();
-    if count > ELEMENTS_MAX {
+    let max = limits.topology_elements;
+    if count > max {
         return Err(invalid(format!(
             "The topology has {count} subtopologies, topics, topic configs and copartition entries, more than the \
-             {ELEMENTS_MAX} that are supported. Split it into several applications."
+             {max} that this broker supports. Split it into several applications."
         )));
+    }
+    if topology.subtopologies.iter().any(|subtopology| subtopology.subtopology_id.len() > ID_BYTES_MAX) {
+        return Err(invalid(format!("A subtopology id is longer than {ID_BYTES_MAX} bytes.")));
     }
     Ok(())
 }

@@ -8,7 +8,8 @@ use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::Coordinator;
 use crate::state::coordinator::streams::records::Subtopology;
-use crate::types::{Lsn, MetadataImage, TopicName, TopicPartition};
+use crate::state::{Env, Limits};
+use crate::types::{Lsn, TopicName, TopicPartition};
 
 /// The offsets of the internal topics of two topologies.
 #[derive(Clone, Debug, Default)]
@@ -56,10 +57,14 @@ impl TopicOffsets {
 
 impl Coordinator {
     /// Returns the topics whose offsets are needed to judge a request, or `None` if it changes no topology.
-    pub(crate) fn topics_to_inspect(&self, request: &StreamsGroupHeartbeatRequest) -> Option<BTreeSet<TopicName>> {
+    pub(crate) fn topics_to_inspect(
+        &self,
+        request: &StreamsGroupHeartbeatRequest,
+        limits: Limits,
+    ) -> Option<BTreeSet<TopicName>> {
         let requested = request.topology.as_ref().filter(|_| request.member_epoch == JOIN_EPOCH)?;
         let stored = self.streams_group(&request.group_id)?.topology.as_ref()?;
-        check_size(requested).ok()?;
+        check_size(requested, limits).ok()?;
         let offered = from_wire(requested).ok().filter(|offered| !is_same(offered, stored))?;
         let subtopologies = stored.subtopologies.iter().chain(&offered.subtopologies);
         Some(subtopologies.flat_map(Subtopology::internal_topics).map(|topic| topic.name.clone()).collect())
@@ -68,12 +73,14 @@ impl Coordinator {
     /// Reads the offsets of [`Coordinator::topics_to_inspect`], in a runtime that has the logs.
     pub(crate) fn read_topic_offsets(
         &self,
-        image: &MetadataImage,
+        env: &Env,
         request: &StreamsGroupHeartbeatRequest,
         log_of: impl Fn(TopicPartition) -> Range<i64>,
     ) -> TopicOffsets {
         let mut offsets = TopicOffsets::default();
-        for topic in self.topics_to_inspect(request).iter().flatten().filter_map(|name| image.topic(name)) {
+        for topic in
+            self.topics_to_inspect(request, env.limits).iter().flatten().filter_map(|name| env.image.topic(name))
+        {
             let group = self.groups.get(&*request.group_id);
             for partition in 0..topic.partition_count {
                 let committed = group.and_then(|group| Some(group.offsets.get(topic, partition)?.offset));
