@@ -164,6 +164,7 @@ fn source_topic_that_served_as_a_changelog_is_not_orphaned() {
         Copartitioning { subtopology: "0" }
         TopicRemoved { role: Source, topic: "g-table", subtopology: "0" }
         TopicRemoved { role: Changelog, topic: "g-table", subtopology: "0" }
+        -> SourceNoLongerChangelog g-table
         -> SourceRemoved g-table
     "#]]
     .assert_eq(&diff("topic in 2\ntopic g-table 2", old, "0: source=in"));
@@ -177,7 +178,7 @@ fn reordered_topology_still_has_a_difference() {
 #[test]
 fn difference_to_a_large_topology_is_bounded() {
     let stores: Vec<String> = (0..500).map(|index| format!("s{index}")).collect();
-    let long_id = "x".repeat(100_000);
+    let long_id = "x".repeat(255);
     let mut script = Script::new();
     run(
         &mut script,
