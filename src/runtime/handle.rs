@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backup::Backups;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
+use super::turn::{Turn, Turns};
 use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Status, Unavailable};
 use crate::config::Config;
 use crate::memory::{Budget, Reservation};
@@ -33,10 +34,6 @@ pub(super) struct Submission {
     pub(super) memory: Vec<Arc<Reservation>>,
     pub(super) turn: Option<Turn>,
 }
-
-/// The right to queue an expensive request. There is only one, which the sequencer releases after it has taken that
-/// request. Other requests therefore never queue behind a series of expensive ones.
-pub(crate) type Turn = OwnedSemaphorePermit;
 
 /// Requests an immediate retention or compaction pass.
 pub(super) type Trigger = mpsc::Sender<PassRequest>;
@@ -60,7 +57,7 @@ pub(crate) struct Handle {
 
 pub(super) struct Shared {
     pub(super) inbox: mpsc::Sender<Vec<Submission>>,
-    pub(super) turn: Arc<Semaphore>,
+    pub(super) turns: Turns,
     pub(super) next_reply_id: AtomicU64,
     pub(super) image: watch::Receiver<Arc<MetadataImage>>,
     pub(super) access: watch::Receiver<Arc<AccessImage>>,
@@ -95,14 +92,8 @@ impl Handle {
         Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), turn: None, shared: Arc::clone(&self.shared) })
     }
 
-    /// Waits for the [`Turn`], in arrival order. The caller must not hold a slot.
-    pub(crate) async fn turn(&self) -> Turn {
-        Arc::clone(&self.shared.turn).acquire_owned().await.expect("the semaphore is never closed")
-    }
-
-    /// Takes the [`Turn`] if it is free.
-    pub(crate) fn try_turn(&self) -> Option<Turn> {
-        Arc::clone(&self.shared.turn).try_acquire_owned().ok()
+    pub(crate) fn turns(&self) -> &Turns {
+        &self.shared.turns
     }
 
     /// Reserves a slot, submits one input and waits for its reply.
@@ -341,7 +332,7 @@ impl Shared {
     ) -> Self {
         Self {
             inbox,
-            turn: Arc::new(Semaphore::new(1)),
+            turns: Turns::default(),
             next_reply_id: AtomicU64::new(1),
             image,
             access: watch::channel(Arc::default()).1,

@@ -53,6 +53,7 @@ mod state_monitor;
 mod successor;
 #[cfg(test)]
 pub(crate) mod tests;
+mod turn;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -60,7 +61,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -77,7 +78,7 @@ pub(crate) use engine::inputs::{Expiry, Input, Reply};
 pub use failures::OpenError;
 use failures::OpenFailure;
 pub(crate) use failures::{Failure, Status, Unavailable};
-pub(crate) use handle::{Handle, Pending, Slot, Turn};
+pub(crate) use handle::{Handle, Pending, Slot};
 pub use options::Loaded;
 pub(crate) use options::{Durability, Options, PredecessorState};
 pub(crate) use persist::dump;
@@ -88,6 +89,7 @@ pub(crate) use recovery::read_only::{
     journal_options,
 };
 pub(crate) use recovery::rewrite::rewrite;
+pub(crate) use turn::{Expense, Turn};
 
 use crate::config::Config;
 use crate::storage::disk::{Disk, Volume};
@@ -270,7 +272,7 @@ impl LoadedRuntime {
         let (offsets_topic_readers, readers_rx) = mpsc::channel(maintenance::offsets_topic::READERS_QUEUED_MAX);
         let shared = handle::Shared {
             inbox,
-            turn: Arc::new(Semaphore::new(1)),
+            turns: turn::Turns::default(),
             next_reply_id: AtomicU64::new(1),
             image: image_rx,
             access: access_rx,

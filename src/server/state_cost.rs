@@ -9,6 +9,7 @@ use super::offload::LONG_COST;
 use crate::protocol::apis::Payload;
 use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest, OffsetFetchRequest};
 use crate::protocol::{ApiKey, Request, topic_id};
+use crate::runtime::Expense;
 use crate::types::{MetadataImage, TopicImage};
 
 /// Counting can stop at this number of items, because it already makes the work long.
@@ -21,6 +22,8 @@ const ITEM_BYTES: usize = 128;
 const UNKNOWN_ITEMS: usize = 8_000;
 /// The sequencer takes one or two microseconds for a list element.
 const CHEAP_ELEMENTS_MAX: usize = 2_000;
+/// Each key of a group repeats its id.
+const CHEAP_GROUP_ID_BYTES_MAX: usize = 255;
 
 /// The cost of the response to a request that bypasses the runtime.
 pub(super) fn of(context: &Context, request: &Request) -> usize {
@@ -65,9 +68,29 @@ pub(super) fn listing_bytes(context: &Context, api: ApiKey, version: i16, body: 
     items.saturating_mul(ITEM_BYTES)
 }
 
-/// Whether a request may hold the sequencer for milliseconds, and therefore needs a [turn](crate::runtime::Turn).
-/// `elements` counts its list elements.
-pub(super) fn is_expensive(request: &Request, elements: usize) -> bool {
+/// Why a request needs a [turn](crate::runtime::Turn), if it does. `elements` counts its list elements.
+pub(super) fn expense(request: &Request, elements: usize) -> Option<Expense> {
+    if is_bulk(request, elements) { Some(Expense::Bulk) } else { takes_long(request, elements).then_some(Expense::Cpu) }
+}
+
+/// Whether a request changes one key per partition, and those keys may be very many or long.
+fn is_bulk(request: &Request, elements: usize) -> bool {
+    let group_id = match request {
+        Request::OffsetCommit(request) => Some(&request.group_id),
+        Request::TxnOffsetCommit(request) => Some(&request.group_id),
+        Request::OffsetDelete(request) => Some(&request.group_id),
+        Request::AlterShareGroupOffsets(request) => Some(&request.group_id),
+        Request::DeleteShareGroupOffsets(request) => Some(&request.group_id),
+        Request::ShareFetch(request) => request.group_id.as_ref(),
+        Request::ShareAcknowledge(request) => request.group_id.as_ref(),
+        Request::ShareGroupHeartbeat(request) if request.subscribed_topic_names.is_some() => Some(&request.group_id),
+        Request::DeleteGroups(request) => request.groups_names.iter().max_by_key(|id| id.len()),
+        _ => None,
+    };
+    group_id.is_some_and(|id| id.len() > CHEAP_GROUP_ID_BYTES_MAX || elements > CHEAP_ELEMENTS_MAX)
+}
+
+fn takes_long(request: &Request, elements: usize) -> bool {
     match request {
         // The produce pool limits these.
         Request::Produce(_) => false,
@@ -114,4 +137,22 @@ fn all_topic_items(image: &MetadataImage) -> usize {
 fn topic_items<'a>(topics: impl Iterator<Item = &'a TopicImage>) -> usize {
     let items = topics.take(ITEMS_MAX).map(|topic| 1 + usize::try_from(topic.partition_count).unwrap_or(0));
     items.fold(0, usize::saturating_add)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::message;
+    use crate::protocol::messages::{ConsumerGroupHeartbeatRequest, OffsetCommitRequest};
+
+    #[test]
+    fn commit_is_a_bulk_request_with_a_long_group_id_or_very_many_partitions() {
+        let commit = |id_bytes| message!(OffsetCommitRequest { group_id: "g".repeat(id_bytes).into() }).into();
+        assert_eq!(expense(&commit(255), 2_000), None);
+        assert_eq!(expense(&commit(256), 1), Some(Expense::Bulk));
+        assert_eq!(expense(&commit(1), 2_001), Some(Expense::Bulk));
+
+        let heartbeat = message!(ConsumerGroupHeartbeatRequest { group_id: "g".repeat(256).into() }).into();
+        assert_eq!([1, 2_001].map(|elements| expense(&heartbeat, elements)), [None, Some(Expense::Cpu)]);
+    }
 }

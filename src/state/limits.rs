@@ -23,7 +23,7 @@ const BASE_BYTES: usize = 64 * MIB;
 /// If the members' subscriptions differ, an assignor takes about a microsecond for each.
 const INLINE_SUBSCRIPTIONS_MAX: usize = 50_000;
 /// Keeps a join from blocking the sequencer for long.
-const TOPOLOGY_ELEMENTS_MAX: usize = 50_000;
+pub(crate) const TOPOLOGY_ELEMENTS_MAX: usize = 50_000;
 /// A topology may have one element for this much of the memory limit. A topology change takes about 3 KiB for each.
 const MEMORY_PER_TOPOLOGY_ELEMENT: usize = 32 * 1024;
 
@@ -57,7 +57,12 @@ pub(crate) struct Limits {
 impl Default for Limits {
     /// The limits of this process.
     fn default() -> Self {
-        let memory = process_limit().unwrap_or(usize::MAX);
+        Self::for_memory(process_limit().unwrap_or(usize::MAX))
+    }
+}
+
+impl Limits {
+    fn for_memory(memory: usize) -> Self {
         Self {
             decision_bytes: (memory / DECISION_DIVISOR).min(DECISION_BYTES_MAX),
             soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
@@ -66,9 +71,7 @@ impl Default for Limits {
             topology_elements: (memory / MEMORY_PER_TOPOLOGY_ELEMENT).min(TOPOLOGY_ELEMENTS_MAX),
         }
     }
-}
 
-impl Limits {
     /// Whether one request may write `records`.
     pub(crate) fn fits<R: StoredSize>(self, records: &[R]) -> bool {
         let mut allowance = self.decision();
@@ -100,5 +103,15 @@ impl Allowance {
 
     pub(crate) fn is_exceeded(&self) -> bool {
         self.0.is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn topology_limit_follows_the_memory_limit() {
+        assert_eq!([128 * MIB, usize::MAX].map(|memory| Limits::for_memory(memory).topology_elements), [4_096, 50_000]);
     }
 }

@@ -78,6 +78,8 @@ pub(crate) struct Batcher {
     deleted_topics: usize,
     /// The LSN of the checkpoint in progress.
     running_checkpoint: Option<Lsn>,
+    /// The size of the changes in the latest checkpoint.
+    checkpoint_bytes: usize,
     /// The backups that wait for the next checkpoint to start.
     backups: Vec<ViewRequest>,
     journal_usage: JournalUsage,
@@ -131,6 +133,7 @@ impl Batcher {
             has_store: true,
             deleted_topics: 0,
             running_checkpoint: None,
+            checkpoint_bytes: 0,
             backups: Vec::new(),
             image_lsn: engine.image().lsn,
             access_lsn: engine.access().lsn,
@@ -278,6 +281,15 @@ impl Batcher {
         self.running_checkpoint.is_some() && (self.is_too_dirty() || self.is_journal_full())
     }
 
+    /// Whether a checkpoint is running, and far more changes than usual have yet to reach the KV store.
+    pub(crate) fn is_checkpoint_behind(&self) -> bool {
+        self.running_checkpoint.is_some() && self.checkpoint_bytes + self.dirty.bytes() >= 2 * self.policy.dirty_bytes
+    }
+
+    pub(crate) fn last_lsn(&self) -> Lsn {
+        self.engine.last_lsn()
+    }
+
     fn is_too_dirty(&self) -> bool {
         self.dirty.bytes() >= self.policy.dirty_bytes.saturating_mul(BACKPRESSURE_FACTOR)
     }
@@ -314,6 +326,7 @@ impl Batcher {
         let lsn = dirty.last_lsn();
         assert_eq!(lsn, self.engine.last_lsn(), "a checkpoint stores the state as of its own LSN");
         self.running_checkpoint = Some(lsn);
+        self.checkpoint_bytes = dirty.bytes();
         dirty.resolve_log_ends(self.engine.partitions());
         Some(CheckpointBatch { lsn, dirty, journal_bytes: self.journal_usage.start_checkpoint() })
     }

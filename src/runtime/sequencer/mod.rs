@@ -50,6 +50,8 @@ impl Sequencer {
         let mut signal_wait = FuturesUnordered::new();
         // The deadline at which that future completes.
         let mut wakes_at = None;
+        // The permit of the last bulk request, and the LSN of its changes once they have been decided.
+        let mut bulk = None;
         loop {
             let deadline = self.batcher.next_deadline();
             let is_earlier = match (deadline, wakes_at) {
@@ -81,14 +83,25 @@ impl Sequencer {
                 }
                 () = std::future::ready(()), if has_more => {}
             }
-            let turn = requests.iter_mut().find_map(|request| request.last_mut()?.turn.take());
+            let mut turn = requests.iter_mut().find_map(|request| request.last_mut()?.turn.take());
             self.process_batch(&mut requests).await;
+            bulk = bulk.or_else(|| Some((turn.as_mut()?.bulk.take()?, None)));
+            bulk.take_if(|(_, lsn)| self.admits_next_bulk(lsn));
             if turn.is_some() || self.batcher.is_behind() {
                 // Tokio may poll the sockets only when this worker yields, even if other workers are idle.
                 tokio::task::yield_now().await;
             }
         }
         self.shut_down().await;
+    }
+
+    /// Whether another bulk request may follow the one whose changes end at `lsn`. Sets `lsn` as soon as it is known.
+    fn admits_next_bulk(&self, lsn: &mut Option<Lsn>) -> bool {
+        if lsn.is_none() && !self.batcher.has_backlog() {
+            *lsn = Some(self.batcher.last_lsn());
+        }
+        // Other requests can keep the checkpoints behind forever, so wait only for the one that covers `lsn`.
+        lsn.is_some_and(|lsn| !self.batcher.is_checkpoint_behind() || lsn <= *self.checkpoint_done.borrow())
     }
 
     /// Takes the requests for one pass from the inbox, without waiting.

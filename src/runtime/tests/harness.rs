@@ -111,6 +111,11 @@ impl Harness {
         Ok(LoadedRuntime::load(&self.options, Arc::new(disk.clone()))?.start())
     }
 
+    /// Keeps checkpoints from completing until the result is dropped.
+    pub(super) fn pause_checkpoints(&self) -> impl Sized {
+        self.shared.checkpoint.lock()
+    }
+
     /// Returns a handle for recording acknowledgements.
     pub(super) fn ack_tracker(&self) -> AckTracker {
         AckTracker(Arc::clone(&self.shared))

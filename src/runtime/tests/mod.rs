@@ -1,5 +1,6 @@
 //! Tests of the complete runtime on a simulated disk with power losses and I/O errors.
 
+mod backpressure;
 mod disk_errors;
 mod dumps;
 mod full_disk;

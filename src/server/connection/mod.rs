@@ -50,7 +50,7 @@ use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
 use crate::protocol::{ApiKey, Request, Response, WireError};
-use crate::runtime::{Slot, Turn};
+use crate::runtime::{Expense, Slot, Turn};
 
 /// The maximum number of in-flight requests per connection.
 const IN_FLIGHT_MAX: usize = 32;
@@ -526,9 +526,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 offload::leave_worker().await;
             }
             self.context.may_be_slow = slow_turn.is_some();
-            let Some(work) = self.submit(request, &decode, slot, turn.take())? else {
-                turn = Some(self.context.handle().turn().await);
-                continue;
+            let work = match self.submit(request, &decode, slot, turn.take())? {
+                Ok(work) => work,
+                Err(expense) => {
+                    turn = Some(self.context.handle().turns().take(expense).await);
+                    continue;
+                }
             };
             slow_turn = None;
             match work {
@@ -564,22 +567,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(dispatch::start(&self.context, decoded))
     }
 
-    /// Returns `None` if the request is expensive and has to wait for its turn.
+    /// Returns the expense instead if the request has to wait for its turn.
     fn submit(
         &self,
         request: &Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError>,
         slot: Slot,
         mut turn: Option<Turn>,
-    ) -> Result<Option<Work>, WireError> {
+    ) -> Result<Result<Work, Expense>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
-        if turn.is_none() && state_cost::is_expensive(&decoded, request.elements) {
-            let Some(free_turn) = self.context.handle().try_turn() else { return Ok(None) };
+        if turn.is_none()
+            && let Some(expense) = state_cost::expense(&decoded, request.elements)
+        {
+            let Some(free_turn) = self.context.handle().turns().try_take(expense) else { return Ok(Err(expense)) };
             turn = Some(free_turn);
         }
         let slot = slot.in_turn(turn).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
-        Ok(Some(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
+        Ok(Ok(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
             Some(rejection) => Work::respond(rejection),
             None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy)),
         }))

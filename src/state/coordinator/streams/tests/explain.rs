@@ -188,7 +188,8 @@ fn difference_to_a_large_topology_is_bounded() {
     let diff = &group.topology_changes[0].diff;
     assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (200, 303));
     assert_eq!((diff.findings.first.len(), diff.findings.omitted_count), (200, 300));
-    assert!(format!("{diff:?}").len() < 90_000);
+    let text = format!("{diff:?}");
+    assert!(text.len() < 90_000 && text.contains("x[123 bytes omitted]x") && !text.contains(&long_id));
 }
 
 #[test]

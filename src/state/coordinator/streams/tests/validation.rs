@@ -69,7 +69,7 @@ fn topology_is_limited_in_its_elements_and_ids() {
     assert!(join(6, six_elements).starts_with("2; "));
     assert_eq!(
         join(5, six_elements),
-        "STREAMS_INVALID_TOPOLOGY The topology has 6 subtopologies, topics, topic configs and copartition entries, more than the 5 that this broker supports. Split it into several applications.",
+        "STREAMS_INVALID_TOPOLOGY The topology has 6 subtopologies, topics, topic configs and copartition entries, more than the 5 that this broker supports. Split it into several applications, or raise the broker's memory limit.",
     );
     assert!(join(6, |join| set_topology(join, &format!("{:0255}: source=in", 0))).starts_with("2; "));
     assert_join_rejected(

@@ -15,6 +15,7 @@ use crate::protocol::StrBytes;
 use crate::protocol::messages::streams_group_heartbeat_request as wire;
 use crate::state::Limits;
 use crate::state::coordinator::error::GroupError;
+use crate::state::limits::TOPOLOGY_ELEMENTS_MAX;
 use crate::types::{ErrorCode, TopicName};
 
 /// A subtopology id is compared several times for each of its tasks. Kafka Streams uses small numbers.
@@ -25,9 +26,10 @@ pub(crate) fn check_size(topology: &wire::Topology, limits: Limits) -> Result<()
     let count: usize = topology.subtopologies.iter().map(element_count).sum();
     let max = limits.topology_elements;
     if count > max {
+        let alternative = if count <= TOPOLOGY_ELEMENTS_MAX { ", or raise the broker's memory limit" } else { "" };
         return Err(invalid(format!(
             "The topology has {count} subtopologies, topics, topic configs and copartition entries, more than the \
-             {max} that this broker supports. Split it into several applications."
+             {max} that this broker supports. Split it into several applications{alternative}."
         )));
     }
     if topology.subtopologies.iter().any(|subtopology| subtopology.subtopology_id.len() > ID_BYTES_MAX) {
