@@ -11,7 +11,7 @@ mod listing;
 pub(crate) use access::LocalAccess;
 #[cfg(feature = "cli")]
 pub(crate) use client::{
-    BackupDir, BackupError, CommittedRecords, Loss, Manifest, Options, Progress, RestoreOptions, Scrub, Source,
-    StoredBackup, Summary, restore, verify, write_archive,
+    BackupDir, BackupError, CommittedBatch, CommittedRecords, Loss, Manifest, Options, Progress, RestoreOptions, Scrub,
+    Source, StoredBackup, Summary, restore, verify, write_archive,
 };
 pub(crate) use listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, ROUTE, pieces};

@@ -58,7 +58,8 @@ pub(crate) enum OfflineCommand {
         /// Restore this backup of a backup directory instead of the newest. `backup --list` shows the numbers.
         #[arg(long, value_name = "N")]
         number: Option<u64>,
-        /// Discard the unreadable records of a corrupt backup, print their offsets, and restore everything else.
+        /// Discard the unreadable records of a corrupt backup, print their offsets, and restore everything else. With
+        /// --topic, also accept records whose schema id now names another schema.
         #[arg(long)]
         give_up: bool,
         /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do

@@ -66,6 +66,7 @@ pub(crate) use known::{THROTTLES, listener_key};
 pub(crate) use listeners::{SecurityProtocol, host_name};
 pub(crate) use security::{IP_OVERRIDES, JAAS_FILE, security_key};
 pub(crate) use text::{LIST_BYTES_MAX, PROPERTIES_BYTES_MAX, read_bounded, unicode_text};
+pub(crate) use topic::RETENTION_HOLD;
 
 /// Iterates over stored configs as name-value pairs.
 fn pairs(configs: &std::collections::BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)> {

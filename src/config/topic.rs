@@ -5,14 +5,28 @@
 
 use std::collections::BTreeMap;
 
-use super::key::Bounds;
+use super::key::{Bounds, Key, Kind};
 use super::table::config_table;
 use super::{Config, ConfigError, pairs};
 use crate::types::{Image, MetadataImage, TopicImage};
 
+/// This key has no field in [`TopicConfig`], because adding one would break programs that construct that struct.
+pub(crate) const RETENTION_HOLD: Key = Key {
+    name: "retention.hold.until",
+    kind: Kind::Long,
+    default: None,
+    bounds: Bounds::AtLeast(0),
+    is_dynamic: true,
+    is_per_broker: false,
+    is_internal: true,
+    synonym: None,
+    doc: "Suspends `retention.ms` and `retention.bytes` until this time, in milliseconds since 1970, except while the \
+          disk is nearly full. `restore --topic` sets it. Kafka does not have it.",
+};
+
 config_table! {
     /// The effective settings of a topic.
-    pub struct TopicConfig, rows TOPIC_KEYS {
+    pub struct TopicConfig, rows TOPIC_KEYS and RETENTION_HOLD {
         /// Whether old segments are deleted, compacted, or both. With an empty list, all records are retained.
         cleanup_policy: Vec<String> = "cleanup.policy", "delete", Bounds::OneOf(&["compact", "delete"]), dynamic like "log.cleanup.policy";
         /// Accepted, no effect: gzip always uses a fixed compression level.
@@ -254,7 +268,7 @@ mod tests {
 
     #[test]
     fn keys_and_defaults_match_kafka_4_4() {
-        assert_eq!(TOPIC_KEYS.len(), 38);
+        assert_eq!(TOPIC_KEYS.iter().filter(|key| key.name != RETENTION_HOLD.name).count(), 38);
         assert_eq!(TopicConfig::effective(&Config::default(), &BTreeMap::new(), []), TopicConfig::default());
         for key in TOPIC_KEYS {
             if let Some(default) = key.default {

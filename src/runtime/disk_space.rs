@@ -60,6 +60,11 @@ fn recovery_bytes(floor_bytes: u64) -> u64 {
     floor_bytes.saturating_add(floor_bytes / 8)
 }
 
+/// The default of `disk.free.min.bytes` on a volume of this size.
+pub(crate) fn default_floor_bytes(total_bytes: u64) -> u64 {
+    DEFAULT_FLOOR_BYTES.min(total_bytes / 10)
+}
+
 /// The amount of disk space that must stay free.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Floor {
@@ -74,7 +79,7 @@ impl Floor {
         match self.min_bytes {
             Some(0) => 0,
             Some(min_bytes) => min_bytes.saturating_add(self.store_bytes),
-            None => DEFAULT_FLOOR_BYTES.min(volume.total_bytes / 10).saturating_add(self.store_bytes),
+            None => default_floor_bytes(volume.total_bytes).saturating_add(self.store_bytes),
         }
     }
 

@@ -73,7 +73,7 @@ pub(crate) use calls::{AppendReply, Call};
 pub(crate) use checkpoint::dumps::dumps_in;
 pub use clock::Clock;
 pub(crate) use clock::ClockShift;
-pub(crate) use disk_space::DiskMonitor;
+pub(crate) use disk_space::{DiskMonitor, default_floor_bytes};
 pub(crate) use engine::inputs::{Expiry, Input, Reply};
 pub use failures::OpenError;
 use failures::OpenFailure;

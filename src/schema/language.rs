@@ -38,6 +38,8 @@ pub(crate) enum Spelling {
     Normalized,
     /// All of these, and whatever changes when a client parses a Protobuf file and prints it again.
     Reprinted,
+    /// Those of `Compiled`, and custom options. Confluent's registry drops them from a Protobuf descriptor.
+    Stripped,
 }
 
 /// The operations of one schema language.
@@ -59,7 +61,7 @@ pub(super) trait Language: Sized + Send + Sync {
     /// A text that two schemas share if they differ only in `spelling`.
     fn identity(&self, spelling: Spelling) -> String {
         match spelling {
-            Spelling::Stored | Spelling::Compiled => self.text(),
+            Spelling::Stored | Spelling::Compiled | Spelling::Stripped => self.text(),
             Spelling::Normalized | Spelling::Reprinted => self.normalized_text(),
         }
     }

@@ -57,7 +57,7 @@ mod usage;
 mod users;
 
 pub(crate) use catalog::{NativeCommand, NativeTool, Place, native_tools, run_as};
-pub(crate) use signals::Signals;
+pub(crate) use signals::{Signals, until_signal};
 pub(crate) use spec::{Arity, CommandSpec, OptionSpec};
 
 use self::error::ToolError;

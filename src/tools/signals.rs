@@ -23,3 +23,12 @@ impl Signals {
         }
     }
 }
+
+/// Runs `work` until it ends or a signal arrives, so that a command can still say what state it has left.
+pub(crate) async fn until_signal<T, E: ToString>(work: impl Future<Output = Result<T, E>>) -> Result<T, String> {
+    let mut signals = Signals::new().map_err(|error| error.to_string())?;
+    tokio::select! {
+        result = work => result.map_err(|error| error.to_string()),
+        _ = signals.received() => Err("the command was interrupted".to_owned()),
+    }
+}

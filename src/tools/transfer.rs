@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, read_offsets};
 use super::group_lookup::{check_inactive, not_found};
-use super::reset::{print, read_file, set_offsets};
+use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::parse_topics;
-use super::{GroupTool, ToolError, mirror};
-use crate::client::admin::TopicPartition;
+use super::{GroupTool, ToolError, mirror, until_signal};
+use crate::client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
 
 /// The maximum number of new groups that a warning lists by name.
 const NEW_GROUPS_LISTED: usize = 10;
@@ -36,24 +36,24 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     }
     check_inactive(&to, target.as_ref())?;
 
-    let current = session.current_offsets_of(&from).await?;
-    let mut offsets: BTreeMap<TopicPartition, i64> = BTreeMap::new();
-    for (partition, offset) in current {
-        // A share group has no offset in a partition that it has not started reading.
-        if let Some(offset) = offset {
-            offsets.insert(partition, offset);
-        }
-    }
+    let is_share_group = session.tool == GroupTool::Share;
+    let mut offsets = session.admin.group_offsets(&from, is_share_group).await?;
+    let mut kept = session.admin.group_offsets(&to, is_share_group).await?;
+    kept.retain(|partition, _| !offsets.contains_key(partition));
     if !topics.is_empty() {
         let selected = session.partitions_of(&topics).await?;
         offsets.retain(|partition, _| selected.contains(partition));
+        kept.retain(|partition, _| selected.contains(partition));
     }
     if offsets.is_empty() {
         return Err(ToolError::failed(format!("Group {from} has no offsets to copy")));
     }
     let log_offsets = session.partition_offsets(&offsets.keys().cloned().collect(), None).await?;
     check_offsets(&log_offsets, &offsets, |_| format!("group {from}"))?;
-    apply(session, vec![(session.tool, GroupOffsets { group_id: to, offsets })]).await
+    for (partition, CommittedOffset { offset, .. }) in kept {
+        session.output.warning(format_args!("WARN {partition}: {from} has no offset, so {to} keeps offset {offset}."));
+    }
+    apply(session, &[OffsetChange { group_id: to, is_share_group, set: offsets, delete: Vec::new() }]).await
 }
 
 /// Imports offsets from a file.
@@ -78,16 +78,18 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
             new_groups.push(format!("'{group_id}'"));
         }
         // Committing offsets for an unknown group creates a simple consumer group.
-        let tool = details.as_ref().map_or(GroupTool::Consumer, GroupTool::for_group);
-        let offsets = group_rows.iter().map(|(partition, row)| (partition.clone(), row.offset)).collect();
+        session.tool = details.as_ref().map_or(GroupTool::Consumer, GroupTool::for_group);
+        let offsets =
+            group_rows.iter().map(|(partition, row)| (partition.clone(), CommittedOffset::new(row.offset))).collect();
         let line = |partition: &TopicPartition| group_rows.get(partition).map_or(0, |row| row.line);
         check_offsets(&log_offsets, &offsets, |partition| format!("{file}, line {}", line(partition)))?;
-        planned.push((tool, GroupOffsets { group_id, offsets }));
+        let is_share_group = session.tool == GroupTool::Share;
+        planned.push(OffsetChange { group_id, is_share_group, set: offsets, delete: Vec::new() });
     }
     if session.options.values("group").is_empty() {
         warn_new_groups(session, &new_groups);
     }
-    apply(session, planned).await
+    apply(session, &planned).await
 }
 
 /// Warns about groups in the file that do not exist yet, because a misspelled ID would silently create a new group.
@@ -102,10 +104,10 @@ fn warn_new_groups(session: &mut Session, new_groups: &[String]) {
 /// Rejects offsets that are outside the log. `location` describes an offset's origin for the error message.
 fn check_offsets(
     log_offsets: &OffsetsByPartition,
-    offsets: &BTreeMap<TopicPartition, i64>,
+    offsets: &Offsets,
     location: impl Fn(&TopicPartition) -> String,
 ) -> Result<(), ToolError> {
-    for (partition, offset) in offsets {
+    for (partition, CommittedOffset { offset, .. }) in offsets {
         let reason = match log_offsets.get(partition) {
             None => "does not exist".to_owned(),
             Some(bounds) if (bounds.earliest..=bounds.latest).contains(offset) => continue,
@@ -116,15 +118,40 @@ fn check_offsets(
     Ok(())
 }
 
-async fn apply(session: &mut Session, planned: Vec<(GroupTool, GroupOffsets)>) -> Result<(), ToolError> {
-    let mut groups = Vec::new();
-    for (tool, group) in planned {
-        session.tool = tool;
-        if !session.options.has("dry-run") {
-            set_offsets(session, &group).await?;
-        }
-        groups.push(group);
-    }
-    print(session, &groups);
+async fn apply(session: &mut Session, changes: &[OffsetChange]) -> Result<(), ToolError> {
+    check_and_write(&mut session.admin, changes, session.options.has("dry-run")).await?;
+    let rows = changes.iter().map(|OffsetChange { group_id, set, .. }| GroupOffsets {
+        group_id: group_id.clone(),
+        offsets: set.iter().map(|(partition, committed)| (partition.clone(), committed.offset)).collect(),
+    });
+    print(session, &rows.collect::<Vec<_>>());
     Ok(())
+}
+
+/// Checks all changes, and then writes and verifies each. They must be sorted by group id.
+pub(super) async fn check_and_write(
+    admin: &mut Admin,
+    changes: &[OffsetChange],
+    is_dry_run: bool,
+) -> Result<(), ToolError> {
+    for change in changes {
+        change.check(admin).await.map_err(|error| ToolError::failed(format!("{error}. Nothing was changed.")))?;
+    }
+    if is_dry_run {
+        return Ok(());
+    }
+    let mut current = "";
+    let written = until_signal(async {
+        for change in changes {
+            current = &change.group_id;
+            change.apply(admin).await.map_err(|error| error.to_string())?;
+        }
+        Ok::<_, String>(())
+    });
+    written.await.map_err(|reason| {
+        let others = if changes.len() > 1 { ", and the groups that sort before it have all theirs" } else { "" };
+        ToolError::failed(format!(
+            "{reason}. Group {current} may have some of its new offsets{others}. To finish, run the command again."
+        ))
+    })
 }

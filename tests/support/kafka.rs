@@ -58,7 +58,8 @@ pub fn idempotent_request(producer_id: i64, sequence: i32, topic: &str, partitio
     produce_request_of(batch, topic, partition, 1)
 }
 
-fn produce_request_of(mut batch: BatchBuilder, topic: &str, partition: i32, count: usize) -> ProduceRequest {
+/// Adds `count` records to `batch`, and puts it into a request.
+pub fn produce_request_of(mut batch: BatchBuilder, topic: &str, partition: i32, count: usize) -> ProduceRequest {
     for _ in 0..count {
         let record = NewRecord { timestamp: Clock::system().wall(), value: Some(b"a value"), ..NewRecord::default() };
         batch.push(&record).expect("a valid batch");

@@ -43,7 +43,7 @@ pub(crate) struct Manifest {
     pub(super) keep: Option<usize>,
     /// The paths of the segments that had a corrupt batch on the broker.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) corrupt: BTreeSet<String>,
+    pub(crate) corrupt: BTreeSet<String>,
 }
 
 /// The first `bytes` of a file in a backup. A later backup may have appended to the file.

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use archive::write_archive;
 pub(crate) use directory::BackupDir;
 pub(crate) use manifest::Manifest;
-pub(crate) use records::CommittedRecords;
+pub(crate) use records::{CommittedBatch, CommittedRecords};
 pub(crate) use restore::{RestoreOptions, restore};
 pub(crate) use salvage::Loss;
 pub(crate) use scrub::Scrub;

@@ -9,7 +9,7 @@ use super::manifest::{Manifest, StoredFile, twin_path};
 use super::verify::check_file;
 use super::{BackupError, Progress};
 use crate::client::records::{BATCH_BYTES_MAX, Record};
-use crate::protocol::batch::{BatchError, BatchHeader, Compression, RecordIter, records};
+use crate::protocol::batch::{BatchError, BatchHeader, Compression, RecordIter, TimestampType, records};
 use crate::runtime::{BackupContents, StoredPartition, StoredTopic};
 use crate::storage::log::{IntactBatch, IntactBatches};
 use crate::storage::store::exported_entries;
@@ -72,8 +72,17 @@ pub(crate) struct CommittedRecords<'a> {
     remaining: Range<Offset>,
     /// The offsets that were skipped so far.
     pub(crate) lost: Vec<Range<Offset>>,
-    /// The codec of the last compressed batch.
+}
+
+/// The committed records of one batch.
+#[derive(Default)]
+pub(crate) struct CommittedBatch {
+    pub(crate) records: Vec<(Offset, Record)>,
     pub(crate) codec: Compression,
+    /// Whether the broker has set the timestamps.
+    pub(crate) has_append_time: bool,
+    /// The stored batch, if its payload has exactly these records and timestamps, at consecutive offsets.
+    pub(crate) stored: Option<Vec<u8>>,
 }
 
 impl<'a> CommittedRecords<'a> {
@@ -84,31 +93,24 @@ impl<'a> CommittedRecords<'a> {
         let mut segments: Vec<_> = files.map(|(segment, file)| (segment.base_offset(), file)).collect();
         segments.sort_by_key(|(base_offset, _)| *base_offset);
         let remaining = stored.map(|stored| stored.offsets.clone()).unwrap_or_default();
-        Self {
-            dir,
-            stored,
-            segments: segments.into(),
-            batches: None,
-            remaining,
-            lost: Vec::new(),
-            codec: Compression::None,
-        }
+        Self { dir, stored, segments: segments.into(), batches: None, remaining, lost: Vec::new() }
     }
 
-    /// Returns the committed records of the next batch with their offsets, which may be an empty list. Returns `None`
-    /// at the end of the partition.
-    pub(crate) fn next_batch(&mut self) -> Result<Option<Vec<(Offset, Record)>>, BackupError> {
-        let Some((offsets, batch)) = self.read_batch()? else {
-            self.skip_to(self.remaining.end);
-            return Ok(None);
-        };
-        self.skip_to(offsets.start);
-        let Ok(records) = self.decode(&batch) else {
-            self.skip_to(offsets.end);
-            return Ok(Some(Vec::new()));
-        };
-        self.remaining.start = self.remaining.start.max(offsets.end);
-        Ok(Some(records))
+    /// Returns the next batch that has committed records, or `None` at the end of the partition.
+    pub(crate) fn next_batch(&mut self) -> Result<Option<CommittedBatch>, BackupError> {
+        while let Some((offsets, batch)) = self.read_batch()? {
+            self.skip_to(offsets.start);
+            let Ok(batch) = self.decode(batch) else {
+                self.skip_to(offsets.end);
+                continue;
+            };
+            self.remaining.start = self.remaining.start.max(offsets.end);
+            if !batch.records.is_empty() {
+                return Ok(Some(batch));
+            }
+        }
+        self.skip_to(self.remaining.end);
+        Ok(None)
     }
 
     /// Records the unread offsets before `offset` as lost.
@@ -137,21 +139,16 @@ impl<'a> CommittedRecords<'a> {
         }
     }
 
-    fn decode(&mut self, batch: &[u8]) -> Result<Vec<(Offset, Record)>, BatchError> {
-        let header = BatchHeader::parse(batch)?;
+    fn decode(&self, batch: Vec<u8>) -> Result<CommittedBatch, BatchError> {
+        let header = BatchHeader::parse(&batch)?;
         let is_committed = !header.attributes.is_transactional()
             || self.stored.is_some_and(|stored| stored.is_committed(header.producer_id, header.base_offset));
-        let mut decoded = Vec::new();
         if header.attributes.is_control() || !is_committed {
-            return Ok(decoded);
+            return Ok(CommittedBatch::default());
         }
 
-        let codec = header.attributes.compression()?;
-        if codec != Compression::None {
-            self.codec = codec;
-        }
-
-        let record_bytes = records(&header, batch, BATCH_BYTES_MAX)?;
+        let mut decoded = Vec::new();
+        let record_bytes = records(&header, &batch, BATCH_BYTES_MAX)?;
         for record in RecordIter::new(&header, &record_bytes) {
             let record = record?;
             let offset = Offset(header.base_offset.0 + i64::from(record.offset_delta));
@@ -159,6 +156,9 @@ impl<'a> CommittedRecords<'a> {
                 decoded.push((offset, Record::from(&record)));
             }
         }
-        Ok(decoded)
+        let has_append_time = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
+        let is_whole = i64::try_from(decoded.len()) == Ok(i64::from(header.last_offset_delta) + 1);
+        let stored = (is_whole && !has_append_time).then_some(batch);
+        Ok(CommittedBatch { records: decoded, codec: header.attributes.compression()?, has_append_time, stored })
     }
 }

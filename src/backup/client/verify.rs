@@ -18,6 +18,8 @@ pub(crate) struct Verified {
     pub(crate) intact: Vec<Manifest>,
     /// A sentence about each corrupt or missing file.
     pub(crate) problems: Vec<String>,
+    /// Whether a file has changed since it was backed up. Any other corruption came from the broker.
+    pub(crate) has_changed_files: bool,
 }
 
 /// Verifies every backup.
@@ -29,10 +31,11 @@ pub(crate) fn verify(backup: StoredBackup, progress: &mut dyn Progress) -> Resul
             let (manifest, corrupt) = read_archive(input, &name, &mut Discard, progress)?;
             let problems = corrupt.iter().map(|path| format!("{path} does not match the manifest")).collect();
             let intact = if corrupt.is_empty() { vec![manifest] } else { Vec::new() };
-            Verified { intact, problems }
+            Verified { intact, problems, ..Verified::default() }
         }
     };
 
+    verified.has_changed_files = !verified.problems.is_empty();
     for manifest in verified.intact.extract_if(.., |manifest| !manifest.corrupt.is_empty()) {
         let number = manifest.number;
         for path in &manifest.corrupt {

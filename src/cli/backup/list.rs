@@ -20,13 +20,18 @@ pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
         match dir.manifest(number) {
             Ok(manifest) => {
                 let lsn = manifest.origin.lsn.to_string();
-                row(&number.to_string(), &format_time(&manifest), &lsn, &format_bytes(manifest.bytes()))?;
+                let mark = if manifest.corrupt.is_empty() { "" } else { "  has corrupt batches" };
+                let size = format!("{:>10}{mark}", format_bytes(manifest.bytes()));
+                row(&number.to_string(), &format_time(&manifest), &lsn, &size)?;
             }
             Err(error) => result = Err(error),
         }
     }
     if io::stdout().is_terminal() {
-        let _ = writeln!(io::stderr(), "Add --number N to see the topics and groups in a backup.");
+        let _ = writeln!(
+            io::stderr(),
+            "Add --number N to see what a backup contains. `streamkeeper verify` checks the files."
+        );
     }
     result
 }

@@ -42,8 +42,8 @@ pub(in crate::cli) fn note_retention_hold() {
     }
     let _ = writeln!(
         io::stderr(),
-        "note: no records or committed offsets expire for {} hours after the first startup; to keep older ones, raise \
-         their retention in that time",
+        "note: no records or committed offsets expire for {} hours after the first startup, unless the disk is nearly \
+         full; to keep older ones, raise their retention in that time",
         retention_hold::HOURS
     );
 }
@@ -64,6 +64,11 @@ pub(in crate::cli) fn verify(backup: StoredBackup, path: &Path) -> Result<(), Ba
     if verified.problems.is_empty() {
         return Ok(());
     }
+    let advice = if verified.has_changed_files {
+        advice
+    } else {
+        "the corruption came from the broker, so check the broker's disk and data directory"
+    };
     Err(rejected(&format!(
         "{} is corrupt; {advice}. `streamkeeper restore --give-up` restores the readable records of an affected backup",
         path.display()

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::error::{Subject, check};
 use super::topics::TopicResult;
 use super::{Admin, AdminError, ByTopic};
 use crate::config::NewTopic;
@@ -33,6 +34,22 @@ impl Admin {
                 .collect()
         };
         self.change_topics(build, read).await
+    }
+
+    /// Has the broker validate the creation of a topic, and returns the configs that the topic would have.
+    pub(crate) async fn validate_topic(&mut self, topic: &NewTopic) -> Result<BTreeMap<String, String>, AdminError> {
+        let request = message!(CreateTopicsRequest {
+            topics: vec![creatable_topic(topic, DEFAULTS_FROM)],
+            timeout_ms: self.cluster.request_timeout_ms(),
+            validate_only: true,
+        });
+        let subject = || Subject::Topic(topic.name.clone());
+        let result =
+            self.send_to_any(&request).await?.topics.pop().ok_or_else(|| AdminError::NotAnswered(subject()))?;
+        check(result.error_code, result.error_message.as_deref(), subject)?;
+        check(result.topic_config_error_code, Some("cannot read its configs"), subject)?;
+        let configs = result.configs.into_iter().flatten();
+        Ok(configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string()))).collect())
     }
 
     /// Increases the partition count of each topic to the given total.

@@ -49,6 +49,13 @@ struct Batch {
 }
 
 impl Record {
+    pub(crate) fn push_to(&self, builder: &mut BatchBuilder) -> Result<(), BatchError> {
+        let headers: Vec<_> = self.headers.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
+        let key = self.key.as_deref();
+        let value = self.value.as_deref();
+        builder.push(&NewRecord { timestamp: self.timestamp, key, value, headers: &headers })
+    }
+
     /// An upper bound on the record's encoded size.
     pub(crate) fn size_estimate(&self) -> usize {
         let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
@@ -205,12 +212,7 @@ impl Batch {
         sequence: i32,
     ) -> Result<Bytes, BatchError> {
         let mut builder = BatchBuilder::new().compression(codec).producer(id, epoch, sequence);
-        for record in &self.records {
-            let headers: Vec<_> = record.headers.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
-            let key = record.key.as_deref();
-            let value = record.value.as_deref();
-            builder.push(&NewRecord { timestamp: record.timestamp, key, value, headers: &headers })?;
-        }
+        self.records.iter().try_for_each(|record| record.push_to(&mut builder))?;
         Ok(builder.build()?.freeze())
     }
 }

@@ -20,6 +20,7 @@ pub(crate) struct FetchedRecord<'a> {
     pub(crate) offset: i64,
     pub(crate) leader_epoch: Option<i32>,
     pub(crate) timestamp_type: TimestampType,
+    pub(crate) is_transactional: bool,
     pub(crate) record: Record<'a>,
 }
 
@@ -206,7 +207,9 @@ fn visit_records<V: Into<Visit>>(
                 }
                 let leader_epoch = Some(header.leader_epoch).filter(|epoch| *epoch >= 0);
                 let timestamp_type = header.attributes.timestamp_type();
-                let fetched = FetchedRecord { partition, offset, leader_epoch, timestamp_type, record };
+                let is_transactional = header.attributes.is_transactional();
+                let fetched =
+                    FetchedRecord { partition, offset, leader_epoch, timestamp_type, is_transactional, record };
                 let visit: Visit = on_record(&fetched).into();
                 *position = if visit == Visit::Defer { offset } else { offset + 1 };
                 if visit != Visit::Continue {

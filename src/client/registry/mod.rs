@@ -10,8 +10,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use self::cache::Cache;
@@ -63,7 +63,7 @@ struct SchemaResponse {
     rule_set: Option<RuleSet>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, PartialEq, Deserialize, Serialize)]
 struct Reference {
     name: String,
     subject: String,
@@ -117,11 +117,7 @@ impl RegistryClient {
         if let Some(lookup) = self.cache.get(key) {
             return lookup.clone();
         }
-        let path = match key {
-            SchemaKey::Id(id) => format!("/schemas/ids/{id}"),
-            SchemaKey::Guid(guid) => format!("/schemas/guids/{guid}"),
-        };
-        let lookup = match self.transport.call(&format!("schema {key}"), &path, None).await {
+        let lookup = match self.fetch(key).await {
             Ok(response) => self.parse(key, response).await,
             Err(error) => Err(error),
         };
@@ -129,6 +125,19 @@ impl RegistryClient {
             self.cache.insert(key, lookup.clone());
         }
         lookup
+    }
+
+    /// The text of a schema, as the registry stores it.
+    pub(crate) async fn text(&mut self, key: SchemaKey) -> Result<String, RegistryError> {
+        Ok(self.fetch(key).await?.schema)
+    }
+
+    async fn fetch(&mut self, key: SchemaKey) -> Result<SchemaResponse, RegistryError> {
+        let path = match key {
+            SchemaKey::Id(id) => format!("/schemas/ids/{id}"),
+            SchemaKey::Guid(guid) => format!("/schemas/guids/{guid}"),
+        };
+        self.transport.call(&format!("schema {key}"), &path, None).await
     }
 
     /// Looks up a version of a subject.

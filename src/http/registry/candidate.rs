@@ -12,7 +12,7 @@ use super::limits::check_parsed_size;
 use super::request::{Call, NAME_BYTES_MAX, parse_subject, parse_version, reject_unsupported};
 use super::{Context, Version};
 use crate::schema::wire::SchemaKey;
-use crate::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, Schema, SchemaType, memory, repair_wire_literals};
+use crate::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, Schema, SchemaType, Spelling, memory, repair_wire_literals};
 use crate::state::registry::{
     Contract, Deleted, INVALID_SCHEMA, Mode, Reference, Registration, RegistryError, RegistryImage, SchemaValue,
     Settings, Subject,
@@ -125,13 +125,17 @@ impl<'a> Candidate<'a> {
         })
     }
 
-    /// Parses a Protobuf file again, assuming that the Wire library printed it without escaping its literals. Returns
+    /// Parses a Protobuf file again, as another program may have stored it. A descriptor loses its custom options, as in
+    /// Confluent's registry. A text is read as if the Wire library had printed it without escaping its literals. Returns
     /// `None` if the schema is not Protobuf or its text stays the same.
-    pub(super) fn with_wire_literals(self) -> Option<Self> {
+    pub(super) fn respelled(self) -> Option<Self> {
         if self.sent.schema_type != SchemaType::Protobuf {
             return None;
         }
-        let repaired = repair_wire_literals(&self.sent.text);
+        let repaired = match &self.schema {
+            Ok(schema) if schema.is_compiled() => schema.identity(Spelling::Stripped),
+            _ => repair_wire_literals(&self.sent.text),
+        };
         if repaired == self.sent.text {
             return None;
         }

@@ -42,7 +42,7 @@ impl Candidate<'_> {
         if matches!(found, Ok(Some(_))) {
             return found;
         }
-        let Some(repaired) = self.with_wire_literals() else { return found };
+        let Some(repaired) = self.respelled() else { return found };
         match repaired.look_up_text(deleted) {
             Ok(Some(version)) => Ok(Some(version)),
             _ => found,

@@ -105,7 +105,8 @@ fn config_rows(topic: &TopicImage, config: &TopicConfig) -> Vec<Value> {
     for key in TOPIC_KEYS {
         let is_overridden = topic.configs.contains_key(key.name);
         if is_overridden || !key.is_internal {
-            rows.push(json!({ "name": key.name, "value": config.text(key.name), "is_own": is_overridden }));
+            let value = config.text(key.name).unwrap_or_else(|| topic.configs.get(key.name).cloned());
+            rows.push(json!({ "name": key.name, "value": value, "is_own": is_overridden }));
         }
     }
     rows

@@ -40,6 +40,7 @@ pub use builder::{BatchBuilder, NewRecord};
 pub use codec::Compression;
 pub(crate) use effort::Effort;
 pub use error::BatchError;
+pub(crate) use header::assemble;
 pub use header::{
     Attributes, BatchHeader, BatchMeta, TimestampType, add_to_sequence, set_base_offset, set_leader_epoch,
     set_max_timestamp,

@@ -1,12 +1,16 @@
-//! The topics and groups in a backup's KV store, for reading a part of a backup without restoring all of it.
+//! The topics, groups and schemas in a backup's KV store, for reading a part of a backup without restoring all of it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use crate::runtime::persist::{self, Record};
 use crate::runtime::recovery::read_only::abort_marker;
+use crate::schema::wire::SchemaKey;
+use crate::state::registry::{self, Contract, content_guid};
 use crate::state::{coordinator, metadata, partitions, share_partitions};
 use crate::storage::disk::Disk;
 use crate::storage::log::{LogError, RecoveredOffsets, SalvageSummary, salvage};
@@ -25,6 +29,15 @@ pub(crate) struct BackupContents {
     names: BTreeMap<TopicId, TopicName>,
     /// The groups that have offsets.
     pub(crate) groups: BTreeMap<GroupId, StoredGroup>,
+    schemas: BTreeMap<i32, StoredSchema>,
+    schema_ids: BTreeMap<Uuid, i32>,
+}
+
+#[derive(Default)]
+pub(crate) struct StoredSchema {
+    text_digest: Uuid,
+    /// The subjects that have the schema, each with the version number.
+    pub(crate) versions: Vec<(registry::Subject, i32)>,
 }
 
 pub(crate) struct StoredTopic {
@@ -66,6 +79,14 @@ impl BackupContents {
                     StoredTopic { name: name.clone(), id, partition_count, configs, partitions: BTreeMap::new() };
                 self.topics.insert(name, topic);
             }
+            Record::Registry(registry::Record::Schema { id, value: Some(value) }) => {
+                self.schemas.entry(id).or_default().text_digest = text_digest(&value.text);
+                let guids = value.parsed_imported_guid().into_iter().chain([value.content_guid()]);
+                self.schema_ids.extend(guids.map(|guid| (guid, id)));
+            }
+            Record::Registry(registry::Record::SubjectVersion { subject, version, value: Some(value) }) => {
+                self.schemas.entry(value.id).or_default().versions.push((subject, version));
+            }
             Record::Partitions(record) => self.load_partition(record),
             Record::Coordinator(coordinator::Record::OffsetCommit { group, topic, partition, value: Some(value) }) => {
                 let is_current = |stored: &StoredTopic| value.topic_id.is_zero() || value.topic_id == stored.id;
@@ -85,6 +106,13 @@ impl BackupContents {
             _ => {}
         }
         Ok(())
+    }
+
+    pub(crate) fn schema(&self, key: SchemaKey) -> Option<&StoredSchema> {
+        match key {
+            SchemaKey::Id(id) => self.schemas.get(&id),
+            SchemaKey::Guid(guid) => self.schemas.get(self.schema_ids.get(&guid)?),
+        }
     }
 
     fn add_offset(
@@ -154,6 +182,16 @@ impl BackupContents {
         let summary = salvage(disk, logs_dir, offsets, &markers)?;
         Ok(Some((topic.name.clone(), summary)))
     }
+}
+
+impl StoredSchema {
+    pub(crate) fn has_text(&self, text: &str) -> bool {
+        self.text_digest == text_digest(text)
+    }
+}
+
+fn text_digest(text: &str) -> Uuid {
+    content_guid(text, &[], &Contract::default())
 }
 
 impl StoredPartition {

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
-use crate::config::TopicConfig;
+use crate::config::{RETENTION_HOLD, TopicConfig};
 use crate::runtime::commit::CommitBatch;
 use crate::runtime::disk_space::DiskMonitor;
 use crate::runtime::segment_settings::segment_settings_of;
@@ -40,13 +40,13 @@ pub(crate) struct RetentionTask {
     committer: mpsc::WeakSender<CommitBatch>,
     trimmer: Trimmer,
     trimming: Option<JoinHandle<TrimResults>>,
-    /// The earliest time for the next warning about a failed trim or about the hold.
+    /// The earliest time for the next warning about a failed trim.
     next_warning: TimestampMs,
     hold: Option<Hold>,
 }
 
-/// Suspends retention after a restore. Only the limits that topics had at startup are suspended. Changed limits and
-/// the limits of new topics are enforced.
+/// Suspends retention after a restore. Limits that have been lowered since the startup, and the limits of new topics,
+/// are enforced.
 pub(crate) struct Hold {
     pub(crate) end: TimestampMs,
     /// The topics at startup.
@@ -99,7 +99,9 @@ impl RetentionTask {
             let next_roll_check = handle.now().plus_ms(backoff_ms.max(ROLL_CHECK_MS_MIN));
             schedule.wait_until(handle, next_deletion.min(next_roll_check)).await;
 
-            self.check_hold(handle);
+            if self.hold.take_if(|hold| hold.end <= handle.now()).is_some() {
+                tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
+            }
             let should_delete =
                 handle.now() >= next_deletion || schedule.is_requested() || self.trimmer.space.is_near_floor();
             let result = self.pass(handle, should_delete, schedule.forced_topic()).await;
@@ -109,18 +111,6 @@ impl RetentionTask {
             if should_delete {
                 next_deletion = handle.now().plus_ms(interval_ms);
             }
-        }
-    }
-
-    /// Ends the hold when its time is up. Until then, warns if the disk is nearly full.
-    fn check_hold(&mut self, handle: &Handle) {
-        let Some(hold) = &self.hold else { return };
-        if hold.end <= handle.now() {
-            self.hold = None;
-            tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
-        } else if self.trimmer.space.is_below_floor() && handle.now() >= self.next_warning {
-            self.next_warning = handle.now().plus_ms(WARNING_INTERVAL_MS);
-            tracing::warn!("retention.ms frees no space during the hold after a restore, except where you change it");
         }
     }
 
@@ -198,7 +188,10 @@ impl RetentionTask {
     ) {
         let config = TopicConfig::from_metadata(handle.config(), &handle.image(), topic);
         let settings = segment_settings_of(&config);
-        let retention = self.retention_of(handle, topic.id, &config);
+        let retention = self.retention_of(handle, topic, &config);
+        // A hold must not stop all writes, so it yields to a nearly full disk.
+        let overrides_hold = self.trimmer.space.is_below_floor() && retention != limits_of(&config);
+        let retention = if overrides_hold { limits_of(&config) } else { retention };
         let space = &self.trimmer.space;
         let now = handle.now();
         let wall = handle.wall();
@@ -220,6 +213,14 @@ impl RetentionTask {
                 && retention != Retention::default()
                 && let Some(offset) = log.expired_below(retention, wall)
             {
+                if overrides_hold {
+                    let topic = &*topic.name;
+                    tracing::warn!(
+                        topic,
+                        partition = index,
+                        "the disk is nearly full, so records expire despite the retention hold"
+                    );
+                }
                 changes.log_starts.push((partition, offset));
             }
 
@@ -230,19 +231,19 @@ impl RetentionTask {
         }
     }
 
-    fn retention_of(&self, handle: &Handle, topic: TopicId, config: &TopicConfig) -> Retention {
+    /// The topic's limits, without those that a hold suspends.
+    fn retention_of(&self, handle: &Handle, topic: &TopicImage, config: &TopicConfig) -> Retention {
+        let held_until = topic.configs.get(RETENTION_HOLD.name).and_then(|text| text.trim().parse().ok());
+        if held_until > Some(handle.wall().0) {
+            return Retention::default();
+        }
         let mut retention = limits_of(config);
         if let Some(Hold { image, .. }) = &self.hold
-            && let Some(restored) = image.topic_by_id(topic)
+            && let Some(restored) = image.topic_by_id(topic.id)
         {
             let held = limits_of(&TopicConfig::from_metadata(handle.config(), image, restored));
-            if retention.ms == held.ms {
-                retention.ms = None;
-            }
-            // A size limit protects the disk, so it is enforced despite the hold once the disk is nearly full.
-            if retention.bytes == held.bytes && !self.trimmer.space.is_below_floor() {
-                retention.bytes = None;
-            }
+            retention.ms.take_if(|ms| held.ms.is_some_and(|held| *ms >= held));
+            retention.bytes.take_if(|bytes| held.bytes.is_some_and(|held| *bytes >= held));
         }
         retention
     }

@@ -32,7 +32,7 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use super::{Comparison, DecodedRecord, Dependency, Language, SchemaError, Spelling};
 use canonical::Form;
 pub(super) use memory::memory;
-use options::Undefined;
+use options::Kept;
 pub(super) use parse::is_well_formed;
 use symbols::Symbols;
 pub(crate) use wire_text::repair_wire_literals;
@@ -58,9 +58,9 @@ impl ProtobufSchema {
         indexes::read(&self.linked, &mut payload).ok().map(|message| message.full_name().to_owned())
     }
 
-    fn print_as(&self, form: Form, undefined: Undefined) -> Result<String> {
+    fn print_as(&self, form: Form, kept: Kept) -> Result<String> {
         let symbols = Symbols::new(self.linked.parent_pool());
-        let mut file = options::normalize(&self.source, &symbols, undefined)?;
+        let mut file = options::normalize(&self.source, &symbols, kept)?;
         canonical::rewrite(&mut file, &self.linked, form);
         print::file(&file)
     }
@@ -95,9 +95,10 @@ impl Language for ProtobufSchema {
     fn identity(&self, spelling: Spelling) -> String {
         let printed = match spelling {
             Spelling::Stored => return self.text(),
-            Spelling::Compiled => self.print_as(Form::Qualified, Undefined::Dropped),
-            Spelling::Normalized => self.print_as(Form::Normalized, Undefined::Kept),
-            Spelling::Reprinted => self.print_as(Form::Reprinted, Undefined::Dropped),
+            Spelling::Compiled => self.print_as(Form::Qualified, Kept::Defined),
+            Spelling::Stripped => self.print_as(Form::Qualified, Kept::Standard),
+            Spelling::Normalized => self.print_as(Form::Normalized, Kept::All),
+            Spelling::Reprinted => self.print_as(Form::Reprinted, Kept::Defined),
         };
         // Qualified names and merged options can exceed a limit that the stored form meets.
         printed.unwrap_or_else(|_| self.text())

@@ -40,27 +40,33 @@ pub(super) fn serialize(file: &FileDescriptorProto, symbols: &Symbols) -> Result
     Ok(file.encode_to_vec())
 }
 
-/// What becomes of options that no import defines, or whose value does not match their definition.
+/// Which options a normalized file has.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Undefined {
-    Kept,
-    Dropped,
+pub(super) enum Kept {
+    All,
+    /// Those that an import defines, if their value matches the definition.
+    Defined,
+    /// Those of them that Protobuf or Confluent defines.
+    Standard,
 }
 
 /// Sorts the options of all declarations and gives each value one spelling.
-pub(super) fn normalize(
-    file: &FileDescriptorProto,
-    symbols: &Symbols,
-    undefined: Undefined,
-) -> Result<FileDescriptorProto> {
+pub(super) fn normalize(file: &FileDescriptorProto, symbols: &Symbols, kept: Kept) -> Result<FileDescriptorProto> {
     let mut file = file.transcode_to_dynamic();
     let mut printer = Printer { symbols, bytes: 0 };
     visit(&mut file, "", symbols, &mut |scope, options| {
         let (defined, mut all) = interpret(scope, options, symbols)?;
-        if undefined == Undefined::Dropped {
+        if kept != Kept::All {
             all.clear();
         }
         all.extend(printer.options(scope, &defined)?);
+        if kept == Kept::Standard {
+            all.retain(|option| {
+                option.name.first().is_none_or(|name| {
+                    !name.is_extension || name.name_part.trim_start_matches('.').starts_with("confluent.")
+                })
+            });
+        }
         all.sort_by_cached_key(literal::option_name);
         Ok(source_form(all))
     })?;

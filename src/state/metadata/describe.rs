@@ -335,7 +335,8 @@ pub(super) fn topic_configs(image: &MetadataImage, config: &Config, overrides: &
             None => Vec::new(),
         };
         let override_source = is_overridden.then_some(source::TOPIC);
-        entries.push(resource_entry(key, effective.text(key.name).flatten(), override_source, synonyms));
+        let value = effective.text(key.name).unwrap_or_else(|| overrides.get(key.name).cloned());
+        entries.push(resource_entry(key, value, override_source, synonyms));
     }
     entries
 }

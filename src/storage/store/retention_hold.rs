@@ -12,7 +12,7 @@ use crate::types::TimestampMs;
 
 pub(crate) const FILE_NAME: &str = "RETENTION_HOLD";
 pub(crate) const HOURS: i64 = 24;
-const DURATION_MS: i64 = HOURS * 3_600_000;
+pub(crate) const DURATION_MS: i64 = HOURS * 3_600_000;
 
 /// Creates the hold, durably.
 pub(crate) fn create(disk: &dyn Disk, data_dir: &Path) -> io::Result<()> {

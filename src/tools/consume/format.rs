@@ -1,9 +1,17 @@
 //! Formats a record as text or JSON, after decoding it if there is a schema registry.
 
+use std::io::{self, IsTerminal};
+
 use super::decode::{Decoder, FormatError};
 use super::usage::{ConsumePlan, RecordFormat};
+use crate::client::admin::Isolation;
 use crate::client::records::FetchedRecord;
 use crate::tools::{ToolError, json_record, output};
+
+const TRANSACTION_WARNING: &str = "WARN The output may include records of aborted or open transactions. To omit them, \
+    pass --isolation-level read_committed.";
+const PROTOBUF_WARNING: &str = "WARN Decoded Protobuf records omit any fields that their schema lacks. For an exact \
+    copy, do not pass a schema registry.";
 
 /// What became of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,12 +27,23 @@ pub(super) struct RecordFormatter {
     format: RecordFormat,
     decoder: Option<Decoder>,
     skips_errors: bool,
+    /// The warnings that a copy through `produce --json` would not be exact. Each is printed once, when it applies.
+    transaction_warning: Option<&'static str>,
+    protobuf_warning: Option<&'static str>,
 }
 
 impl RecordFormatter {
     pub(super) fn new(plan: &ConsumePlan) -> Self {
         let decoder = plan.decoding.clone().map(|decoding| Decoder::new(decoding, !plan.is_console));
-        Self { format: plan.format.clone(), decoder, skips_errors: plan.skips_errors }
+        let may_be_copy = plan.format == RecordFormat::Json && !io::stdout().is_terminal();
+        Self {
+            format: plan.format.clone(),
+            decoder,
+            skips_errors: plan.skips_errors,
+            transaction_warning: (may_be_copy && plan.isolation == Isolation::ReadUncommitted)
+                .then_some(TRANSACTION_WARNING),
+            protobuf_warning: may_be_copy.then_some(PROTOBUF_WARNING),
+        }
     }
 
     pub(super) fn is_json(&self) -> bool {
@@ -51,6 +70,14 @@ impl RecordFormatter {
             Some(decoder) => Some(decoder.decode(record)?),
             None => None,
         };
+        let is_protobuf = decoded.iter().flat_map(|it| [&it.key, &it.value]).flatten().any(|it| it.message.is_some());
+        let warnings = [
+            self.transaction_warning.take_if(|_| record.is_transactional),
+            self.protobuf_warning.take_if(|_| is_protobuf),
+        ];
+        for warning in warnings.into_iter().flatten() {
+            output::eprint_now(format_args!("{warning}"));
+        }
         match &self.format {
             RecordFormat::Json => {
                 json_record::write(record, decoded.as_ref(), out).map_err(FormatError::Invalid)?;

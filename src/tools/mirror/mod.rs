@@ -13,7 +13,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use self::align::Translation;
 use self::partitions::{OPEN_TRANSACTION, Pair};
@@ -22,14 +22,14 @@ use super::command::Session;
 use super::group_lookup::{check_inactive, not_found};
 use super::internal_topics::{Application, Ownership, is_named_internal};
 use super::output::{Format, Output};
-use super::reset::check_altered;
 use super::scope::{TopicArgument, parse_topics};
 use super::style::Style;
 use super::table::{Cell, Table, Width};
+use super::transfer::check_and_write;
 use super::{GroupTool, ToolError, connection, internal_topics};
-use crate::client::admin::{CommittedOffset, GroupDetails, GroupState, GroupType, TopicPartition, all};
-
-type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+use crate::client::admin::{
+    CommittedOffset, GroupDetails, GroupState, GroupType, OffsetChange, Offsets, TopicPartition,
+};
 
 /// The two clusters and the group in each.
 struct Clusters<'a> {
@@ -89,9 +89,7 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
         return Err(ToolError::failed(format!("Group {} is still committing offsets; stop it first", clusters.from)));
     }
     let previous = committed_offsets(&mut clusters.target, &clusters.to).await.map_err(on(Side::Target))?;
-    if !clusters.source.options.has("dry-run") {
-        clusters.commit(&rows).await.map_err(on(Side::Target))?;
-    }
+    clusters.commit(&rows).await.map_err(on(Side::Target))?;
     print(&mut clusters.source.output, &clusters.to, &rows, &previous);
     Ok(())
 }
@@ -176,14 +174,13 @@ impl<'a> Clusters<'a> {
             offsets
                 .insert(pair.target.clone(), CommittedOffset { metadata, ..CommittedOffset::new(translation.offset) });
         }
-        let results = self.target.admin.alter_offsets(&self.to, &offsets).await?;
-        check_altered(&results)
+        let change = OffsetChange { group_id: self.to.clone(), set: offsets, ..OffsetChange::default() };
+        check_and_write(&mut self.target.admin, &[change], self.source.options.has("dry-run")).await
     }
 }
 
 async fn committed_offsets(session: &mut Session, group_id: &str) -> Result<Offsets, ToolError> {
-    let mut by_group = all(session.admin.committed_offsets(&[group_id], None).await?)?;
-    Ok(by_group.remove(group_id).unwrap_or_default())
+    Ok(session.admin.group_offsets(group_id, false).await?)
 }
 
 /// Returns a function that adds the cluster to an error message.

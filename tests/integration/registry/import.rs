@@ -1,5 +1,7 @@
 //! Import mode, and `copy-schemas`.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -22,7 +24,11 @@ impl Registry {
 
     /// Returns whether the copy succeeded, and its output.
     fn copy_from(&self, source: &Self, options: &[&str]) -> (bool, String) {
-        let urls = [source, self].map(|registry| format!("http://{}", registry.address()));
+        self.copy_from_url(source.address(), options)
+    }
+
+    fn copy_from_url(&self, source: &str, options: &[&str]) -> (bool, String) {
+        let urls = [source, self.address()].map(|address| format!("http://{address}"));
         let output =
             Command::new(env!("CARGO_BIN_EXE_streamkeeper")).arg("copy-schemas").args(urls).args(options).output();
         let output = output.expect("the binary starts");
@@ -166,11 +172,10 @@ fn copy_deletes_only_with_prune_and_reports_each_conflict() {
 
     let (is_ok, output) = target.copy_from(&source, &[]);
     assert!(!is_ok && output.contains("Only the target has version 1 of subject 'own'"), "{output}");
-    assert!(output.contains("version 1 of subject 's' failed: Overwrite new schema with id 1"), "{output}");
-    assert_eq!(
-        (target.get("/subjects"), target.get("/mode")),
-        (json!(["own", "t", "user"]), json!({"mode": "READWRITE"}))
-    );
+    assert!(output.contains("has id 1, which names another schema") && output.contains("misread"), "{output}");
+    let (is_ok, output) = target.copy_from(&source, &["--prune", "--dry-run"]);
+    assert!(is_ok && output.contains("Would delete version 1 of subject 'own'.\nWould copy version 1 "), "{output}");
+    assert_eq!((target.get("/subjects"), target.get("/mode")), (json!(["own", "user"]), json!({"mode": "READWRITE"})));
 
     target.ok("PUT /mode/own", &json!({"mode": "READONLY"}));
     let (is_ok, output) = target.copy_from(&source, &["--prune"]);
@@ -203,17 +208,75 @@ fn copy_never_lets_an_id_or_a_reference_name_another_schema() {
     target.register("base", &proto("message Base { int32 other = 1; }"));
 
     let (is_ok, output) = target.copy_from(&source, &[]);
-    assert!(!is_ok && output.contains("subject 'user' refers to version 1 of subject 'base'"), "{output}");
-    assert_eq!(target.register("new", &order(&["a"])), (4, 1));
+    assert!(!is_ok && output.contains("Nothing was changed"), "{output}");
     target.fails("PUT /import/max-id", &json!({"maxId": 9}), 42205);
     assert!(target.copy_from(&source, &["--prune"]).0);
     assert_eq!(target.everything(), source.everything());
+    assert_eq!(target.register("new", &order(&["a"])), (4, 1));
 
     source.ok("PUT /config/user", &json!({"alias": "base"}));
     let before = target.everything();
     let (is_ok, output) = target.copy_from(&source, &["--prune"]);
     assert!(!is_ok && output.contains("subject 'user' is an alias"), "{output}");
+    assert_eq!(target.get("/mode"), json!({"mode": "IMPORT"}));
+    target.set_mode("READWRITE");
     assert_eq!(target.everything(), before);
+}
+
+/// Responds as Apicurio 2.3.1 does. Subject `s` has a disabled version, `named` has a version without a number, and id 5
+/// is in another group.
+fn apicurio_response(path: &str) -> (u16, Value) {
+    match path {
+        "/subjects" => (200, json!(["named", "s"])),
+        "/subjects/named/versions" => (500, json!({"error_code": 0})),
+        "/subjects/s/versions" => (200, json!([1, 2])),
+        "/subjects/s/versions/1" => (200, json!({"id": 1, "version": 1, "schema": "\"int\"", "references": []})),
+        "/schemas/ids/1" | "/schemas/ids/2" | "/schemas/ids/5" => (200, json!({"schema": "\"int\""})),
+        "/config" => (200, json!({"compatibilityLevel": "FULL"})),
+        _ if path.starts_with("/config/") => (200, json!({"compatibilityLevel": "NONE"})),
+        _ => (404, json!({"error_code": 40402, "message": "not found"})),
+    }
+}
+
+#[test]
+fn copy_names_what_the_source_hides_and_keeps_its_ids_and_its_effective_level() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("{}/ccompat", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            for line in BufReader::new(&stream).lines().map_while(Result::ok) {
+                let Some(target) = line.strip_prefix("GET /ccompat") else { continue };
+                let (status, body) = apicurio_response(target.split(['?', ' ']).next().unwrap());
+                let response =
+                    format!("HTTP/1.1 {status} -\r\nContent-Length: {}\r\n\r\n{body}", body.to_string().len());
+                (&stream).write_all(response.as_bytes()).unwrap();
+            }
+        }
+    });
+    let target = Registry::start();
+    let (is_ok, output) = target.copy_from_url(&url, &[]);
+    let parts = ["default group", "ids: 2, 5.", "subject 'named'", "version 2 of subject 's' is listed", "IMPORT mode"];
+    assert!(!is_ok && parts.iter().all(|part| output.contains(part)), "{output}");
+    target.fails("POST /subjects/new/versions", &order(&[]), 42205);
+    target.set_mode("READWRITE");
+    assert_eq!(target.register("new", &order(&[])), (6, 1));
+    assert_eq!(target.send("POST /subjects/s/versions", &json!({"schema": "\"string\""})).0, 409);
+}
+
+#[test]
+fn descriptor_finds_the_imported_text_without_its_custom_options() {
+    let file = |option: &str| {
+        proto(&format!(
+            "import \"google/protobuf/descriptor.proto\"; message User {{ string mail = 1 {option}; }}
+             extend google.protobuf.FieldOptions {{ bool secret = 50001; }}"
+        ))
+    };
+    let registry = Registry::importing();
+    for (id, option) in (1..).zip(["", "[(secret) = true]", "[deprecated = true]"]) {
+        registry.register(&id.to_string(), &with(file(option), &at(id, 1)));
+    }
+    assert_eq!(registry.ok("POST /subjects/1", &registry.descriptor(2))["id"], 1);
+    registry.fails("POST /subjects/1", &registry.descriptor(3), 40403);
 }
 
 /// A random request. Many are rejected, which changes nothing.

@@ -1,24 +1,36 @@
 //! `restore --topic` and `restore --group`: bring one topic or one group's offsets back into a running broker.
 //!
 //! The command is an ordinary client. A producer cannot choose offsets, so a restored topic's records are numbered from 0
-//! without gaps, and committed offsets are translated. Everything is read and checked before the first write, and an
-//! interrupted command continues when it is run again.
+//! without gaps, and committed offsets are translated. The command plans and checks before its first write, and reads
+//! the result back. An interrupted command continues when it is run again.
 
+mod capacity;
+mod compare;
+mod configs;
 mod offsets;
+mod records;
+mod schemas;
 mod survey;
 mod topic;
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 
 use clap::{ArgGroup, Args};
 
 use super::progress::ProgressBar;
-use super::rejected;
-use crate::backup::{BackupDir, BackupError, CommittedRecords, Manifest, RestoreOptions};
-use crate::client::admin::{Admin, AdminError, TopicDescription};
+use super::{print_text, rejected};
+use crate::backup::{BackupDir, BackupError, CommittedRecords, Manifest, Progress, RestoreOptions};
+use crate::client::admin::{Admin, AdminError, Isolation, TopicDescription, TopicPartition};
+use crate::client::records::earliest_and_latest_offsets;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::tools;
 use crate::types::ErrorCode;
+use crate::types::printable::printable;
+
+/// The log start offset and the log end offset of each partition of a topic.
+type Logs = BTreeMap<i32, Range<i64>>;
 
 /// The arguments of `restore` for a running broker.
 #[derive(Args, Debug)]
@@ -41,6 +53,12 @@ pub(crate) struct UndoArguments {
     /// Read client properties from this file.
     #[arg(long, value_name = "FILE", requires = "part", conflicts_with = "dir")]
     command_config: Option<String>,
+    /// Look for the records' schemas in this registry [default: the broker's own].
+    #[arg(long, value_name = "URL", requires = "topic", conflicts_with_all = ["group", "dir"])]
+    schema_registry: Option<String>,
+    /// Run the checks and print the plan, but change nothing.
+    #[arg(long, requires = "part", conflicts_with = "dir")]
+    dry_run: bool,
 }
 
 /// The backup to read from.
@@ -65,8 +83,8 @@ pub(in crate::cli) fn undo(path: &Path, options: RestoreOptions, arguments: &Und
             tools::connect(arguments.bootstrap_server.as_deref(), arguments.command_config.as_deref()).await;
         let mut admin = connected.map_err(|error| rejected(&error))?;
         match (group, topic.and_then(|name| backup.contents.topics.get(name))) {
-            (Some(group), _) => offsets::restore_group(&mut admin, &backup, group).await,
-            (None, Some(topic)) => topic::restore(&mut admin, &backup, topic, arguments.new_name.as_deref()).await,
+            (Some(group), _) => offsets::restore_group(&mut admin, &backup, group, arguments).await,
+            (None, Some(topic)) => topic::restore(&mut admin, &backup, topic, arguments).await,
             (None, None) => unreachable!("clap requires a topic or a group, and the backup has the topic"),
         }
     })
@@ -114,6 +132,33 @@ async fn describe_topic(admin: &mut Admin, name: &str) -> Result<Option<TopicDes
         Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error.into()),
         Some(Err(_)) | None => Ok(None),
     }
+}
+
+/// The logs of the broker's topic, or none if it does not exist.
+async fn logs_of(admin: &mut Admin, topic: Option<&TopicDescription>) -> Result<Logs, BackupError> {
+    let Some(topic) = topic else { return Ok(Logs::new()) };
+    let partitions: Vec<_> = topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)).collect();
+    let [starts, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;
+    Ok(starts.into_iter().zip(ends.into_values()).map(|((it, start), end)| (it.partition, start..end)).collect())
+}
+
+/// Marks an error that came before the first write.
+#[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn unchanged(error: BackupError) -> BackupError {
+    rejected(&format!("{error}. Nothing was changed"))
+}
+
+/// Runs the writes of a plan. If they fail or are interrupted, the error ends with `state`.
+async fn writing<T>(state: &str, writes: impl Future<Output = Result<T, impl ToString>>) -> Result<T, BackupError> {
+    tools::until_signal(writes).await.map_err(|reason| rejected(&format!("{reason}. {state}")))
+}
+
+fn print_line(line: &str) -> Result<(), BackupError> {
+    print_text(format_args!("{}\n", printable(line)))
+}
+
+fn warn(message: &str) {
+    ProgressBar::unlimited().warn(message);
 }
 
 impl From<AdminError> for BackupError {

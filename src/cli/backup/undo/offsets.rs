@@ -1,170 +1,158 @@
-//! Commits the offsets that groups had in a backup.
+//! Sets the offsets of groups to those in a backup.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use super::capacity::BrokerSettings;
+use super::compare::compare;
 use super::survey::Survey;
-use super::{Backup, describe_topic};
-use crate::backup::{BackupError, Progress};
-use crate::cli::backup::progress::ProgressBar;
-use crate::cli::backup::{print_text, rejected};
-use crate::client::admin::{Admin, AdminError, CommittedOffset, Isolation, TopicPartition, all};
-use crate::client::records::earliest_and_latest_offsets;
-use crate::runtime::StoredGroup;
-use crate::types::ErrorCode;
-use crate::types::printable::printable;
+use super::{Backup, UndoArguments, describe_topic, logs_of, print_line, unchanged, warn, writing};
+use crate::backup::BackupError;
+use crate::cli::backup::rejected;
+use crate::client::admin::{Admin, CommittedOffset, OffsetChange, OffsetChangeError, Offsets, TopicPartition};
+use crate::runtime::{StoredGroup, StoredTopic};
 
-type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
-
-/// Sets a group's offsets to those in the backup.
-pub(super) async fn restore_group(admin: &mut Admin, backup: &Backup, group_id: &str) -> Result<(), BackupError> {
-    let group = backup.contents.groups.get(group_id).expect("`Backup::open` has checked that the group exists");
-    let names: BTreeSet<_> = group.offsets.keys().map(|(topic, _)| topic).collect();
-    let mut offsets = Offsets::new();
-    for topic in names.into_iter().filter_map(|name| backup.contents.topics.get(name)) {
-        let name = &*topic.name;
-        let skip =
-            |reason: &str| ProgressBar::unlimited().warn(&format!("skipped the offsets in topic {name}, {reason}"));
-        match describe_topic(admin, name).await? {
-            None => skip("which does not exist; restore it with --topic"),
-            Some(target) if target.topic_id == topic.id => {
-                offsets.extend(translate(group, |topic_name, _, offset| (topic_name == name).then_some(offset)));
-            }
-            Some(target) => {
-                let survey = Survey::take(admin, backup, topic, Some(&target)).await?;
-                if survey.differs || !survey.is_complete() {
-                    skip("which has been created again and does not have the backup's records");
-                } else {
-                    let new_offset = |topic_name: &str, index, offset| {
-                        if topic_name == name { survey.new_offset(index, offset) } else { None }
-                    };
-                    offsets.extend(translate(group, new_offset));
-                }
-            }
-        }
-    }
-    if offsets.is_empty() {
-        return Err(rejected(&format!("no offsets of group {group_id} apply to the broker's topics")));
-    }
-    clamp_to_logs(admin, &mut offsets).await?;
-    commit(admin, group_id, group, &offsets).await
+pub(super) struct GroupPlan {
+    pub(super) change: OffsetChange,
+    /// The group's offsets on the broker, in all topics.
+    pub(super) current: Offsets,
 }
 
-/// Commits the backup's offsets of all groups in a topic that has just been restored.
-///
-/// A group keeps its current offset in a partition where it has already consumed restored records. Any other current
-/// offset dates from when the topic was empty, and is overwritten.
-pub(super) async fn restore_in_topic(admin: &mut Admin, backup: &Backup, survey: &Survey) -> Result<(), BackupError> {
-    let mut failure_count = 0;
-    for (group_id, group) in backup.contents.groups.iter().filter(|(_, group)| !group.offsets.is_empty()) {
-        if let Err(error) = restore_group_in_topic(admin, group_id, group, survey).await {
-            ProgressBar::unlimited().warn(&error.to_string());
-            failure_count += 1;
-        }
-    }
-    match failure_count {
-        0 => Ok(()),
-        _ => Err(rejected(
-            &"the topic is restored, but not the offsets of all groups; fix the cause and run the command again",
-        )),
-    }
-}
-
-async fn restore_group_in_topic(
+/// `restore --group`.
+pub(super) async fn restore_group(
     admin: &mut Admin,
-    group_id: &str,
-    group: &StoredGroup,
-    survey: &Survey,
-) -> Result<(), BackupError> {
-    let mut offsets = translate(group, |_, index, offset| survey.new_offset(index, offset));
-    let current = current_offsets(admin, group_id, group).await?;
-    let has_consumed = |partition: &TopicPartition| {
-        let written = survey.partitions.get(&partition.partition).map_or(0, |surveyed| surveyed.written);
-        current.get(partition).is_some_and(|offset| (1..=written).contains(offset))
-    };
-    let count_before = offsets.len();
-    offsets.retain(|partition, _| !has_consumed(partition));
-    let kept = count_before - offsets.len();
-    if kept > 0 {
-        let id = printable(group_id);
-        print_text(format_args!("group {id} keeps its current offsets in {kept} of the topic's partitions\n"))?;
-    }
-    if offsets.is_empty() { Ok(()) } else { commit(admin, group_id, group, &offsets).await }
-}
-
-impl Survey {
-    fn new_offset(&self, partition: i32, offset: i64) -> Option<i64> {
-        self.partitions.get(&partition)?.new_offsets.get(&offset).copied()
-    }
-}
-
-/// Maps the group's offsets through `new_offset`, and omits those for which it returns `None`. Each offset keeps its
-/// metadata, where Kafka Streams stores its stream time.
-fn translate(group: &StoredGroup, new_offset: impl Fn(&str, i32, i64) -> Option<i64>) -> Offsets {
-    let mut offsets = Offsets::new();
-    for ((topic, index), (offset, metadata)) in &group.offsets {
-        let Some(offset) = new_offset(topic, *index, *offset) else { continue };
-        let committed = CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(offset) };
-        offsets.insert(TopicPartition::new(&**topic, *index), committed);
-    }
-    offsets
-}
-
-async fn current_offsets(
-    admin: &mut Admin,
+    backup: &Backup,
     id: &str,
-    group: &StoredGroup,
-) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    if !group.is_share_group {
-        let by_group = all(admin.committed_offsets(&[id], None).await?)?;
-        let offsets = by_group.into_values().flatten();
-        return Ok(offsets.map(|(partition, committed)| (partition, committed.offset)).collect());
+    arguments: &UndoArguments,
+) -> Result<(), BackupError> {
+    let plan = plan_group(admin, backup, id, arguments.topic.as_deref()).await.map_err(unchanged)?;
+    if !arguments.dry_run {
+        let state = format!("Some offsets of group {id} may have changed. To finish, run the command again");
+        writing(&state, Box::pin(plan.change.apply(admin))).await?;
     }
-
-    let results = admin.share_group_offsets(&[id], None).await?;
-    let by_group = match all(results) {
-        Ok(by_group) => by_group,
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => BTreeMap::new(),
-        Err(error) => return Err(error),
-    };
-    let mut start_offsets = BTreeMap::new();
-    for (partition, offset) in by_group.into_values().flatten() {
-        if let Some(start_offset) = offset.start_offset {
-            start_offsets.insert(partition, start_offset);
-        }
-    }
-    Ok(start_offsets)
+    plan.print(arguments.dry_run)
 }
 
-/// Clamps each offset to its partition's range. Outside that range, a consumer would fall back to `auto.offset.reset`.
-async fn clamp_to_logs(admin: &mut Admin, offsets: &mut Offsets) -> Result<(), AdminError> {
-    let partitions: Vec<_> = offsets.keys().cloned().collect();
-    let [starts, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;
-    for (partition, CommittedOffset { offset, .. }) in offsets {
-        let (Some(start), Some(end)) = (starts.get(partition), ends.get(partition)) else { continue };
-        let clamped = (*offset).min(*end).max(*start);
-        if clamped != *offset {
-            ProgressBar::unlimited().warn(&format!("{partition} no longer has offset {offset}, so {clamped} is used"));
-            *offset = clamped;
+async fn plan_group(
+    admin: &mut Admin,
+    backup: &Backup,
+    id: &str,
+    only: Option<&str>,
+) -> Result<GroupPlan, BackupError> {
+    let group = backup.contents.groups.get(id).expect("`Backup::open` has checked that the group exists");
+    let mut plan = GroupPlan::new(admin, id, group).await?;
+    let mut names: BTreeSet<String> = plan.current.keys().map(|partition| partition.topic.clone()).collect();
+    names.extend(group.offsets.keys().map(|(topic, _)| topic.to_string()));
+    for name in names.iter().filter(|name| only.is_none_or(|only| only == *name)) {
+        let obstacle = match backup.contents.topics.get(name.as_str()) {
+            Some(topic) => plan.add_live_topic(admin, backup, group, topic).await?,
+            None => Some("which is not in the backup"),
+        };
+        if let Some(reason) = obstacle {
+            warn(&format!("skipped the offsets in topic {name}, {reason}"));
         }
     }
-    Ok(())
+    if plan.change.set.is_empty() {
+        return Err(rejected(&format!("no offsets of group {id} apply to the broker's topics")));
+    }
+    let broker = BrokerSettings::read(admin).await?;
+    plan.check(admin, &broker).await?;
+    Ok(plan)
 }
 
-async fn commit(admin: &mut Admin, id: &str, group: &StoredGroup, offsets: &Offsets) -> Result<(), BackupError> {
-    let results = if group.is_share_group {
-        let start_offsets = offsets.iter().map(|(partition, committed)| (partition.clone(), committed.offset));
-        admin.alter_share_group_offsets(id, &start_offsets.collect()).await
-    } else {
-        admin.alter_offsets(id, offsets).await
-    };
-    results.and_then(all).map_err(|error| match error.code() {
-        Some(ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup) => {
-            rejected(&format!("group {id} has members, so its offsets are unchanged; stop them first"))
-        }
-        _ => rejected(&format!("cannot restore the offsets of group {id}: {error}")),
-    })?;
-    for (partition, CommittedOffset { offset, .. }) in offsets {
-        print_text(format_args!("set the offset of group {} in {partition} to {offset}\n", printable(id)))?;
+/// Plans the offsets of all groups in a topic that is to be restored.
+pub(super) async fn plan_in_topic(
+    admin: &mut Admin,
+    (backup, topic, survey): (&Backup, &StoredTopic, &Survey),
+) -> Result<Vec<GroupPlan>, BackupError> {
+    let mut plans = Vec::new();
+    for (id, group) in backup.contents.groups.iter().filter(|(_, group)| !group.offsets.is_empty()) {
+        let mut plan = GroupPlan::new(admin, id, group).await?;
+        plan.add_topic(group, topic, |index, offset| survey.new_offset(index, offset));
+        plans.push(plan);
     }
-    Ok(())
+    Ok(plans)
+}
+
+impl GroupPlan {
+    async fn new(admin: &mut Admin, id: &str, group: &StoredGroup) -> Result<Self, BackupError> {
+        let is_share_group = group.is_share_group;
+        let change = OffsetChange { group_id: id.to_owned(), is_share_group, ..OffsetChange::default() };
+        Ok(Self { change, current: admin.group_offsets(id, is_share_group).await? })
+    }
+
+    /// Adds the group's offsets in a topic that the broker has. Returns the reason if they do not apply to it.
+    async fn add_live_topic(
+        &mut self,
+        admin: &mut Admin,
+        backup: &Backup,
+        group: &StoredGroup,
+        topic: &StoredTopic,
+    ) -> Result<Option<&'static str>, BackupError> {
+        let Some(target) = describe_topic(admin, &topic.name).await? else {
+            return Ok(Some("which does not exist; restore it with --topic"));
+        };
+        let logs = logs_of(admin, Some(&target)).await?;
+        let survey = if target.topic_id == topic.id { None } else { Some(Survey::take(backup, topic, &logs)?) };
+        if let Some(survey) = &survey {
+            let found = compare(admin, (backup, topic, survey), &topic.name, &logs).await?;
+            let is_recognized = found.equal > 0 || logs.values().all(|log| log.end == 0);
+            if found.difference.is_some() || !is_recognized || !survey.is_complete() {
+                return Ok(Some("which has been created again and does not have the backup's records"));
+            }
+        }
+
+        self.add_topic(group, topic, |index, offset| {
+            let offset = survey.as_ref().map_or(Some(offset), |survey| survey.new_offset(index, offset))?;
+            let Some(log) = logs.get(&index) else {
+                warn(&format!("skipped the offset in {}-{index}, which does not exist", topic.name));
+                return None;
+            };
+            // Outside the log, a consumer would fall back to `auto.offset.reset`.
+            let clamped = offset.min(log.end).max(log.start);
+            if clamped != offset {
+                warn(&format!("{}-{index} no longer has offset {offset}, so {clamped} is used", topic.name));
+            }
+            Some(clamped)
+        });
+        Ok(None)
+    }
+
+    /// Each offset keeps its metadata, where Kafka Streams stores its stream time.
+    fn add_topic(&mut self, group: &StoredGroup, topic: &StoredTopic, new_offset: impl Fn(i32, i64) -> Option<i64>) {
+        let OffsetChange { set, delete, .. } = &mut self.change;
+        let of_topic = (topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX);
+        for ((name, index), (offset, metadata)) in group.offsets.range(of_topic) {
+            let Some(offset) = new_offset(*index, *offset) else { continue };
+            let committed = CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(offset) };
+            set.insert(TopicPartition::new(&**name, *index), committed);
+        }
+        delete.extend(self.current.keys().filter(|it| *it.topic == *topic.name && !set.contains_key(it)).cloned());
+    }
+
+    pub(super) async fn check(&self, admin: &mut Admin, broker: &BrokerSettings) -> Result<(), BackupError> {
+        broker.check_offsets(&self.change)?;
+        Ok(self.change.check(admin).await?)
+    }
+
+    pub(super) fn print(&self, is_dry_run: bool) -> Result<(), BackupError> {
+        let id = &self.change.group_id;
+        let (set, deleted) = if is_dry_run { ("would set", "would delete") } else { ("set", "deleted") };
+        for (partition, CommittedOffset { offset, .. }) in &self.change.set {
+            print_line(&format!("{set} the offset of group {id} in {partition} to {offset}"))?;
+        }
+        for (partition, old) in self.change.delete.iter().filter_map(|it| self.current.get_key_value(it)) {
+            print_line(&format!(
+                "{deleted} the offset {} of group {id} in {partition}, where the backup has none; auto.offset.reset \
+                 decides where the group starts",
+                old.offset
+            ))?;
+        }
+        Ok(())
+    }
+}
+
+impl From<OffsetChangeError> for BackupError {
+    fn from(error: OffsetChangeError) -> Self {
+        rejected(&error)
+    }
 }

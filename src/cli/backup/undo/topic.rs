@@ -1,191 +1,255 @@
-//! Creates a topic of a backup in a running broker, and produces its records.
+//! `restore --topic`: plans, checks, writes and verifies a topic with its configs and its groups' offsets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::survey::{Survey, end_offsets};
-use super::{Backup, describe_topic, offsets};
-use crate::backup::{BackupError, Progress};
-use crate::cli::backup::progress::ProgressBar;
+use super::capacity::BrokerSettings;
+use super::compare::{Comparison, compare};
+use super::configs::{self, ConfigPlan, Configs};
+use super::offsets::{self, GroupPlan};
+use super::survey::Survey;
+use super::{Backup, UndoArguments, describe_topic, logs_of, print_line, records, schemas, unchanged, warn, writing};
+use crate::backup::BackupError;
 use crate::cli::backup::restore::print_loss;
-use crate::cli::backup::{describe, print_text, rejected};
-use crate::client::admin::{Admin, TopicDescription, all};
-use crate::client::records::Producer;
-use crate::config::NewTopic;
-use crate::runtime::{Clock, StoredTopic};
-use crate::storage::store::retention_hold;
+use crate::cli::backup::{describe, rejected};
+use crate::client::admin::{AclOperation, Admin, TopicDescription, all};
+use crate::config::RETENTION_HOLD;
+use crate::runtime::StoredTopic;
+use crate::storage::store::retention_hold::HOURS;
 use crate::types::topic_names::OFFSETS_TOPIC;
 
-const CLEANUP_POLICY: &str = "cleanup.policy";
-const RETENTION_MS: &str = "retention.ms";
-/// The configs while the records are produced. With them, the broker accepts every record, changes none and deletes none.
-const CONFIGS_WHILE_COPYING: [(&str, &str); 5] = [
-    (CLEANUP_POLICY, ""),
-    ("max.message.bytes", "2147483647"),
-    ("message.timestamp.after.max.ms", "9223372036854775807"),
-    ("message.timestamp.before.max.ms", "9223372036854775807"),
-    ("message.timestamp.type", "CreateTime"),
-];
-const FLUSH_BYTES: usize = 4 << 20;
+const USE_OTHER_NAME: &str = "To restore the backup's records beside it, pass --as with an unused name";
 
-/// Restores `topic`, under `new_name` if there is one.
+struct Plan<'a> {
+    backup: &'a Backup,
+    topic: &'a StoredTopic,
+    /// The name on the broker.
+    name: &'a str,
+    target: Option<TopicDescription>,
+    survey: Survey,
+    configs: ConfigPlan,
+    groups: Vec<GroupPlan>,
+    /// The records of the broker's topic before the restore.
+    found: Comparison,
+}
+
 pub(super) async fn restore(
     admin: &mut Admin,
     backup: &Backup,
     topic: &StoredTopic,
-    new_name: Option<&str>,
+    arguments: &UndoArguments,
 ) -> Result<(), BackupError> {
-    let name = new_name.unwrap_or(&topic.name);
-    if name == OFFSETS_TOPIC {
-        return Err(rejected(&format!("{name} is written by the broker; restore offsets with --group")));
+    let name = arguments.new_name.as_deref().unwrap_or(&topic.name);
+    let plan = Plan::new(admin, backup, topic, name).await.map_err(unchanged)?;
+    if let Err(error) = plan.check(admin, arguments).await {
+        if plan.configs.is_unfinished() {
+            warn(&format!("an earlier restore of topic {name} is unfinished, so the topic has no retention"));
+        }
+        return Err(unchanged(error));
     }
-    let target = describe_topic(admin, name).await?;
-    let conflict = |reason: &str| {
-        let advice = "To replace the topic, delete it first. To restore it under another name, pass --as";
-        Err(rejected(&format!("topic {name} {reason}. {advice}")))
-    };
-    match &target {
-        Some(target) if target.topic_id == topic.id => {
-            return conflict("has not been deleted since this backup; select an older backup with --number");
-        }
-        // Partitions are numbered from 0, so this index is the first that the backup lacks.
-        Some(target) if target.partitions.contains_key(&topic.partition_count) => {
-            return conflict("exists and has more partitions than in the backup");
-        }
-        _ => {}
+    plan.survey.losses.iter().try_for_each(print_loss)?;
+    if plan.is_finished() {
+        plan.configs.differences().for_each(|config| warn(&format!("topic {name} keeps its config {config}")));
+        plan.note_newer(&plan.found);
+        return print_line(&format!("topic {name} already has the {} of {}", plan.records(), plan.origin()));
     }
 
-    let survey = Survey::take(admin, backup, topic, target.as_ref()).await?;
-    if survey.differs {
-        return conflict("exists and has, or had, other records than the backup");
+    if plan.target.is_some() && !plan.configs.is_unfinished() {
+        plan.configs
+            .differences()
+            .for_each(|config| warn(&format!("the restore replaces topic {name}'s config {config}")));
     }
-    let is_empty = survey.partitions.values().all(|partition| partition.written == 0);
-    let count: i64 = survey.partitions.values().map(|partition| partition.count).sum();
-    let records = if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
-    let source = format!("backup {} ({})", backup.manifest.number, describe(&backup.manifest));
-    survey.losses.iter().try_for_each(print_loss)?;
+    if arguments.dry_run {
+        return plan.print(&plan.configs.lasting(&plan.survey), true);
+    }
+    let state = format!(
+        "Topic {name} may be partly restored, with temporary configs that turn off its retention and limits. To finish, \
+         run the command again. To start over, delete the topic first, which also deletes any records of other clients"
+    );
+    let lasting = writing(&state, Box::pin(plan.write(admin))).await?;
+    plan.print(&lasting, false)
+}
 
-    let mut needs_restore = is_empty || !survey.is_complete();
-    if !needs_restore {
-        // An attempt that was interrupted after its last record has left the cleanup policy empty.
-        let cleanup_policy = config(admin, name, CLEANUP_POLICY).await?;
-        needs_restore = cleanup_policy.is_empty();
+impl<'a> Plan<'a> {
+    async fn new(
+        admin: &mut Admin,
+        backup: &'a Backup,
+        topic: &'a StoredTopic,
+        name: &'a str,
+    ) -> Result<Self, BackupError> {
+        if name == OFFSETS_TOPIC {
+            return Err(rejected(&format!("{name} is written by the broker; restore offsets with --group")));
+        }
+        let target = describe_topic(admin, name).await?;
+        if target.as_ref().is_some_and(|target| target.topic_id == topic.id) {
+            return Err(rejected(&format!(
+                "topic {name} has not been deleted since this backup; for an earlier topic of that name, select an \
+                 older backup with --number. {USE_OTHER_NAME}"
+            )));
+        }
+        let configs = ConfigPlan::read(admin, topic, name, target.is_some()).await?;
+        let logs = logs_of(admin, target.as_ref()).await?;
+        let survey = Survey::take(backup, topic, &logs)?;
+        let source = (backup, topic, &survey);
+        let found = compare(admin, source, name, &logs).await?;
+        // Under a new name, the groups stay unchanged.
+        let groups = if name == &*topic.name { offsets::plan_in_topic(admin, source).await? } else { Vec::new() };
+        Ok(Self { backup, topic, name, target, survey, configs, groups, found })
     }
-    if needs_restore {
-        prepare(admin, topic, name, target.as_ref()).await?;
-        let partly_restored = |error: BackupError| {
-            rejected(&format!(
-                "topic {name} is partly restored, and has no retention until you run the command again or delete it: {error}"
+
+    /// Whether an earlier restore has completed. Applications may have used the topic since, so nothing is written.
+    fn is_finished(&self) -> bool {
+        self.found.equal > 0 && self.survey.is_complete() && !self.configs.is_unfinished()
+    }
+
+    async fn check(&self, admin: &mut Admin, arguments: &UndoArguments) -> Result<(), BackupError> {
+        if let Some(conflict) = self.conflict() {
+            return Err(rejected(&format!("topic {} exists and {conflict}. {USE_OTHER_NAME}", self.name)));
+        }
+        let broker = BrokerSettings::read(admin).await?;
+        schemas::check(admin, &broker, (self.backup, &self.survey), arguments).await?;
+        if self.is_finished() {
+            return self.check_groups_are_restored();
+        }
+        broker.check_records(admin, &self.survey).await?;
+        if self.target.is_some() {
+            self.check_permissions(admin).await?;
+        } else {
+            let lasting = self.configs.lasting(&self.survey);
+            admin.validate_topic(&configs::new_topic(self.topic, self.name, lasting)).await?;
+        }
+        for group in &self.groups {
+            group.check(admin, &broker).await?;
+        }
+        Ok(())
+    }
+
+    /// Why appending to the broker's topic cannot give the backup's records.
+    fn conflict(&self) -> Option<String> {
+        let Comparison { equal, newer, difference } = &self.found;
+        let written: i64 = self.survey.partitions.values().map(|it| it.written.min(it.count)).sum();
+        let may_have_newer = self.survey.is_complete() && (*equal > 0 || self.configs.is_unfinished());
+        if let Some(place) = difference {
+            Some(format!("has, or had, other records than the backup, first at {place}"))
+        } else if *equal < written {
+            Some(format!(
+                "has {equal} of the backup's {}, but has deleted records at the offsets of others",
+                self.records()
             ))
-        };
-        copy_records(admin, backup, topic, name, &survey).await.map_err(partly_restored)?;
-        finish_configs(admin, topic, name, &survey).await.map_err(partly_restored)?;
-        let numbering = if survey.is_renumbered { "numbered from offset 0" } else { "at their original offsets" };
-        print_text(format_args!("restored topic {name} from {source} with {records}, {numbering}\n"))?;
-    } else {
-        print_text(format_args!("topic {name} already has the {records} of {source}\n"))?;
-    }
-    // Under a new name, the groups stay unchanged.
-    if name == &*topic.name { offsets::restore_in_topic(admin, backup, &survey).await } else { Ok(()) }
-}
-
-/// Creates the topic, or adapts one that a client has created automatically or that an earlier attempt has left.
-async fn prepare(
-    admin: &mut Admin,
-    topic: &StoredTopic,
-    name: &str,
-    target: Option<&TopicDescription>,
-) -> Result<(), BackupError> {
-    let mut configs = topic.configs.clone();
-    configs.extend(CONFIGS_WHILE_COPYING.map(|(key, value)| (key.to_owned(), value.to_owned())));
-    let Some(target) = target else {
-        let new_topic = NewTopic { partition_count: Some(topic.partition_count), configs, ..NewTopic::new(name) };
-        all(admin.create_topics(&[new_topic]).await?)?;
-        return Ok(());
-    };
-    // Remove the topic's other configs. One of them, such as a low `retention.bytes`, could delete restored records.
-    let present = all(admin.topic_configs(&[name]).await?)?;
-    let overridden = present.values().flatten().filter(|entry| !entry.is_default);
-    let mut changes: BTreeMap<_, _> = overridden.map(|entry| (entry.name.as_str(), None)).collect();
-    changes.extend(configs.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))));
-    admin.alter_topic_configs(name, &changes).await?;
-    if !target.partitions.contains_key(&(topic.partition_count - 1)) {
-        all(admin.create_partitions(&BTreeMap::from([(name, topic.partition_count)])).await?)?;
-    }
-    Ok(())
-}
-
-/// Produces the records that the broker's topic does not have yet.
-async fn copy_records(
-    admin: &mut Admin,
-    backup: &Backup,
-    topic: &StoredTopic,
-    name: &str,
-    survey: &Survey,
-) -> Result<(), BackupError> {
-    if survey.is_complete() {
-        return Ok(());
-    }
-    let mut producer = Producer::new(survey.codec, 0, false);
-    let mut progress = ProgressBar::unlimited();
-    progress.begin("restoring", None);
-    for (index, partition) in &survey.partitions {
-        let mut records = backup.records(topic, *index);
-        let mut new_offset = 0;
-        while let Some(batch) = records.next_batch()? {
-            for (_, record) in batch {
-                if new_offset >= partition.written {
-                    producer.add(admin, name, Some(*index), record).await?;
-                }
-                new_offset += 1;
-            }
-            if producer.buffered_bytes() >= FLUSH_BYTES {
-                progress.advance(producer.buffered_bytes() as u64);
-                producer.flush(admin).await?;
-            }
+        } else if *newer > 0 && !may_have_newer {
+            Some("has, or had, other records than the backup".to_owned())
+        } else if self.target.as_ref()?.partitions.contains_key(&self.topic.partition_count) && !self.is_finished() {
+            Some("has more partitions than in the backup".to_owned())
+        } else {
+            None
         }
     }
-    producer.flush(admin).await?;
-    let ends = end_offsets(admin, name, survey.partitions.keys().copied()).await?;
-    if survey.partitions.iter().all(|(index, partition)| ends.get(index) == Some(&partition.count)) {
-        return Ok(());
-    }
-    Err(rejected(&format!(
-        "another client wrote to {name} during the restore, so its records are out of order; stop the producers, delete \
-         the topic and restore it again"
-    )))
-}
 
-/// Applies the topic's own configs. Raises `retention.ms` if it would delete restored records at once.
-async fn finish_configs(
-    admin: &mut Admin,
-    topic: &StoredTopic,
-    name: &str,
-    survey: &Survey,
-) -> Result<(), BackupError> {
-    let original = |key: &str| topic.configs.get(key).map(String::as_str);
-    let mut configs = BTreeMap::from(CONFIGS_WHILE_COPYING.map(|(key, _)| (key, original(key))));
-    // A negative retention is unlimited.
-    let retention_ms: i64 = config(admin, name, RETENTION_MS).await?.parse().unwrap_or(-1);
-    let age_ms = survey.oldest_timestamp.map_or(0, |oldest| Clock::system().wall().0.saturating_sub(oldest.0));
-    let deletes = original(CLEANUP_POLICY).is_none_or(|policy| policy.contains("delete"));
-    let expires_at_once = deletes && (0..age_ms).contains(&retention_ms);
-    if !expires_at_once {
-        return Ok(admin.alter_topic_configs(name, &configs).await?);
+    /// Fails if a group has moved. Only the user knows whether it has processed the records in between.
+    fn check_groups_are_restored(&self) -> Result<(), BackupError> {
+        let moved = self.groups.iter().filter(|group| group.change.first_difference(&group.current).is_some());
+        let ids: Vec<_> = moved.map(|group| &*group.change.group_id).collect();
+        if ids.is_empty() {
+            return Ok(());
+        }
+        Err(rejected(&format!(
+            "topic {} already has the {} of the backup, but these groups have other offsets in it: {}. That is normal \
+             if they have run since the restore. To make a group process everything after the backup's offsets again, \
+             add --group with its id",
+            self.name,
+            self.records(),
+            ids.join(", ")
+        )))
     }
 
-    let extended = age_ms.saturating_add(retention_hold::HOURS * 3_600_000).to_string();
-    configs.insert(RETENTION_MS, Some(&extended));
-    admin.alter_topic_configs(name, &configs).await?;
-    print_text(format_args!(
-        "raised {RETENTION_MS} of {name} to {extended}, which keeps its expired records for {} hours; to undo this, run \
-         `streamkeeper configs set topic {name} {RETENTION_MS}={retention_ms}`\n",
-        retention_hold::HOURS
-    ))
-}
+    /// The broker reports permissions only for a topic that exists.
+    async fn check_permissions(&self, admin: &mut Admin) -> Result<(), BackupError> {
+        let needed = [AclOperation::AlterConfigs, AclOperation::Write, AclOperation::Read];
+        for operation in needed.into_iter().chain(self.lacks_partitions().then_some(AclOperation::Alter)) {
+            if !admin.forbidden_topics(&BTreeSet::from([self.name]), operation).await.is_empty() {
+                return Err(rejected(&format!("the client lacks the permission {operation:?} on topic {}", self.name)));
+            }
+        }
+        Ok(())
+    }
 
-/// The effective value of a topic's config.
-async fn config(admin: &mut Admin, topic: &str, key: &str) -> Result<String, BackupError> {
-    let by_topic = all(admin.topic_configs(&[topic]).await?)?;
-    let entry = by_topic.into_values().flatten().find(|entry| entry.name == key);
-    Ok(entry.and_then(|entry| entry.value).unwrap_or_default())
+    fn lacks_partitions(&self) -> bool {
+        self.target.as_ref().is_some_and(|target| !target.partitions.contains_key(&(self.topic.partition_count - 1)))
+    }
+
+    /// Returns the configs that the topic has in the end.
+    async fn write(&self, admin: &mut Admin) -> Result<Configs, BackupError> {
+        let Self { backup, topic, name, survey, .. } = self;
+        let temporary = self.configs.temporary(survey);
+        if self.target.is_some() {
+            configs::replace(admin, name, &temporary).await?;
+        } else {
+            all(admin.create_topics(&[configs::new_topic(topic, name, temporary)]).await?)?;
+            self.check_permissions(admin).await?;
+        }
+        if self.lacks_partitions() {
+            all(admin.create_partitions(&BTreeMap::from([(*name, topic.partition_count)])).await?)?;
+        }
+
+        // No replaced config hides a default of the broker any longer.
+        let configs = ConfigPlan::read(admin, topic, name, true).await?;
+        let source = (*backup, *topic, survey);
+        records::produce(admin, source, name, configs.limit("retention.bytes").is_none()).await?;
+        let target = describe_topic(admin, name).await?;
+        let logs = logs_of(admin, target.as_ref()).await?;
+        let found = compare(admin, source, name, &logs).await?;
+        if found.equal != survey.count() {
+            let place = found.difference.map(|place| format!(" at {place}")).unwrap_or_default();
+            return Err(rejected(&format!("the records that were read back differ from the backup{place}")));
+        }
+        self.note_newer(&found);
+
+        for group in &self.groups {
+            group.change.apply(admin).await?;
+        }
+        let lasting = configs.lasting(survey);
+        configs::replace(admin, name, &lasting).await?;
+        Ok(lasting)
+    }
+
+    fn note_newer(&self, found: &Comparison) {
+        if found.newer > 0 {
+            warn(&format!("topic {} also has newer records, in {} further offsets", self.name, found.newer));
+        }
+    }
+
+    fn print(&self, lasting: &Configs, is_dry_run: bool) -> Result<(), BackupError> {
+        let name = self.name;
+        let (restored, suspended) =
+            if is_dry_run { ("would restore", "would suspend") } else { ("restored", "suspended") };
+        if self.survey.has_append_times {
+            warn(
+                "the records keep their timestamps, but their timestamp type changes from LogAppendTime to CreateTime",
+            );
+        }
+        if self.configs.is_compacted_by_default() {
+            warn(&format!("the broker's log.cleanup.policy makes topic {name} compacted"));
+        }
+        if lasting.contains_key(RETENTION_HOLD.name) {
+            print_line(&format!(
+                "{suspended} the retention of {name} for {HOURS} hours, except while the disk is nearly full, because it \
+                 could delete restored records; to keep them longer, raise retention.ms and retention.bytes. To end \
+                 the hold, delete the topic's config {}",
+                RETENTION_HOLD.name
+            ))?;
+        }
+        let numbering = if self.survey.is_renumbered { "numbered from offset 0" } else { "at their original offsets" };
+        print_line(&format!("{restored} topic {name} from {} with {}, {numbering}", self.origin(), self.records()))?;
+        self.groups.iter().try_for_each(|group| group.print(is_dry_run))
+    }
+
+    fn records(&self) -> String {
+        match self.survey.count() {
+            1 => "1 record".to_owned(),
+            count => format!("{count} records"),
+        }
+    }
+
+    fn origin(&self) -> String {
+        format!("backup {} ({})", self.backup.manifest.number, describe(&self.backup.manifest))
+    }
 }

@@ -53,6 +53,7 @@ async fn restored_broker_keeps_expired_records_and_offsets_for_a_day() {
         let launcher = host.launcher(dir).set("log.retention.hours", "1").set("offsets.retention.minutes", "1");
         let broker = launcher.set("test.control.enable", "true").start();
         host.run_at(&broker, "echo x | at produce created; at configs set topic changed retention.ms=5");
+        host.run_at(&broker, "at configs set topic orders retention.ms=7200000");
         assert_eq!(has_both_after(&broker, 23), (is_held, is_held), "{dir}");
         assert_eq!(host.run_at(&broker, "at consume created changed"), "", "{dir}");
         assert_eq!(has_both_after(&broker, 2), (false, false), "{dir}");

@@ -1,10 +1,10 @@
 //! `backup --list --number`, `restore --topic` and `restore --group`.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Host, with_address};
-use crate::support::Process;
 use crate::support::kafka::{Member, TxnProducer, commit_offsets, connect, delete_prefix, produce};
+use crate::support::{Process, http};
 
 /// The committed records of a topic, without the fields that a restore changes.
 fn records(host: &Host, broker: &Process, topic: &str) -> Vec<String> {
@@ -59,18 +59,24 @@ async fn deleted_topic_comes_back_with_its_configs_and_offsets_and_other_topics_
     // A client has created the topic again, with one partition and other configs, and has committed in it.
     host.run_at(&broker, "at topics create sales --config retention.bytes=1");
     commit_offsets(&mut producer.client, "billing", "sales", &[0]).await;
-    let report = host.run_at(&broker, "at restore copies --topic sales --number 1");
+    let report = host.run_at(&broker, "at restore copies --topic sales --number 1 2>&1");
+    assert!(report.contains("config retention.bytes (1 on the broker, not set in the backup)"), "{report}");
+    assert!(report.contains("changes from LogAppendTime to CreateTime"), "{report}");
     assert!(report.contains(" with 7 records, numbered from offset 0\n"), "{report}");
     assert_eq!((records(&host, &broker, "sales"), host.run_at(&broker, describe)), (before.clone(), configs));
     assert_eq!(offsets(&host, &broker, "consumer", "billing"), "sales,0,3\nsales,1,1");
     assert_eq!(offsets(&host, &broker, "share", "jobs"), "sales,0,5");
     assert_eq!(host.read(&broker), "newer\n");
 
-    commit_offsets(&mut producer.client, "billing", "sales", &[5, 2]).await;
-    let report = host.run_at(&broker, "echo later | at produce sales; at restore copies --topic sales --number 1");
-    assert!(report.contains("already has the 7 records") && report.contains("billing keeps its current offsets in 2"));
+    commit_offsets(&mut producer.client, "billing", "sales", &[5, 2, 0]).await;
+    let repeat = with_address(&broker, "at restore copies --topic sales --number 1");
+    host.write(&broker, "sales", "later");
+    host.assert_fails(&repeat, "these groups have other offsets in it: billing.");
+    assert_eq!(offsets(&host, &broker, "consumer", "billing"), "sales,0,5\nsales,1,2\nsales,2,0");
     assert_eq!(records(&host, &broker, "sales").len(), before.len() + 1);
-    host.run_at(&broker, "at restore copies --group billing --number 1");
+    let report = host.run_at(&broker, "at restore copies --group billing --number 1");
+    assert!(report.contains("deleted the offset 0 of group billing in sales-2"), "{report}");
+    assert!(host.run(&repeat).contains("already has the 7 records"));
     assert_eq!(offsets(&host, &broker, "consumer", "billing"), "sales,0,3\nsales,1,1");
 }
 
@@ -91,7 +97,7 @@ fn restore_continues_a_partial_topic_but_never_mixes_with_other_records() {
     );
     assert_eq!(host.read(&broker), "9\n");
     let report = host.run_at(&broker, "at restore copies --topic orders --as partial; at consume partial");
-    assert!(report.starts_with("raised retention.ms of partial to "), "the records are from 1970: {report}");
+    assert!(report.starts_with("suspended the retention of partial "), "the records are from 1970: {report}");
     assert!(report.ends_with("with 3 records, at their original offsets\n1\n2\n3\n"), "{report}");
 }
 
@@ -120,4 +126,112 @@ async fn group_gets_its_offsets_back_once_it_has_no_members() {
     let report = host.run_at(&broker, "at restore copies --group billing --topic orders 2>&1");
     assert!(report.contains("no longer has offset 2") && report.ends_with("in orders-0 to 3\n"), "{report}");
     host.assert_fails("sk restore copies --group nobody", "backup 1 has no offsets of group nobody");
+}
+
+fn advance_hours(broker: &Process, hours: u64) {
+    assert_eq!(http::post(broker.http(), "/test/v1/clock", &json!({ "advance_ms": hours * 3_600_000 })).0, 200);
+}
+
+#[test]
+fn expired_records_are_held_for_a_day_unless_the_disk_is_nearly_full() {
+    let host = Host::new();
+    let broker = host.launcher("data").set("test.control.enable", "true").start();
+    host.run_at(&broker, r#"echo '{"value":"old","timestamp":1}' | at produce orders --json; sk backup copies"#);
+    host.run_at(&broker, "for name in held released; do at restore copies --topic orders --as $name; done");
+    let configs = host.run_at(&broker, "at configs describe topic held");
+    assert!(configs.contains("retention.hold.until") && !configs.contains("retention.ms"), "{configs}");
+    host.run_at(&broker, "at configs set topic held retention.hold.until=9000000000000");
+    for (hours, left) in [(23, "old\nold\n"), (2, "old\n")] {
+        advance_hours(&broker, hours);
+        assert_eq!(host.run_at(&broker, "at consume held released"), left);
+    }
+
+    broker.kill();
+    let full = host.launcher("data").set("disk.free.min.bytes", "1000000000000000");
+    let broker = full.set("test.control.enable", "true").start();
+    advance_hours(&broker, 1);
+    assert_eq!(host.run_at(&broker, "at consume held"), "");
+}
+
+#[test]
+fn restore_is_refused_before_the_first_write() {
+    let host = Host::new();
+    let launcher = |dir| host.launcher(dir).set("schema.registry.listen", "127.0.0.1:0");
+    let write = |broker: &Process, schema: &str| {
+        let options = format!("--schema-registry {} --value-schema-file type.avsc", broker.schema_registry());
+        host.run_at(broker, &format!(r#"echo '"{schema}"' >type.avsc; echo 7 | at produce {schema}s {options}"#));
+    };
+    let source = launcher("data").start();
+    write(&source, "int");
+    host.run_at(&source, "printf '%050000d' 0 | at produce orders; sk backup copies");
+
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let target = launcher("other").set("socket.request.max.bytes", "50000").set("authorizer.class.name", authorizer);
+    let target = target.set("allow.everyone.if.no.acl.found", "true").start();
+    write(&target, "long");
+    host.run_at(&target, "at topics create locked; at acls --add --allow-principal 'User:*' --topic locked --operation Read --operation AlterConfigs");
+    let free_bytes = host.run("df -Pk . | awk 'NR == 2 { print $4 }'").trim().parse::<u64>().unwrap() * 1024;
+    let tight = launcher("tight").set("disk.free.min.bytes", &(free_bytes / 5 * 4).to_string()).start();
+    for (broker, options, reason) in [
+        (&target, "orders", "socket.request.max.bytes=50000"),
+        (&target, &format!("ints --schema-registry {}", target.schema_registry()), "another schema under that id"),
+        (&target, "ints --as locked --give-up", "lacks the permission Write"),
+        (&tight, "ints", "free some space"),
+    ] {
+        let before = host.run_at(broker, "at topics --describe");
+        let error = host.run_at(broker, &format!("! at restore copies --topic {options} 2>&1"));
+        assert!(error.contains(reason) && error.contains("Nothing was changed"), "{error}");
+        assert_eq!(host.run_at(broker, "at topics --describe"), before);
+    }
+}
+
+#[tokio::test]
+async fn unfinished_restore_keeps_the_segment_size_and_a_compacted_result_is_recognized() {
+    let host = Host::new();
+    let broker = host.launcher("data").set("test.control.enable", "true").set("log.segment.bytes", "2000000").start();
+    host.run_at(
+        &broker,
+        "at topics create prices:1:cleanup.policy=compact; printf 'a:1\\nb:1\\n' | at produce prices -K :",
+    );
+    commit_offsets(&mut connect(broker.bootstrap()).await, "billing", "prices", &[1]).await;
+    let fault = json!({"api": "Produce", "times": 1, "error": "POLICY_VIOLATION"});
+    assert_eq!(http::post(broker.http(), "/test/v1/faults", &fault).0, 200);
+    let restore = with_address(&broker, "at restore copies --topic prices");
+    host.run_at(&broker, "sk backup copies; at topics delete prices");
+    host.assert_fails(&restore, "with temporary configs");
+    assert!(host.run_at(&broker, "at configs describe topic prices").contains(" 2000000"));
+
+    host.run(&format!("{restore}; echo b:2 | at produce prices -K :"));
+    assert_eq!(http::post(broker.http(), "/test/v1/topics/prices/compact", &json!({})).0, 200);
+    assert!(host.run_at(&broker, "at restore copies --group billing").ends_with("in prices-0 to 1\n"));
+    host.assert_fails(&restore, "has 1 of the backup's 2 records");
+}
+
+#[tokio::test]
+async fn json_copy_warns_of_transactions_unless_it_reads_committed_records() {
+    let host = Host::new();
+    let broker = host.launcher("data").start();
+    let warnings = |options: &str| host.run_at(&broker, &format!("at consume orders --json {options} 2>&1 >/dev/null"));
+    host.write(&broker, "orders", "plain");
+    assert_eq!(warnings(""), "");
+    let mut producer = TxnProducer::new(broker.bootstrap(), "writer").await;
+    assert_eq!((producer.write("orders", 0, 2).await, producer.end(false).await), (0, 0));
+    assert_eq!(warnings("").matches("aborted").count(), 1);
+    assert_eq!(warnings("--isolation-level read_committed"), "");
+}
+
+#[test]
+fn failed_offset_import_says_how_far_it_got_and_a_copy_names_the_offsets_that_it_keeps() {
+    let host = Host::new();
+    let broker = host.launcher("data").set("test.control.enable", "true").start();
+    host.run_at(
+        &broker,
+        "echo 1 | at produce orders; echo 1 | at produce other; printf 'a,orders,0,1\\nb,other,0,1\\n' >rows",
+    );
+    let fault = json!({"api": "OffsetCommit", "group": "b", "times": 1, "error": "POLICY_VIOLATION"});
+    assert_eq!(http::post(broker.http(), "/test/v1/faults", &fault).0, 200);
+    let error = host.run_at(&broker, "! at groups import-offsets rows 2>&1");
+    assert!(error.contains("Group b may have some of its new offsets, and the groups that sort before"), "{error}");
+    let report = host.run_at(&broker, "at groups import-offsets rows; at groups copy-offsets --from a --to b 2>&1");
+    assert!(report.contains("other-0: a has no offset, so b keeps offset 1."), "{report}");
 }

@@ -1,0 +1,139 @@
+//! Produces the records of a backup. Each batch keeps its codec and, where possible, its compressed bytes.
+
+use std::collections::BTreeMap;
+
+use super::Backup;
+use super::survey::Survey;
+use crate::backup::{BackupError, CommittedBatch, Progress};
+use crate::cli::backup::progress::ProgressBar;
+use crate::cli::backup::rejected;
+use crate::client::admin::{Admin, TopicPartition, all};
+use crate::client::records::Record;
+use crate::protocol::batch::{
+    Attributes, BatchBuilder, BatchError, BatchHeader, Compression, add_to_sequence, assemble,
+};
+use crate::runtime::StoredTopic;
+use crate::types::{Offset, ProducerEpoch, ProducerId};
+
+/// Each request waits for an fsync, so small batches are merged up to this uncompressed size.
+const MERGED_BYTES_MAX: usize = 1_000_000;
+/// Merging may add the size of the batches divided by this, because the records' offset deltas get longer.
+pub(super) const GROWTH_DIVISOR: u64 = 16;
+
+/// Takes the batch in a form that can be produced.
+pub(super) fn encode(batch: &mut CommittedBatch) -> Result<Vec<u8>, BackupError> {
+    batch.stored.take().map_or_else(|| build(batch.codec, &batch.records), Ok)
+}
+
+fn build(codec: Compression, records: &[(Offset, Record)]) -> Result<Vec<u8>, BackupError> {
+    let mut builder = BatchBuilder::new().compression(codec);
+    records.iter().try_for_each(|(_, record)| record.push_to(&mut builder))?;
+    Ok(builder.build()?.into())
+}
+
+/// Produces the records that the broker's topic `name` does not have yet.
+pub(super) async fn produce(
+    admin: &mut Admin,
+    (backup, topic, survey): (&Backup, &StoredTopic, &Survey),
+    name: &str,
+    may_grow: bool,
+) -> Result<(), BackupError> {
+    let mut progress = ProgressBar::unlimited();
+    progress.begin("restoring", None);
+    let producer = admin.init_producer().await?;
+    for (index, surveyed) in survey.partitions.iter().filter(|(_, it)| it.written < it.count) {
+        let partition = TopicPartition::new(name, *index);
+        let mut writer = Writer { partition, producer, sequence: 0, offset: surveyed.written };
+        let mut to_skip = usize::try_from(surveyed.written).unwrap_or(usize::MAX);
+        let mut run = Run::default();
+        let mut records = backup.records(topic, *index);
+        while let Some(mut batch) = records.next_batch()? {
+            if to_skip > 0 {
+                to_skip -= batch.records.drain(..to_skip.min(batch.records.len())).count();
+                batch.stored = None;
+            }
+            if batch.records.is_empty() {
+                continue;
+            }
+            let bytes: usize = batch.records.iter().map(|(_, record)| record.size_estimate()).sum();
+            if batch.codec != run.codec || run.bytes + bytes > MERGED_BYTES_MAX {
+                writer.append(admin, std::mem::take(&mut run).merge(may_grow)?).await?;
+            }
+            run.codec = batch.codec;
+            run.bytes += bytes;
+            run.batches.push(encode(&mut batch)?);
+            run.records.append(&mut batch.records);
+            progress.advance(bytes as u64);
+        }
+        writer.append(admin, run.merge(may_grow)?).await?;
+    }
+    Ok(())
+}
+
+/// Consecutive batches with the same codec.
+#[derive(Default)]
+struct Run {
+    codec: Compression,
+    batches: Vec<Vec<u8>>,
+    records: Vec<(Offset, Record)>,
+    /// An upper bound on the uncompressed size.
+    bytes: usize,
+}
+
+impl Run {
+    /// Returns one batch, unless the separate batches take less space.
+    fn merge(self, may_grow: bool) -> Result<Vec<Vec<u8>>, BackupError> {
+        if self.batches.len() < 2 {
+            return Ok(self.batches);
+        }
+        let merged = build(self.codec, &self.records)?;
+        let bytes: u64 = self.batches.iter().map(|batch| batch.len() as u64).sum();
+        let growth = if may_grow { bytes / GROWTH_DIVISOR } else { 0 };
+        Ok(if merged.len() as u64 <= bytes + growth { vec![merged] } else { self.batches })
+    }
+}
+
+/// An idempotent producer for one partition.
+struct Writer {
+    partition: TopicPartition,
+    producer: (ProducerId, ProducerEpoch),
+    sequence: i32,
+    /// The offset that the next record must get.
+    offset: i64,
+}
+
+impl Writer {
+    async fn append(&mut self, admin: &mut Admin, batches: Vec<Vec<u8>>) -> Result<(), BackupError> {
+        for batch in batches {
+            let stored = BatchHeader::parse(&batch)?;
+            let header = BatchHeader {
+                base_offset: Offset(0),
+                leader_epoch: -1,
+                attributes: Attributes(0).with_compression(stored.attributes.compression()?),
+                producer_id: self.producer.0,
+                producer_epoch: self.producer.1,
+                base_sequence: self.sequence,
+                ..stored
+            };
+            let batch = assemble(&header, stored.payload(&batch)?)?.freeze();
+            let appended = all(admin.append(BTreeMap::from([(self.partition.clone(), batch)])).await?)?;
+            // A retried batch may be acknowledged without its offset.
+            if appended.into_values().any(|offset| offset >= 0 && offset != self.offset) {
+                return Err(BackupError::Rejected(format!(
+                    "another client has written to {} at offset {}, so this restore cannot be finished. Stop the \
+                     producers, and save their new records with `streamkeeper consume` if you need them",
+                    self.partition, self.offset
+                )));
+            }
+            self.offset += i64::from(header.record_count);
+            self.sequence = add_to_sequence(self.sequence, header.record_count);
+        }
+        Ok(())
+    }
+}
+
+impl From<BatchError> for BackupError {
+    fn from(error: BatchError) -> Self {
+        rejected(&error)
+    }
+}

@@ -1,0 +1,114 @@
+//! Checks, writes and verifies a change to the offsets of a group without members. The commands that restore, copy and
+//! import offsets share these steps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    AclOperation, Admin, AdminError, CommittedOffset, DescribeGroupsOptions, GroupState, GroupType, TopicPartition, all,
+};
+
+pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+
+#[derive(Debug, Default)]
+pub(crate) struct OffsetChange {
+    pub(crate) group_id: String,
+    pub(crate) is_share_group: bool,
+    pub(crate) set: Offsets,
+    /// A share group loses all its offsets in the topics of these partitions, except those in `set`.
+    pub(crate) delete: Vec<TopicPartition>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OffsetChangeError {
+    #[error(transparent)]
+    Admin(#[from] AdminError),
+    #[error("group {0} has members; stop them, and wait until they have left or timed out")]
+    HasMembers(String),
+    #[error("group {0} is now a {1} group, which cannot take these offsets")]
+    WrongType(String, String),
+    #[error("the client lacks the permission Read on {0}")]
+    Forbidden(String),
+    #[error("another client has changed the offset of group {0} in {1}; stop it")]
+    Overwritten(String, TopicPartition),
+}
+
+impl Admin {
+    /// A group's committed offsets, or a share group's start offsets.
+    pub(crate) async fn group_offsets(&mut self, group_id: &str, is_share_group: bool) -> Result<Offsets, AdminError> {
+        if !is_share_group {
+            return Ok(all(self.committed_offsets(&[group_id], None).await?)?.into_values().flatten().collect());
+        }
+        let offsets = match all(self.share_group_offsets(&[group_id], None).await?) {
+            Err(error) if error.is_group_not_found() => return Ok(Offsets::new()),
+            by_group => by_group?.into_values().flatten(),
+        };
+        Ok(offsets.filter_map(|(partition, it)| Some((partition, CommittedOffset::new(it.start_offset?)))).collect())
+    }
+}
+
+impl OffsetChange {
+    /// Fails if the broker is known to reject the change. It reports no permissions for a group that does not exist.
+    pub(crate) async fn check(&self, admin: &mut Admin) -> Result<(), OffsetChangeError> {
+        let id = self.group_id.clone();
+        let topics = self.set.keys().chain(&self.delete).map(|partition| &*partition.topic).collect();
+        if let Some(topic) = admin.forbidden_topics(&topics, AclOperation::Read).await.first() {
+            return Err(OffsetChangeError::Forbidden(format!("topic {topic}")));
+        }
+
+        let options = DescribeGroupsOptions { include_authorized_operations: true, ..Default::default() };
+        let group = match admin.describe_groups_in_detail(&[&id], &options).await?.remove(&id) {
+            Some(Ok(details)) if details.group.state != GroupState::Dead => details.group,
+            Some(Err(error)) if !error.is_group_not_found() => return Err(error.into()),
+            _ => return Ok(()),
+        };
+        if (group.group_type == GroupType::Share) != self.is_share_group {
+            Err(OffsetChangeError::WrongType(id, group.group_type.name().to_lowercase()))
+        } else if group.state != GroupState::Empty {
+            Err(OffsetChangeError::HasMembers(id))
+        } else if group.authorized_operations.is_some_and(|allowed| !allowed.contains(&AclOperation::Read)) {
+            Err(OffsetChangeError::Forbidden(format!("group {id}")))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Writes the change and reads it back. After an error, any part of it may have been written.
+    pub(crate) async fn apply(&self, admin: &mut Admin) -> Result<(), OffsetChangeError> {
+        if let Err(error) = self.write(admin).await {
+            // If a member has joined meanwhile, the check explains that better than the error code.
+            if matches!(error, AdminError::Refused { .. }) {
+                self.check(admin).await?;
+            }
+            return Err(error.into());
+        }
+        let current = admin.group_offsets(&self.group_id, self.is_share_group).await?;
+        match self.first_difference(&current) {
+            None => Ok(()),
+            Some(partition) => Err(OffsetChangeError::Overwritten(self.group_id.clone(), partition.clone())),
+        }
+    }
+
+    /// A partition in which `current` is not the result of this change.
+    pub(crate) fn first_difference(&self, current: &Offsets) -> Option<&TopicPartition> {
+        let offset_in = |offsets: &Offsets, partition| offsets.get(partition).map(|committed| committed.offset);
+        self.set.keys().chain(&self.delete).find(|it| offset_in(current, *it) != offset_in(&self.set, *it))
+    }
+
+    async fn write(&self, admin: &mut Admin) -> Result<(), AdminError> {
+        let Self { group_id, set, delete, .. } = self;
+        if self.is_share_group {
+            for topic in delete.iter().map(|partition| &*partition.topic).collect::<BTreeSet<_>>() {
+                all(admin.delete_share_group_offsets(group_id, &[topic]).await?)?;
+            }
+            let start_offsets = set.iter().map(|(partition, committed)| (partition.clone(), committed.offset));
+            all(admin.alter_share_group_offsets(group_id, &start_offsets.collect()).await?)?;
+        } else {
+            // Deleting needs another permission, so it comes first. Its rejection then changes nothing.
+            if !delete.is_empty() {
+                all(admin.delete_offsets(group_id, delete).await?)?;
+            }
+            all(admin.alter_offsets(group_id, set).await?)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,174 @@
+//! Everything that a registry lists, read into memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::api::{Api, Label, Listed};
+use super::{Result, VersionName, describe};
+use crate::client::registry::{Reference, RegistryError};
+
+/// Four times the default of `schema.registry.max.bytes`.
+const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
+
+/// A version as an import takes it. Registries differ in whether they omit an empty field or send `null`.
+#[derive(Clone, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Version {
+    pub(super) id: i32,
+    #[serde(rename = "version", skip_deserializing)]
+    number: i32,
+    #[serde(skip_deserializing)]
+    pub(super) deleted: bool,
+    guid: Option<String>,
+    schema_type: Option<String>,
+    schema: String,
+    references: Option<Vec<Reference>>,
+    #[serde(default)]
+    metadata: Value,
+    #[serde(default)]
+    rule_set: Value,
+}
+
+/// The settings of a subject, or of the whole registry.
+#[derive(Default)]
+pub(super) struct Scope {
+    pub(super) config: Option<Value>,
+    pub(super) mode: Option<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Snapshot {
+    pub(super) versions: BTreeMap<VersionName, Version>,
+    /// By subject. The empty subject stands for the whole registry.
+    pub(super) scopes: BTreeMap<String, Scope>,
+    /// The subjects of which something could not be read.
+    pub(super) incomplete: BTreeSet<String>,
+    pub(super) failures: Vec<String>,
+    bytes: usize,
+}
+
+impl Snapshot {
+    pub(super) async fn read(api: &mut Api) -> Result<Self> {
+        let mut snapshot = Self::default();
+        let live = api.subjects(Listed::Live).await?;
+        let global = Scope { config: api.config("", "").await?, mode: api.mode("").await? };
+        snapshot.scopes.insert(String::new(), global);
+        for subject in api.subjects(Listed::LiveAndDeleted).await?.union(&live) {
+            let failure_count = snapshot.failures.len();
+            let result = snapshot.read_subject(api, subject, live.contains(subject)).await;
+            if snapshot.bytes > SNAPSHOT_BYTES_MAX {
+                return Err(RegistryError::Failed(
+                    "a registry with more than 1 GiB of schemas cannot be copied".into(),
+                ));
+            }
+            api.tolerate(result, &mut snapshot.failures).await?;
+            if snapshot.failures.len() > failure_count {
+                snapshot.incomplete.insert(subject.clone());
+            }
+        }
+        snapshot.resolve_latest_references();
+        Ok(snapshot)
+    }
+
+    async fn read_subject(&mut self, api: &mut Api, subject: &str, is_live: bool) -> Result<()> {
+        let obstacle = |reason: &str| Err(RegistryError::Unusable(format!("subject '{subject}' {reason}")));
+        if subject.starts_with(":.") {
+            return obstacle("is in a context, and contexts are not supported");
+        }
+        let config = api.config(subject, "").await?;
+        if config.as_ref().and_then(|config| config.get("alias")?.as_str()).is_some_and(|alias| !alias.is_empty()) {
+            return obstacle("is an alias, which hides its own versions; remove the alias during the copy");
+        }
+        // List the live versions last. Otherwise a version registered between the calls would look soft-deleted.
+        let all = api.versions(subject, Listed::LiveAndDeleted).await?;
+        let live = api.versions(subject, Listed::Live).await?;
+        if live.is_empty() && (is_live || all.is_empty()) {
+            return obstacle("is listed, but its versions were not found");
+        }
+        self.scopes.insert(subject.to_owned(), Scope { config, mode: api.mode(subject).await? });
+
+        for label in all.union(&live) {
+            let number = match label {
+                Label::Number(number) => *number,
+                Label::Name(name) => {
+                    self.failures.push(format!("version {} of subject '{subject}' has no number", json!(name)));
+                    continue;
+                }
+            };
+            let name = (subject.to_owned(), number);
+            let missing = || RegistryError::Unusable(format!("{} is listed, but was not found", describe(&name)));
+            let fetched = api.version(&name).await.and_then(|version| version.ok_or_else(missing));
+            let Some(version) = api.tolerate(fetched, &mut self.failures).await? else { continue };
+            self.bytes += json!(version).to_string().len();
+            self.versions.insert(name, Version { number, deleted: !live.contains(label), ..version });
+            if self.bytes > SNAPSHOT_BYTES_MAX {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// A reference to version -1 means the latest.
+    fn resolve_latest_references(&mut self) {
+        let live = self.versions.iter().filter(|(_, version)| !version.deleted);
+        let latest: BTreeMap<String, i32> = live.map(|(name, _)| name.clone()).collect();
+        let references = self.versions.values_mut().flat_map(|version| version.references.iter_mut().flatten());
+        for reference in references.filter(|reference| reference.version < 0) {
+            reference.version = latest.get(&reference.subject).copied().unwrap_or(-1);
+        }
+    }
+
+    pub(super) fn by_id(&self) -> BTreeMap<i32, &Version> {
+        self.versions.values().map(|version| (version.id, version)).collect()
+    }
+
+    /// Takes the source's text for each schema that differs only in spelling, so that texts can be compared.
+    pub(super) async fn respell(&mut self, api: &mut Api, source: &Self, source_api: &mut Api) {
+        let by_id = source.by_id();
+        for version in self.versions.values_mut() {
+            if let Some(wanted) = by_id.get(&version.id).filter(|wanted| wanted.schema != version.schema)
+                && let Some(text) = api.printed(version).await
+                && source_api.printed(wanted).await == Some(text)
+            {
+                version.schema.clone_from(&wanted.schema);
+            }
+        }
+    }
+}
+
+impl Version {
+    pub(super) fn referenced(&self) -> impl Iterator<Item = VersionName> {
+        self.references.iter().flatten().map(|reference| (reference.subject.clone(), reference.version))
+    }
+
+    /// Whether both have the same id and content.
+    pub(super) fn has_schema_of(&self, other: &Self) -> bool {
+        self.id == other.id
+            && self.schema == other.schema
+            && self.schema_type.as_deref().unwrap_or("AVRO") == other.schema_type.as_deref().unwrap_or("AVRO")
+            && self.references.iter().flatten().eq(other.references.iter().flatten())
+            && [(self, other), (other, self)].iter().all(|(one, another)| {
+                covers(&one.metadata, &another.metadata) && covers(&one.rule_set, &another.rule_set)
+            })
+    }
+
+    pub(super) fn is_copy_of(&self, source: &Self) -> bool {
+        self.has_schema_of(source)
+            && self.deleted == source.deleted
+            && (source.guid.is_none() || self.guid == source.guid)
+    }
+}
+
+/// Whether `found` has everything that `wanted` sets. Registries omit empty and false values, and reorder sets.
+pub(super) fn covers(found: &Value, wanted: &Value) -> bool {
+    match wanted {
+        Value::Null => true,
+        Value::Object(fields) => fields.iter().all(|(key, it)| covers(found.get(key).unwrap_or(&Value::Null), it)),
+        Value::Array(items) => {
+            items.iter().all(|item| found.as_array().is_some_and(|found| found.iter().any(|it| covers(it, item))))
+        }
+        _ => found == wanted || (found.is_null() && (wanted == false || wanted == "")),
+    }
+}
