@@ -59,7 +59,7 @@ pub(crate) enum OfflineCommand {
         #[arg(long, value_name = "N")]
         number: Option<u64>,
         /// Discard the unreadable records of a corrupt backup, print their offsets, and restore everything else. With
-        /// --topic, also accept records whose schema id now names another schema.
+        /// --topic, also accept a partial topic, or records whose schema id now names another schema.
         #[arg(long)]
         give_up: bool,
         /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do

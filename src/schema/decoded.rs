@@ -10,17 +10,19 @@ pub(crate) struct DecodedRecord {
     /// Whether decoding stopped at the limit. Then `json` is only the start, possibly empty, and the rest of the record
     /// has not been checked.
     pub(crate) is_truncated: bool,
+    /// Whether a Protobuf record has fields that the schema lacks. `json` omits them.
+    pub(crate) has_unknown_fields: bool,
 }
 
 impl DecodedRecord {
     pub(super) fn whole(json: String) -> Self {
-        Self { json, is_truncated: false }
+        Self { json, is_truncated: false, has_unknown_fields: false }
     }
 
     /// Keeps at most `bytes_max` of the start of a record's JSON.
     pub(super) fn truncated(mut json: String, bytes_max: usize) -> Self {
         json.truncate(json.floor_char_boundary(bytes_max));
-        Self { json, is_truncated: true }
+        Self { is_truncated: true, ..Self::whole(json) }
     }
 }
 

@@ -84,11 +84,15 @@ pub(super) trait Language: Sized + Send + Sync {
 
     /// Converts a serialized record, without its schema id, to compact JSON.
     fn decode(&self, payload: &[u8]) -> Result<String, SchemaError> {
+        Ok(self.decode_whole(payload)?.json)
+    }
+
+    fn decode_whole(&self, payload: &[u8]) -> Result<DecodedRecord, SchemaError> {
         let decoded = self.decode_within(payload, DECODED_BYTES_MAX)?;
         if decoded.is_truncated {
             return Err(SchemaError(format!("the record takes more than {DECODED_BYTES_MAX} bytes as JSON")));
         }
-        Ok(decoded.json)
+        Ok(decoded)
     }
 
     /// Converts a serialized record to compact JSON. The result is truncated if the JSON and the decoder's own data

@@ -99,6 +99,10 @@ impl Schema {
         dispatch!(self, schema => schema.decode(payload))
     }
 
+    pub(crate) fn decode_whole(&self, payload: &[u8]) -> Result<DecodedRecord, SchemaError> {
+        dispatch!(self, schema => schema.decode_whole(payload))
+    }
+
     pub(crate) fn decode_within(&self, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord, SchemaError> {
         dispatch!(self, schema => schema.decode_within(payload, bytes_max))
     }

@@ -5,8 +5,10 @@ use std::path::Path;
 
 use super::progress::ProgressBar;
 use super::{describe, print_text, rejected};
-use crate::backup::{self, BackupError, Loss, RestoreOptions, StoredBackup};
+use crate::backup::{self, BackupError, Loss, Progress, RestoreOptions, StoredBackup};
 use crate::offline::format_offsets;
+use crate::runtime::default_floor_bytes;
+use crate::storage::disk::volume;
 use crate::storage::store::retention_hold;
 use crate::types::printable::printable;
 
@@ -23,6 +25,12 @@ pub(in crate::cli) fn restore(backup: StoredBackup, options: RestoreOptions, dir
     let description = describe(&restored.manifest);
     print_text(format_args!("restored backup {number} ({description}) to {}{aborted}\n", dir.display()))?;
     note_retention_hold();
+    if volume(dir).is_ok_and(|volume| volume.usable_bytes < 2 * default_floor_bytes(volume.total_bytes)) {
+        ProgressBar::unlimited().warn(
+            "the disk has little free space; free some before you start the broker, because a nearly full \
+             disk makes it delete expired records despite the retention hold",
+        );
+    }
     Ok(())
 }
 

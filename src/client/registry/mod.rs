@@ -127,9 +127,11 @@ impl RegistryClient {
         lookup
     }
 
-    /// The text of a schema, as the registry stores it.
-    pub(crate) async fn text(&mut self, key: SchemaKey) -> Result<String, RegistryError> {
-        Ok(self.fetch(key).await?.schema)
+    /// The stored text of a schema, and the texts of its direct and indirect references.
+    pub(crate) async fn texts(&mut self, key: SchemaKey) -> Result<(String, Vec<String>), RegistryError> {
+        let SchemaResponse { schema, references, .. } = self.fetch(key).await?;
+        let dependencies = self.dependencies(key, references.unwrap_or_default()).await?;
+        Ok((schema, dependencies.into_iter().map(|dependency| dependency.text).collect()))
     }
 
     async fn fetch(&mut self, key: SchemaKey) -> Result<SchemaResponse, RegistryError> {

@@ -1,6 +1,6 @@
 //! The topics, groups and schemas in a backup's KV store, for reading a part of a backup without restoring all of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -36,6 +36,7 @@ pub(crate) struct BackupContents {
 #[derive(Default)]
 pub(crate) struct StoredSchema {
     text_digest: Uuid,
+    referenced_ids: Vec<i32>,
     /// The subjects that have the schema, each with the version number.
     pub(crate) versions: Vec<(registry::Subject, i32)>,
 }
@@ -80,7 +81,9 @@ impl BackupContents {
                 self.topics.insert(name, topic);
             }
             Record::Registry(registry::Record::Schema { id, value: Some(value) }) => {
-                self.schemas.entry(id).or_default().text_digest = text_digest(&value.text);
+                let schema = self.schemas.entry(id).or_default();
+                schema.text_digest = text_digest(&value.text);
+                schema.referenced_ids = value.references.iter().map(|reference| reference.id).collect();
                 let guids = value.parsed_imported_guid().into_iter().chain([value.content_guid()]);
                 self.schema_ids.extend(guids.map(|guid| (guid, id)));
             }
@@ -113,6 +116,19 @@ impl BackupContents {
             SchemaKey::Id(id) => self.schemas.get(&id),
             SchemaKey::Guid(guid) => self.schemas.get(self.schema_ids.get(&guid)?),
         }
+    }
+
+    /// Whether `schema` has this text, and refers to each of the `dependencies`, directly or not.
+    pub(crate) fn is_same_schema(&self, schema: &StoredSchema, text: &str, dependencies: &[String]) -> bool {
+        let (mut visited, mut digests) = (BTreeSet::new(), BTreeSet::new());
+        let mut pending = schema.referenced_ids.clone();
+        while let Some(id) = pending.pop() {
+            if let Some(referenced) = self.schemas.get(&id).filter(|_| visited.insert(id)) {
+                digests.insert(referenced.text_digest);
+                pending.extend(&referenced.referenced_ids);
+            }
+        }
+        schema.text_digest == text_digest(text) && dependencies.iter().all(|text| digests.contains(&text_digest(text)))
     }
 
     fn add_offset(
@@ -181,12 +197,6 @@ impl BackupContents {
         let offsets = RecoveredOffsets { partition, durable_end: end, log_start, journal_end: end };
         let summary = salvage(disk, logs_dir, offsets, &markers)?;
         Ok(Some((topic.name.clone(), summary)))
-    }
-}
-
-impl StoredSchema {
-    pub(crate) fn has_text(&self, text: &str) -> bool {
-        self.text_digest == text_digest(text)
     }
 }
 

@@ -44,8 +44,8 @@ pub(in crate::runtime) fn resume_retention_hold(options: &Options) -> Option<Tim
     let remaining_ms = hold_end.0 - wall.0;
     let minutes = remaining_ms / 60_000;
     tracing::warn!(
-        "this data directory was restored, so no records or committed offsets expire for {} h {} min; to end the hold \
-         now, delete {} and restart",
+        "this data directory was restored, so no records or committed offsets expire for {} h {} min, unless the disk \
+         is nearly full; to end the hold now, delete {} and restart",
         minutes / 60,
         minutes % 60,
         options.data_dir.join(retention_hold::FILE_NAME).display()

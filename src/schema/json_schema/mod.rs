@@ -69,7 +69,7 @@ impl Language for JsonSchema {
         let json: &RawValue =
             serde_json::from_slice(payload).map_err(|error| SchemaError(format!("invalid JSON: {error}")))?;
         let (start, rest) = json.get().split_at(json.get().floor_char_boundary(bytes_max));
-        Ok(DecodedRecord { json: compact(start)?, is_truncated: !rest.is_empty() })
+        Ok(DecodedRecord { is_truncated: !rest.is_empty(), ..DecodedRecord::whole(compact(start)?) })
     }
 
     fn encode(&self, json: &str, _message: Option<&str>) -> Result<Vec<u8>, SchemaError> {

@@ -44,7 +44,9 @@ const NO_FIELD: u32 = 0;
 pub(super) fn to_json(message: &MessageDescriptor, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord> {
     let mut decoder = Decoder { bytes_max, ..Decoder::default() };
     match decoder.message(message, &[Wire::Bytes(payload)]) {
-        Ok(()) => Ok(DecodedRecord::whole(decoder.json)),
+        Ok(()) => {
+            Ok(DecodedRecord { has_unknown_fields: decoder.has_unknown_fields, ..DecodedRecord::whole(decoder.json) })
+        }
         Err(_) if decoder.is_full() => Ok(DecodedRecord::truncated(decoder.json, bytes_max)),
         Err(error) => fail(format!("{}: {error}", decoder.locate(message))),
     }
@@ -162,6 +164,7 @@ struct Decoder {
     depth: usize,
     /// Counted to limit the decoding time, because an absent field takes time but may produce no output.
     fields_visited: usize,
+    has_unknown_fields: bool,
 }
 
 impl Decoder {
@@ -260,6 +263,9 @@ impl Decoder {
 
     /// Writes the fields that are present, and those that cannot be absent, such as numbers in proto3.
     fn members(&mut self, descriptor: &MessageDescriptor, fields: &Fields<'_>) -> Result<()> {
+        let is_unknown =
+            |number: &u32| descriptor.get_field(*number).is_none() && descriptor.get_extension(*number).is_none();
+        self.has_unknown_fields = self.has_unknown_fields || fields.0.keys().any(is_unknown);
         for field in descriptor.fields() {
             let values = fields.get(field.number());
             if !values.is_empty() || !field.supports_presence() {

@@ -48,6 +48,8 @@ pub(super) struct Decoder {
     /// The next lookup, and the location of the record that needs it.
     missing: Option<(Missing, String)>,
     suggests_options: bool,
+    /// Whether a record has had fields that its schema lacks.
+    pub(super) has_dropped_fields: bool,
 }
 
 impl Decoder {
@@ -55,7 +57,14 @@ impl Decoder {
     pub(super) fn new(plan: DecodePlan, suggests_options: bool) -> Self {
         let DecodePlan { registry, parts } = plan;
         let client = RegistryClient::new(registry);
-        Self { client, parts, has_key_subject: BTreeMap::new(), missing: None, suggests_options }
+        Self {
+            client,
+            parts,
+            has_key_subject: BTreeMap::new(),
+            missing: None,
+            suggests_options,
+            has_dropped_fields: false,
+        }
     }
 
     /// Decodes the key and the value. A part is `None` if it is null, has no schema or is not to be decoded.
@@ -99,10 +108,11 @@ impl Decoder {
         let reason = match self.client.cached(schema_key) {
             None => return Err(self.defer(Missing::Schema(schema_key), location())),
             Some(Err(error)) => error.to_string(),
-            Some(Ok(registered)) => match registered.schema.decode(&payload) {
-                Ok(json) => {
+            Some(Ok(registered)) => match registered.schema.decode_whole(&payload) {
+                Ok(record) => {
+                    self.has_dropped_fields |= record.has_unknown_fields;
                     let message = registered.schema.message_name(&payload);
-                    return Ok(Some(Decoded { json, key: schema_key, message }));
+                    return Ok(Some(Decoded { json: record.json, key: schema_key, message }));
                 }
                 Err(error) => format!("cannot decode it with schema {schema_key}: {error}"),
             },

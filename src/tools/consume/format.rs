@@ -10,7 +10,7 @@ use crate::tools::{ToolError, json_record, output};
 
 const TRANSACTION_WARNING: &str = "WARN The output may include records of aborted or open transactions. To omit them, \
     pass --isolation-level read_committed.";
-const PROTOBUF_WARNING: &str = "WARN Decoded Protobuf records omit any fields that their schema lacks. For an exact \
+const PROTOBUF_WARNING: &str = "WARN The output omits Protobuf fields that their schema lacks. For an exact \
     copy, do not pass a schema registry.";
 
 /// What became of a record.
@@ -70,10 +70,10 @@ impl RecordFormatter {
             Some(decoder) => Some(decoder.decode(record)?),
             None => None,
         };
-        let is_protobuf = decoded.iter().flat_map(|it| [&it.key, &it.value]).flatten().any(|it| it.message.is_some());
+        let has_dropped_fields = self.decoder.as_ref().is_some_and(|decoder| decoder.has_dropped_fields);
         let warnings = [
             self.transaction_warning.take_if(|_| record.is_transactional),
-            self.protobuf_warning.take_if(|_| is_protobuf),
+            self.protobuf_warning.take_if(|_| has_dropped_fields),
         ];
         for warning in warnings.into_iter().flatten() {
             output::eprint_now(format_args!("{warning}"));

@@ -233,26 +233,60 @@ fn apicurio_response(path: &str) -> (u16, Value) {
         "/subjects/s/versions/1" => (200, json!({"id": 1, "version": 1, "schema": "\"int\"", "references": []})),
         "/schemas/ids/1" | "/schemas/ids/2" | "/schemas/ids/5" => (200, json!({"schema": "\"int\""})),
         "/config" => (200, json!({"compatibilityLevel": "FULL"})),
-        _ if path.starts_with("/config/") => (200, json!({"compatibilityLevel": "NONE"})),
+        "/config/s" | "/config/named" => (200, json!({"compatibilityLevel": "NONE"})),
         _ => (404, json!({"error_code": 40402, "message": "not found"})),
     }
 }
 
-#[test]
-fn copy_names_what_the_source_hides_and_keeps_its_ids_and_its_effective_level() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("{}/ccompat", listener.local_addr().unwrap());
-    std::thread::spawn(move || {
+/// Serves GET requests, and returns the address with its path.
+fn mock_source(mut respond: impl FnMut(&str) -> (u16, Value) + Send + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("{}/ccompat", listener.local_addr().expect("an address"));
+    let server = std::thread::Builder::new().spawn(move || {
         for stream in listener.incoming().flatten() {
             for line in BufReader::new(&stream).lines().map_while(Result::ok) {
                 let Some(target) = line.strip_prefix("GET /ccompat") else { continue };
-                let (status, body) = apicurio_response(target.split(['?', ' ']).next().unwrap());
+                let (status, body) = respond(target.split(['?', ' ']).next().unwrap_or_default());
                 let response =
                     format!("HTTP/1.1 {status} -\r\nContent-Length: {}\r\n\r\n{body}", body.to_string().len());
-                (&stream).write_all(response.as_bytes()).unwrap();
+                (&stream).write_all(response.as_bytes()).expect("the client waits");
             }
         }
     });
+    server.expect("a thread");
+    url
+}
+
+#[test]
+fn copy_does_not_take_a_hidden_or_changing_setting_for_the_real_one() {
+    let source = Registry::start();
+    let target = Registry::start();
+    source.register("s", &order(&[]));
+    source.ok("PUT /mode/s", &json!({"mode": "READWRITE"}));
+    source.ok("PUT /config", &json!({"compatibility": "FULL"}));
+    source.set_mode("READONLY_OVERRIDE");
+    assert!(target.copy_from(&source, &[]).0);
+    target.set_mode("READWRITE");
+    assert_eq!(target.register("s", &order(&["a?"])), (2, 2));
+
+    let address = source.address().to_owned();
+    let mut levels = [None, None, Some("FORWARD"), Some("NONE")].into_iter();
+    let url = mock_source(move |path| match path {
+        "/config" => levels.next().flatten().map_or((404, json!({})), |it| (200, json!({"compatibilityLevel": it}))),
+        _ => {
+            let (status, body) = crate::support::http::get(&address, path).unwrap();
+            (status, serde_json::from_str(&body).unwrap())
+        }
+    });
+    assert!(target.copy_from_url(&url, &[]).1.contains("global config was not found"));
+    assert_eq!(target.get("/config")["compatibilityLevel"], "FULL");
+    let (is_ok, output) = target.copy_from_url(&url, &[]);
+    assert!(!is_ok && output.contains("the global config has changed at the source"), "{output}");
+}
+
+#[test]
+fn copy_names_what_the_source_hides_and_keeps_its_ids_and_its_effective_level() {
+    let url = mock_source(apicurio_response);
     let target = Registry::start();
     let (is_ok, output) = target.copy_from_url(&url, &[]);
     let parts = ["default group", "ids: 2, 5.", "subject 'named'", "version 2 of subject 's' is listed", "IMPORT mode"];

@@ -61,8 +61,7 @@ impl ConfigPlan {
     }
 
     pub(super) fn is_unfinished(&self) -> bool {
-        let is_present = |(key, value): &(&str, &str)| self.present.get(*key).is_some_and(|it| it == value);
-        TEMPORARY.iter().all(is_present) && self.differences().next().is_some()
+        are_temporary(&self.present) && self.differences().next().is_some()
     }
 
     /// Describes each config in which the broker's topic differs from the backup.
@@ -112,6 +111,10 @@ impl ConfigPlan {
         !self.stored.contains_key(CLEANUP_POLICY)
             && self.effective.get(CLEANUP_POLICY).is_some_and(|policy| policy.contains("compact"))
     }
+}
+
+pub(super) fn are_temporary(configs: &Configs) -> bool {
+    TEMPORARY.iter().all(|(key, value)| configs.get(*key).is_some_and(|it| it == value))
 }
 
 pub(super) fn new_topic(topic: &StoredTopic, name: &str, configs: Configs) -> NewTopic {

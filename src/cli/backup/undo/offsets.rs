@@ -26,7 +26,10 @@ pub(super) async fn restore_group(
 ) -> Result<(), BackupError> {
     let plan = plan_group(admin, backup, id, arguments.topic.as_deref()).await.map_err(unchanged)?;
     if !arguments.dry_run {
-        let state = format!("Some offsets of group {id} may have changed. To finish, run the command again");
+        let state = format!(
+            "Some offsets of group {id} may have changed. To finish, run the command again with --number {}",
+            backup.manifest.number
+        );
         writing(&state, Box::pin(plan.change.apply(admin))).await?;
     }
     plan.print(arguments.dry_run)
@@ -95,9 +98,14 @@ impl GroupPlan {
         let survey = if target.topic_id == topic.id { None } else { Some(Survey::take(backup, topic, &logs)?) };
         if let Some(survey) = &survey {
             let found = compare(admin, (backup, topic, survey), &topic.name, &logs).await?;
-            let is_recognized = found.equal > 0 || logs.values().all(|log| log.end == 0);
-            if found.difference.is_some() || !is_recognized || !survey.is_complete() {
-                return Ok(Some("which has been created again and does not have the backup's records"));
+            if found.difference.is_some() || !survey.is_complete() {
+                return Ok(Some("which has been created again and does not have all the backup's records"));
+            }
+            if found.equal == 0 && logs.values().any(|log| log.end > 0) {
+                return Ok(Some(
+                    "which has been created again and has no record in common with the backup; if it came from a \
+                     restore of this backup, the equivalent is --reset-offsets --to-earliest of `streamkeeper groups`",
+                ));
             }
         }
 

@@ -31,13 +31,14 @@ fn build(codec: Compression, records: &[(Offset, Record)]) -> Result<Vec<u8>, Ba
     Ok(builder.build()?.into())
 }
 
-/// Produces the records that the broker's topic `name` does not have yet.
+/// Produces the records that the broker's topic `name` does not have yet. Stops early if another client writes to it,
+/// and then returns `false`.
 pub(super) async fn produce(
     admin: &mut Admin,
     (backup, topic, survey): (&Backup, &StoredTopic, &Survey),
     name: &str,
     may_grow: bool,
-) -> Result<(), BackupError> {
+) -> Result<bool, BackupError> {
     let mut progress = ProgressBar::unlimited();
     progress.begin("restoring", None);
     let producer = admin.init_producer().await?;
@@ -57,7 +58,10 @@ pub(super) async fn produce(
             }
             let bytes: usize = batch.records.iter().map(|(_, record)| record.size_estimate()).sum();
             if batch.codec != run.codec || run.bytes + bytes > MERGED_BYTES_MAX {
-                writer.append(admin, std::mem::take(&mut run).merge(may_grow)?).await?;
+                let batches = std::mem::take(&mut run).merge(may_grow)?;
+                if !writer.append(admin, batches).await? {
+                    return Ok(false);
+                }
             }
             run.codec = batch.codec;
             run.bytes += bytes;
@@ -65,9 +69,11 @@ pub(super) async fn produce(
             run.records.append(&mut batch.records);
             progress.advance(bytes as u64);
         }
-        writer.append(admin, run.merge(may_grow)?).await?;
+        if !writer.append(admin, run.merge(may_grow)?).await? {
+            return Ok(false);
+        }
     }
-    Ok(())
+    Ok(true)
 }
 
 /// Consecutive batches with the same codec.
@@ -103,7 +109,8 @@ struct Writer {
 }
 
 impl Writer {
-    async fn append(&mut self, admin: &mut Admin, batches: Vec<Vec<u8>>) -> Result<(), BackupError> {
+    /// Returns whether the records have got the expected offsets.
+    async fn append(&mut self, admin: &mut Admin, batches: Vec<Vec<u8>>) -> Result<bool, BackupError> {
         for batch in batches {
             let stored = BatchHeader::parse(&batch)?;
             let header = BatchHeader {
@@ -119,16 +126,12 @@ impl Writer {
             let appended = all(admin.append(BTreeMap::from([(self.partition.clone(), batch)])).await?)?;
             // A retried batch may be acknowledged without its offset.
             if appended.into_values().any(|offset| offset >= 0 && offset != self.offset) {
-                return Err(BackupError::Rejected(format!(
-                    "another client has written to {} at offset {}, so this restore cannot be finished. Stop the \
-                     producers, and save their new records with `streamkeeper consume` if you need them",
-                    self.partition, self.offset
-                )));
+                return Ok(false);
             }
             self.offset += i64::from(header.record_count);
             self.sequence = add_to_sequence(self.sequence, header.record_count);
         }
-        Ok(())
+        Ok(true)
     }
 }
 

@@ -44,13 +44,14 @@ pub(super) async fn check(
             schema.versions.first().map(|(subject, number)| format!(" (version {number} of subject {subject})"));
         let usage = format!("records use schema {key}{}", origin.unwrap_or_default());
         let found = match &mut client {
-            Ok(client) => client.text(key).await,
+            Ok(client) => client.texts(key).await,
             Err(reason) => Err(RegistryError::Failed(reason.clone())),
         };
         match found {
-            Ok(text) if schema.has_text(&text) => {}
+            Ok((text, dependencies)) if backup.contents.is_same_schema(schema, &text, &dependencies) => {}
             Ok(_) => {
-                let problem = format!("{usage}, but the registry has another schema under that id");
+                let problem =
+                    format!("{usage}, but the registry has another schema under that id or in its references");
                 if !backup.gives_up {
                     return Err(rejected(&format!(
                         "{problem}, so consumers could misread them; pass --give-up to restore them anyway"

@@ -61,12 +61,19 @@ pub(super) async fn restore(
     if arguments.dry_run {
         return plan.print(&plan.configs.lasting(&plan.survey), true);
     }
+    let start_over = plan.start_over();
     let state = format!(
         "Topic {name} may be partly restored, with temporary configs that turn off its retention and limits. To finish, \
-         run the command again. To start over, delete the topic first, which also deletes any records of other clients"
+         run the command again with --number {}. To undo it, delete the topic",
+        backup.manifest.number
     );
-    let lasting = writing(&state, Box::pin(plan.write(admin))).await?;
-    plan.print(&lasting, false)
+    match writing(&state, Box::pin(plan.write(admin))).await? {
+        Some(lasting) => plan.print(&lasting, false),
+        None => Err(rejected(&format!(
+            "another client has changed topic {name} during the restore, so its records differ from the backup. It keeps \
+             temporary configs that turn off its retention and limits. {start_over}"
+        ))),
+    }
 }
 
 impl<'a> Plan<'a> {
@@ -78,6 +85,13 @@ impl<'a> Plan<'a> {
     ) -> Result<Self, BackupError> {
         if name == OFFSETS_TOPIC {
             return Err(rejected(&format!("{name} is written by the broker; restore offsets with --group")));
+        }
+        if configs::are_temporary(&topic.configs) && !backup.gives_up {
+            return Err(rejected(&format!(
+                "backup {} was taken during an unfinished restore of topic {}; select the backup of that restore with \
+                 --number, or pass --give-up for the partial topic with its temporary configs",
+                backup.manifest.number, topic.name
+            )));
         }
         let target = describe_topic(admin, name).await?;
         if target.as_ref().is_some_and(|target| target.topic_id == topic.id) {
@@ -103,7 +117,8 @@ impl<'a> Plan<'a> {
 
     async fn check(&self, admin: &mut Admin, arguments: &UndoArguments) -> Result<(), BackupError> {
         if let Some(conflict) = self.conflict() {
-            return Err(rejected(&format!("topic {} exists and {conflict}. {USE_OTHER_NAME}", self.name)));
+            let advice = if self.configs.is_unfinished() { &self.start_over() } else { USE_OTHER_NAME };
+            return Err(rejected(&format!("topic {} exists and {conflict}. {advice}", self.name)));
         }
         let broker = BrokerSettings::read(admin).await?;
         schemas::check(admin, &broker, (self.backup, &self.survey), arguments).await?;
@@ -132,7 +147,7 @@ impl<'a> Plan<'a> {
             Some(format!("has, or had, other records than the backup, first at {place}"))
         } else if *equal < written {
             Some(format!(
-                "has {equal} of the backup's {}, but has deleted records at the offsets of others",
+                "has {equal} of the backup's {}, and cannot take the others at offsets that it has already used",
                 self.records()
             ))
         } else if *newer > 0 && !may_have_newer {
@@ -176,8 +191,8 @@ impl<'a> Plan<'a> {
         self.target.as_ref().is_some_and(|target| !target.partitions.contains_key(&(self.topic.partition_count - 1)))
     }
 
-    /// Returns the configs that the topic has in the end.
-    async fn write(&self, admin: &mut Admin) -> Result<Configs, BackupError> {
+    /// Returns the configs that the topic has in the end, or `None` if another client has changed its records.
+    async fn write(&self, admin: &mut Admin) -> Result<Option<Configs>, BackupError> {
         let Self { backup, topic, name, survey, .. } = self;
         let temporary = self.configs.temporary(survey);
         if self.target.is_some() {
@@ -193,13 +208,14 @@ impl<'a> Plan<'a> {
         // No replaced config hides a default of the broker any longer.
         let configs = ConfigPlan::read(admin, topic, name, true).await?;
         let source = (*backup, *topic, survey);
-        records::produce(admin, source, name, configs.limit("retention.bytes").is_none()).await?;
+        if !records::produce(admin, source, name, configs.limit("retention.bytes").is_none()).await? {
+            return Ok(None);
+        }
         let target = describe_topic(admin, name).await?;
         let logs = logs_of(admin, target.as_ref()).await?;
         let found = compare(admin, source, name, &logs).await?;
         if found.equal != survey.count() {
-            let place = found.difference.map(|place| format!(" at {place}")).unwrap_or_default();
-            return Err(rejected(&format!("the records that were read back differ from the backup{place}")));
+            return Ok(None);
         }
         self.note_newer(&found);
 
@@ -208,7 +224,15 @@ impl<'a> Plan<'a> {
         }
         let lasting = configs.lasting(survey);
         configs::replace(admin, name, &lasting).await?;
-        Ok(lasting)
+        Ok(Some(lasting))
+    }
+
+    fn start_over(&self) -> String {
+        format!(
+            "To start over, stop the topic's producers, save any new records with `streamkeeper consume`, delete the \
+             topic, and run the command again with --number {}",
+            self.backup.manifest.number
+        )
     }
 
     fn note_newer(&self, found: &Comparison) {
@@ -226,8 +250,13 @@ impl<'a> Plan<'a> {
                 "the records keep their timestamps, but their timestamp type changes from LogAppendTime to CreateTime",
             );
         }
+        if self.survey.is_renumbered && name == &*self.topic.name {
+            warn("the records get new offsets; if Kafka Streams keeps state from this topic, delete its state.dir");
+        }
         if self.configs.is_compacted_by_default() {
-            warn(&format!("the broker's log.cleanup.policy makes topic {name} compacted"));
+            warn(&format!(
+                "the broker's log.cleanup.policy makes topic {name} compacted, so it loses replaced and keyless records"
+            ));
         }
         if lasting.contains_key(RETENTION_HOLD.name) {
             print_line(&format!(

@@ -8,11 +8,11 @@ mod plan;
 mod snapshot;
 mod source;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::api::{Api, scope_name};
 use self::plan::Plan;
-use self::snapshot::Snapshot;
+use self::snapshot::{Scope, Snapshot};
 use super::{RegistryClient, RegistryConfig, RegistryError};
 
 pub(crate) const READWRITE: &str = "READWRITE";
@@ -27,6 +27,8 @@ pub(crate) struct Copier {
     source_api: Api,
     target_api: Api,
     source: Snapshot,
+    /// The configs and modes as the source has reported them.
+    reported_scopes: BTreeMap<String, Scope>,
     /// The target before the copy.
     target: Snapshot,
     max_id: i64,
@@ -45,7 +47,8 @@ impl Copier {
     pub(crate) async fn prepare(source: RegistryConfig, target: RegistryConfig) -> Result<Self> {
         let failed = |reason: &str| Err(RegistryError::Failed(reason.to_owned()));
         let mut notes = Vec::new();
-        if source.servers.iter().any(|server| server.url.path.contains("/ccompat")) {
+        let is_apicurio = source.servers.iter().any(|server| server.url.path.contains("/ccompat"));
+        if is_apicurio {
             notes.push("Only the schemas in Apicurio's default group are copied.".to_owned());
         }
         let [mut source_api, mut target_api] = [source, target].map(|config| Api(RegistryClient::new(config)));
@@ -64,11 +67,17 @@ impl Copier {
         notes.extend(target.failures.iter().map(|reason| format!("Not compared: at the target, {reason}.")));
 
         let max_id = source::max_id(&mut source_api, &source, &mut notes).await?;
-        source::drop_false_levels(&mut source_api, &mut source, &mut notes).await?;
+        let reported_scopes = source.scopes.clone();
+        source::drop_false_levels(&mut source_api, &mut source, is_apicurio, &mut notes).await?;
+        source::replace_hidden_settings(&mut source, &target, &mut notes);
         plan::drop_dangling(&mut source);
         target.respell(&mut target_api, &source, &mut source_api).await;
         let plan = Plan::new(&source, &target);
         notes.extend(reused_ids_note(&source, &target, target_max_id));
+        let is_deleted_in = |snapshot: &Snapshot, name| snapshot.versions.get(name).is_some_and(|it| it.deleted);
+        for name in plan.imports.iter().filter(|name| is_deleted_in(&target, *name) && !is_deleted_in(&source, *name)) {
+            notes.push(format!("The copy undoes the target's deletion of {}.", describe(name)));
+        }
         let mut failures = std::mem::take(&mut source.failures);
         // A list can miss an item that moves between pages.
         for name in plan.stale.iter().filter(|name| !source.versions.contains_key(name)) {
@@ -81,6 +90,7 @@ impl Copier {
             target_api,
             source,
             target,
+            reported_scopes,
             max_id,
             plan,
             notes,
@@ -97,7 +107,7 @@ impl Copier {
 
     /// The source's global mode.
     pub(crate) fn mode(&self) -> &str {
-        self.source.scopes.get("").and_then(|global| global.mode.as_deref()).unwrap_or(READWRITE)
+        self.source.mode().unwrap_or(READWRITE)
     }
 
     /// The first write.
@@ -160,8 +170,15 @@ impl Copier {
         }
 
         // Once the target is open, it could assign an id that the source has assigned since it was read.
-        let newer = Plan::new(&Snapshot::read(&mut self.source_api).await?, &self.source);
-        let items = newer.imports.iter().chain(&newer.stale).map(describe);
+        let now = Snapshot::read(&mut self.source_api).await?;
+        let newer = Plan::new(&now, &self.source);
+        // Modes are not compared, because the source may be the target itself.
+        let configs = self
+            .reported_scopes
+            .iter()
+            .filter(|(subject, before)| now.scopes.get(*subject).is_some_and(|scope| scope.config != before.config));
+        let configs = configs.map(|(subject, _)| scope_name("config", subject));
+        let items = newer.imports.iter().chain(&newer.stale).map(describe).chain(configs);
         self.failures.extend(items.map(|item| format!("{item} has changed at the source during the copy")));
         Ok(())
     }

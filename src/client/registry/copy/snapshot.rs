@@ -32,7 +32,7 @@ pub(super) struct Version {
 }
 
 /// The settings of a subject, or of the whole registry.
-#[derive(Default)]
+#[derive(Clone)]
 pub(super) struct Scope {
     pub(super) config: Option<Value>,
     pub(super) mode: Option<String>,
@@ -118,6 +118,11 @@ impl Snapshot {
         for reference in references.filter(|reference| reference.version < 0) {
             reference.version = latest.get(&reference.subject).copied().unwrap_or(-1);
         }
+    }
+
+    /// The global mode.
+    pub(super) fn mode(&self) -> Option<&str> {
+        self.scopes.get("")?.mode.as_deref()
     }
 
     pub(super) fn by_id(&self) -> BTreeMap<i32, &Version> {

@@ -19,16 +19,15 @@ pub(super) async fn max_id(api: &mut Api, source: &Snapshot, notes: &mut Vec<Str
         let response = api.get::<Value>(&format!("schema {id}"), &format!("/schemas/ids/{id}?fetchMaxId=true")).await;
         api.tolerate(response, &mut Vec::new()).await.map(Option::flatten)
     };
-    if let Some(reported) = look_up(highest).await?.and_then(|body| body.get("maxId")?.as_i64()) {
-        return Ok(reported.max(highest));
-    }
+    let reported = look_up(highest).await?.and_then(|body| body.get("maxId")?.as_i64());
+    let is_in_gap = |id: &i64| listed.binary_search(id).is_err() && reported.is_none_or(|max| *id <= max);
 
     let mut unlisted = Vec::new();
     // Search from the top, because the highest id matters most.
     let mut probes = 0..PROBES_MAX;
     for start in listed.iter().rev().chain([&0]) {
         let mut unknown_count = 0;
-        for (id, _) in (start + 1..).take_while(|id| listed.binary_search(id).is_err()).zip(&mut probes) {
+        for (id, _) in (start + 1..).take_while(is_in_gap).zip(&mut probes) {
             unknown_count += 1;
             if look_up(id).await?.is_some() {
                 unlisted.push(id);
@@ -47,6 +46,9 @@ pub(super) async fn max_id(api: &mut Api, source: &Snapshot, notes: &mut Vec<Str
         ));
     }
     let max_id = highest.max(unlisted.last().copied().unwrap_or(0));
+    if let Some(reported) = reported {
+        return Ok(reported.max(max_id));
+    }
     notes.push(format!(
         "The source does not report its highest id. If it has ever used ids above {max_id}, the target may give them to \
          other schemas."
@@ -55,9 +57,16 @@ pub(super) async fn max_id(api: &mut Api, source: &Snapshot, notes: &mut Vec<Str
 }
 
 /// Removes the configs that only say that a subject has no rule of its own. Apicurio reports `NONE` for those.
-pub(super) async fn drop_false_levels(api: &mut Api, source: &mut Snapshot, notes: &mut Vec<String>) -> Result<()> {
+pub(super) async fn drop_false_levels(
+    api: &mut Api,
+    source: &mut Snapshot,
+    is_apicurio: bool,
+    notes: &mut Vec<String>,
+) -> Result<()> {
     let none = Some(json!({"compatibilityLevel": "NONE"}));
     let global_is_none = source.scopes.get("").is_some_and(|global| global.config == none);
+    // A proxy can hide the path of Apicurio's API, but not that version 2 has no modes.
+    let may_be_apicurio = is_apicurio || source.mode().is_none();
     let mut unchecked = Vec::new();
     for (subject, scope) in source.scopes.iter_mut().filter(|(it, scope)| !it.is_empty() && scope.config == none) {
         let effective = api.config(subject, "?defaultToGlobal=true").await?;
@@ -72,15 +81,41 @@ pub(super) async fn drop_false_levels(api: &mut Api, source: &mut Snapshot, note
     }
     let names: Vec<_> = unchecked.iter().map(|(subject, _)| format!("'{subject}'")).collect();
     let names = excerpt(&names);
-    if api.config("streamkeeper-no-such-subject", "?defaultToGlobal=true").await.is_ok_and(|config| config == none) {
+    if may_be_apicurio {
         for (_, scope) in unchecked {
             scope.config = None;
         }
         notes.push(format!(
-            "The source reports the level NONE for any subject without a rule, so these get the global level: {names}."
+            "The source's level NONE may only mean that there is no rule, so these subjects get the global level: {names}."
         ));
     } else {
         notes.push(format!("These subjects have the level NONE at the source, so they accept any schema: {names}."));
     }
     Ok(())
+}
+
+/// Keeps the target's configs if the source serves none, and drops the modes that only reflect a global override.
+pub(super) fn replace_hidden_settings(source: &mut Snapshot, target: &Snapshot, notes: &mut Vec<String>) {
+    if source.scopes.get("").is_some_and(|global| global.config.is_none()) {
+        for (subject, scope) in source.scopes.iter_mut().filter(|(_, scope)| scope.config.is_none()) {
+            scope.config = target.scopes.get(subject).and_then(|found| found.config.clone());
+        }
+        notes.push(
+            "The source's global config was not found, so the target keeps each config that the source does not \
+             serve. Check its compatibility levels."
+                .to_owned(),
+        );
+    }
+    if source.mode() == Some("READONLY_OVERRIDE") {
+        let mut names = Vec::new();
+        for (subject, scope) in source.scopes.iter_mut().filter(|(subject, _)| !subject.is_empty()) {
+            names.extend(scope.mode.take_if(|mode| mode == "READONLY_OVERRIDE").map(|_| format!("'{subject}'")));
+        }
+        if !names.is_empty() {
+            let names = excerpt(&names);
+            notes.push(format!(
+                "The source's global mode hides the modes of these subjects, so they get none: {names}."
+            ));
+        }
+    }
 }

@@ -52,7 +52,7 @@ pub(super) fn produce(bytes: usize) -> Vec<u8> {
 
 /// An `OffsetCommit` request with a frame of about `bytes`, which must be at most 30,000.
 fn commit(bytes: usize) -> OffsetCommitRequest {
-    message!(OffsetCommitRequest { group_id: "g".repeat(bytes).into() })
+    message!(OffsetCommitRequest { member_id: "g".repeat(bytes).into() })
 }
 
 pub(super) fn join(bytes: usize) -> Vec<u8> {

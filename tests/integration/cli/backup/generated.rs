@@ -139,7 +139,7 @@ impl Case {
         if self.rng.one_in(3) {
             self.configure("cleanup.policy", "compact").await;
             self.control(&format!("topics/{TOPIC}/compact"), &json!({}));
-        } else if self.rng.one_in(3) {
+        } else if self.rng.one_in(2) {
             assert_eq!(self.producer.write(TOPIC, 0, 1).await, 0);
             self.produce(0).await;
         }

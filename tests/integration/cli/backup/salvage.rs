@@ -125,6 +125,10 @@ fn corrupt_batch_on_the_broker_or_in_an_archive_costs_only_that_batch() {
         flip(&path, 8 * position.expect("the record"));
     }
     assert!(host.run("sk backup copies 2>&1; sk backup - >marked.tar").contains("has a corrupt batch"));
+    assert!(host.run("sk backup --list copies").ends_with("  has corrupt batches\n"));
+    assert!(!host.run("sk backup --list missing").contains("corrupt"));
+    host.assert_fails("sk verify copies >/dev/null", "the corruption came from the broker");
+    host.assert_fails("sk verify missing >/dev/null", "check its disk");
     for (source, lost, kept) in [
         ("copies", "1", "first\nthird\n"),
         ("marked.tar", "1", "first\nthird\n"),

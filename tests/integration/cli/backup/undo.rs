@@ -116,6 +116,7 @@ async fn group_gets_its_offsets_back_once_it_has_no_members() {
     let member = Member::join(broker.bootstrap(), "billing", "member", "orders").await;
     let refused = host.run_at(&broker, "! at restore copies --group billing 2>&1");
     assert!(refused.contains("skipped the offsets in topic gone") && refused.contains("has members"), "{refused}");
+    assert!(refused.contains("purged, which has been created again and has no record in common"), "{refused}");
     member.leave().await;
     assert_eq!(
         host.run_at(&broker, "at restore copies --group billing"),
@@ -158,8 +159,10 @@ fn restore_is_refused_before_the_first_write() {
     let host = Host::new();
     let launcher = |dir| host.launcher(dir).set("schema.registry.listen", "127.0.0.1:0");
     let write = |broker: &Process, schema: &str| {
-        let options = format!("--schema-registry {} --value-schema-file type.avsc", broker.schema_registry());
-        host.run_at(broker, &format!(r#"echo '"{schema}"' >type.avsc; echo 7 | at produce {schema}s {options}"#));
+        let registry = broker.schema_registry();
+        let body = json!({"schema": json!(schema).to_string()});
+        assert_eq!(http::post(registry, &format!("/subjects/{schema}s-value/versions"), &body).0, 200);
+        host.run_at(broker, &format!("echo 7 | at produce {schema}s --schema-registry {registry}"));
     };
     let source = launcher("data").start();
     write(&source, "int");
@@ -200,10 +203,18 @@ async fn unfinished_restore_keeps_the_segment_size_and_a_compacted_result_is_rec
     host.run_at(&broker, "sk backup copies; at topics delete prices");
     host.assert_fails(&restore, "with temporary configs");
     assert!(host.run_at(&broker, "at configs describe topic prices").contains(" 2000000"));
+    host.assert_fails(
+        &format!("sk backup copies >/dev/null; {restore}"),
+        "backup 2 was taken during an unfinished restore",
+    );
+    let restore = format!("{restore} --number 1");
+    host.write(&broker, "prices", "foreign");
+    assert!(host.run(&format!("! ({restore}) 2>&1")).contains("To start over"));
+    host.run_at(&broker, "at topics delete prices");
 
     host.run(&format!("{restore}; echo b:2 | at produce prices -K :"));
     assert_eq!(http::post(broker.http(), "/test/v1/topics/prices/compact", &json!({})).0, 200);
-    assert!(host.run_at(&broker, "at restore copies --group billing").ends_with("in prices-0 to 1\n"));
+    assert!(host.run_at(&broker, "at restore copies --group billing --number 1").ends_with("in prices-0 to 1\n"));
     host.assert_fails(&restore, "has 1 of the backup's 2 records");
 }
 
@@ -234,4 +245,25 @@ fn failed_offset_import_says_how_far_it_got_and_a_copy_names_the_offsets_that_it
     assert!(error.contains("Group b may have some of its new offsets, and the groups that sort before"), "{error}");
     let report = host.run_at(&broker, "at groups import-offsets rows; at groups copy-offsets --from a --to b 2>&1");
     assert!(report.contains("other-0: a has no offset, so b keeps offset 1."), "{report}");
+}
+
+#[test]
+fn schema_whose_reference_has_changed_counts_as_another_schema() {
+    let host = Host::new();
+    let [source, target] = [("data", "PAID"), ("other", "CANCELLED")].map(|(dir, symbol)| {
+        let broker = host.launcher(dir).set("schema.registry.listen", "127.0.0.1:0").start();
+        let state = json!({"schema": json!({"type": "enum", "name": "State", "symbols": [symbol]}).to_string()});
+        let references = json!([{"name": "State", "subject": "state", "version": 1}]);
+        let list = json!({"schema": r#"{"type":"array","items":"State"}"#, "references": references});
+        for (subject, body) in [("state", state), ("orders-value", list)] {
+            assert_eq!(http::post(broker.schema_registry(), &format!("/subjects/{subject}/versions"), &body).0, 200);
+        }
+        broker
+    });
+    let with_registry = |broker: &Process, script: &str| {
+        with_address(broker, &format!("{script} --schema-registry {}", broker.schema_registry()))
+    };
+    host.run(&with_registry(&source, r#"echo '["PAID"]' | at produce orders"#));
+    host.run(&with_registry(&source, "sk backup copies; at restore copies --topic orders --as copy"));
+    host.assert_fails(&with_registry(&target, "at restore copies --topic orders"), "or in its references");
 }
