@@ -16,6 +16,7 @@ use crate::stdout::{self, print};
 
 /// The offline subcommands and their arguments.
 #[derive(Debug, Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has only one")]
 pub(crate) enum OfflineCommand {
     /// Check a data directory or a backup for corruption and report how to recover. Does not modify the data.
     Verify {

@@ -271,12 +271,12 @@ fn copy_does_not_take_a_hidden_or_changing_setting_for_the_real_one() {
 
     let address = source.address().to_owned();
     let mut levels = [None, None, Some("FORWARD"), Some("NONE")].into_iter();
-    let url = mock_source(move |path| match path {
-        "/config" => levels.next().flatten().map_or((404, json!({})), |it| (200, json!({"compatibilityLevel": it}))),
-        _ => {
-            let (status, body) = crate::support::http::get(&address, path).unwrap();
-            (status, serde_json::from_str(&body).unwrap())
+    let url = mock_source(move |path| {
+        if path == "/config" {
+            return levels.next().flatten().map_or((404, json!({})), |it| (200, json!({"compatibilityLevel": it})));
         }
+        let (status, body) = crate::support::http::get(&address, path).unwrap();
+        (status, serde_json::from_str(&body).unwrap())
     });
     assert!(target.copy_from_url(&url, &[]).1.contains("global config was not found"));
     assert_eq!(target.get("/config")["compatibilityLevel"], "FULL");
