@@ -184,6 +184,19 @@ fn copy_deletes_only_with_prune_and_reports_each_conflict() {
 }
 
 #[test]
+fn copy_names_the_settings_that_it_replaces_on_a_subject_without_versions() {
+    let source = Registry::start();
+    let target = Registry::start();
+    source.register("s", &order(&[]));
+    target.ok("PUT /config/s", &json!({"compatibility": "FULL"}));
+    target.ok("PUT /mode/s", &json!({"mode": "READONLY"}));
+    let (is_ok, output) = target.copy_from(&source, &[]);
+    let expected = "Replaced the config of subject 's'.\nReplaced the read-only mode of subject 's'.\n";
+    assert!(is_ok && output.starts_with(expected), "{output}");
+    assert_eq!(target.everything(), source.everything());
+}
+
+#[test]
 fn copy_with_swapped_arguments_does_not_empty_a_registry() {
     let empty = Registry::start();
     let full = Registry::start();

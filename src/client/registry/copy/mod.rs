@@ -65,6 +65,11 @@ impl Copier {
             return failed(&format!("at the target, {}", target.failures.join("; ")));
         }
         notes.extend(target.failures.iter().map(|reason| format!("Not compared: at the target, {reason}.")));
+        // A subject without versions is not listed, but can have settings.
+        for subject in source.scopes.keys() {
+            let result = target.read_scope(&mut target_api, subject).await;
+            target_api.tolerate(result, &mut source.failures).await?;
+        }
 
         let max_id = source::max_id(&mut source_api, &source, &mut notes).await?;
         let reported_scopes = source.scopes.clone();

@@ -53,8 +53,7 @@ impl Snapshot {
     pub(super) async fn read(api: &mut Api) -> Result<Self> {
         let mut snapshot = Self::default();
         let live = api.subjects(Listed::Live).await?;
-        let global = Scope { config: api.config("", "").await?, mode: api.mode("").await? };
-        snapshot.scopes.insert(String::new(), global);
+        snapshot.read_scope(api, "").await?;
         for subject in api.subjects(Listed::LiveAndDeleted).await?.union(&live) {
             let failure_count = snapshot.failures.len();
             let result = snapshot.read_subject(api, subject, live.contains(subject)).await;
@@ -70,6 +69,15 @@ impl Snapshot {
         }
         snapshot.resolve_latest_references();
         Ok(snapshot)
+    }
+
+    /// Adds the settings of a subject, unless they have been read.
+    pub(super) async fn read_scope(&mut self, api: &mut Api, subject: &str) -> Result<()> {
+        if !self.scopes.contains_key(subject) {
+            let scope = Scope { config: api.config(subject, "").await?, mode: api.mode(subject).await? };
+            self.scopes.insert(subject.to_owned(), scope);
+        }
+        Ok(())
     }
 
     async fn read_subject(&mut self, api: &mut Api, subject: &str, is_live: bool) -> Result<()> {
