@@ -14,9 +14,9 @@ use crate::tools::until_signal;
 use crate::types::printable::printable;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
-const UNFINISHED: &str = "The target stays in IMPORT mode, in which applications cannot register new schemas. To finish, \
-    remove the cause and repeat the command. To use the incomplete target, send it PUT /mode with \
-    {\"mode\": \"READWRITE\"}; schemas that are then registered can conflict with a later copy";
+const UNFINISHED: &str = "The target stays in IMPORT mode, which rejects new schemas unless their subject has its own \
+    mode. To finish, remove the cause and repeat the command. To use the incomplete target, send it PUT /mode \
+    with {\"mode\": \"READWRITE\"}; schemas that are then registered can conflict with a later copy";
 
 /// Arguments of `copy-schemas`.
 #[derive(Args, Debug)]

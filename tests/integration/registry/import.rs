@@ -308,6 +308,14 @@ fn copy_names_what_the_source_hides_and_keeps_its_ids_and_its_effective_level() 
     target.set_mode("READWRITE");
     assert_eq!(target.register("new", &order(&[])), (6, 1));
     assert_eq!(target.send("POST /subjects/s/versions", &json!({"schema": "\"string\""})).0, 409);
+
+    target.set_mode("IMPORT");
+    target.register("s", &with(json!({"schema": "\"int\""}), &at(2, 2)));
+    target.register("named", &with(order(&["a"]), &at(5, 1)));
+    target.ok("PUT /mode/named", &json!({"mode": "READWRITE"}));
+    let (_, output) = target.copy_from_url(&url, &[]);
+    assert!(output.contains("misread the source's records with these ids: 5.") && !output.contains("cannot decode"));
+    target.fails("POST /subjects/named/versions", &order(&["a", "b?"]), 42205);
 }
 
 #[test]

@@ -71,7 +71,7 @@ impl Copier {
             target_api.tolerate(result, &mut source.failures).await?;
         }
 
-        let max_id = source::max_id(&mut source_api, &source, &mut notes).await?;
+        let max_id = source::max_id(&mut source_api, &source, &target, &mut notes).await?;
         let reported_scopes = source.scopes.clone();
         source::drop_false_levels(&mut source_api, &mut source, is_apicurio, &mut notes).await?;
         source::replace_hidden_settings(&mut source, &target, &mut notes);
@@ -123,7 +123,11 @@ impl Copier {
     /// Carries out the plan and verifies the result. Ends the import mode only if nothing has failed.
     pub(crate) async fn write(&mut self, prunes: bool) -> Result<()> {
         let stale = if prunes { self.plan.stale.clone() } else { Vec::new() };
-        let changed = self.source.scopes.keys().chain(stale.iter().map(|(subject, _)| subject));
+        let is_open = |subject: &&String| {
+            self.target.scopes.get(*subject).is_some_and(|scope| scope.mode.as_deref() == Some(READWRITE))
+        };
+        let unread = self.source.incomplete.iter().filter(is_open);
+        let changed = self.source.scopes.keys().chain(unread).chain(stale.iter().map(|(subject, _)| subject));
         for subject in changed.filter(|subject| !subject.is_empty()).collect::<BTreeSet<_>>() {
             // Without a mode of its own, the subject follows the global import mode.
             if self.target.scopes.get(subject).is_some_and(|scope| scope.mode.is_some()) {

@@ -23,7 +23,7 @@ pub(super) struct Version {
     pub(super) deleted: bool,
     guid: Option<String>,
     schema_type: Option<String>,
-    schema: String,
+    pub(super) schema: String,
     references: Option<Vec<Reference>>,
     #[serde(default)]
     metadata: Value,

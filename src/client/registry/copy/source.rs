@@ -12,7 +12,12 @@ const PROBES_MAX: usize = 100_000;
 
 /// Returns the highest id that the source has used. Records may still carry the id of a schema that was deleted or is
 /// not listed, so the target must not assign it.
-pub(super) async fn max_id(api: &mut Api, source: &Snapshot, notes: &mut Vec<String>) -> Result<i64> {
+pub(super) async fn max_id(
+    api: &mut Api,
+    source: &Snapshot,
+    target: &Snapshot,
+    notes: &mut Vec<String>,
+) -> Result<i64> {
     let listed: Vec<i64> = source.by_id().into_keys().map(i64::from).collect();
     let highest = listed.last().copied().unwrap_or(0);
     let mut look_up = async |id: i64| {
@@ -22,30 +27,39 @@ pub(super) async fn max_id(api: &mut Api, source: &Snapshot, notes: &mut Vec<Str
     let reported = look_up(highest).await?.and_then(|body| body.get("maxId")?.as_i64());
     let is_in_gap = |id: &i64| listed.binary_search(id).is_err() && reported.is_none_or(|max| *id <= max);
 
-    let mut unlisted = Vec::new();
+    let present = target.by_id();
+    let mut max_id = highest;
+    let (mut missing, mut different) = (Vec::new(), Vec::new());
     // Search from the top, because the highest id matters most.
     let mut probes = 0..PROBES_MAX;
     for start in listed.iter().rev().chain([&0]) {
         let mut unknown_count = 0;
         for (id, _) in (start + 1..).take_while(is_in_gap).zip(&mut probes) {
             unknown_count += 1;
-            if look_up(id).await?.is_some() {
-                unlisted.push(id);
+            if let Some(body) = look_up(id).await? {
+                match i32::try_from(id).ok().and_then(|id| present.get(&id)) {
+                    None => missing.push(id),
+                    Some(found) if body.get("schema").is_some_and(|text| *text == found.schema) => {}
+                    Some(_) => different.push(id),
+                }
+                max_id = max_id.max(id);
                 unknown_count = 0;
             } else if unknown_count == UNKNOWN_IDS_MAX {
                 break;
             }
         }
     }
-    unlisted.sort_unstable();
-    if !unlisted.is_empty() {
+    let consequences = [
+        (missing, "so the target cannot decode records with these ids"),
+        (different, "and the target has other schemas, so it can misread the source's records with these ids"),
+    ];
+    for (mut ids, consequence) in consequences.into_iter().filter(|(ids, _)| !ids.is_empty()) {
+        ids.sort_unstable();
         notes.push(format!(
-            "The source also has schemas that belong to no readable version. They are not copied, so the target cannot \
-             decode records with these ids: {}.",
-            excerpt(&unlisted)
+            "The source has schemas that belong to no readable version. They are not copied, {consequence}: {}.",
+            excerpt(&ids)
         ));
     }
-    let max_id = highest.max(unlisted.last().copied().unwrap_or(0));
     if let Some(reported) = reported {
         return Ok(reported.max(max_id));
     }
