@@ -40,6 +40,11 @@ impl BrokerSettings {
         }
     }
 
+    /// The largest batch that fits a request.
+    pub(super) fn batch_bytes_max(&self) -> u64 {
+        self.number("socket.request.max.bytes").unwrap_or(u64::MAX).saturating_sub(REQUEST_OVERHEAD_BYTES)
+    }
+
     pub(super) fn check_offsets(&self, change: &OffsetChange) -> Result<(), BackupError> {
         let longest = change.set.values().map(|offset| offset.metadata.encode_utf16().count() as u64).max();
         let item = format!("the offset metadata of group {}", change.group_id);

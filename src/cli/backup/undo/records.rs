@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Backup;
+use super::capacity::BrokerSettings;
 use super::survey::Survey;
 use crate::backup::{BackupError, CommittedBatch, Progress};
 use crate::cli::backup::progress::ProgressBar;
@@ -41,6 +42,7 @@ pub(super) async fn produce(
 ) -> Result<bool, BackupError> {
     let mut progress = ProgressBar::unlimited();
     progress.begin("restoring", None);
+    let bytes_max = BrokerSettings::read(admin).await?.batch_bytes_max();
     let producer = admin.init_producer().await?;
     for (index, surveyed) in survey.partitions.iter().filter(|(_, it)| it.written < it.count) {
         let partition = TopicPartition::new(name, *index);
@@ -58,7 +60,7 @@ pub(super) async fn produce(
             }
             let bytes: usize = batch.records.iter().map(|(_, record)| record.size_estimate()).sum();
             if batch.codec != run.codec || run.bytes + bytes > MERGED_BYTES_MAX {
-                let batches = std::mem::take(&mut run).merge(may_grow)?;
+                let batches = std::mem::take(&mut run).merge(may_grow, bytes_max)?;
                 if !writer.append(admin, batches).await? {
                     return Ok(false);
                 }
@@ -69,7 +71,7 @@ pub(super) async fn produce(
             run.records.append(&mut batch.records);
             progress.advance(bytes as u64);
         }
-        if !writer.append(admin, run.merge(may_grow)?).await? {
+        if !writer.append(admin, run.merge(may_grow, bytes_max)?).await? {
             return Ok(false);
         }
     }
@@ -87,15 +89,15 @@ struct Run {
 }
 
 impl Run {
-    /// Returns one batch, unless the separate batches take less space.
-    fn merge(self, may_grow: bool) -> Result<Vec<Vec<u8>>, BackupError> {
+    /// Returns one batch, unless it exceeds `bytes_max` or the separate batches take less space.
+    fn merge(self, may_grow: bool, bytes_max: u64) -> Result<Vec<Vec<u8>>, BackupError> {
         if self.batches.len() < 2 {
             return Ok(self.batches);
         }
         let merged = build(self.codec, &self.records)?;
         let bytes: u64 = self.batches.iter().map(|batch| batch.len() as u64).sum();
         let growth = if may_grow { bytes / GROWTH_DIVISOR } else { 0 };
-        Ok(if merged.len() as u64 <= bytes + growth { vec![merged] } else { self.batches })
+        Ok(if merged.len() as u64 <= bytes_max.min(bytes + growth) { vec![merged] } else { self.batches })
     }
 }
 

@@ -267,3 +267,13 @@ fn schema_whose_reference_has_changed_counts_as_another_schema() {
     host.run(&with_registry(&source, "sk backup copies; at restore copies --topic orders --as copy"));
     host.assert_fails(&with_registry(&target, "at restore copies --topic orders"), "or in its references");
 }
+
+#[test]
+fn batches_are_not_merged_beyond_the_request_limit() {
+    let host = Host::new();
+    let broker = host.launcher("data").set("socket.request.max.bytes", "100000").start();
+    host.run_at(&broker, "for n in 1 2 3; do printf '%050000d' $n | at produce orders; done; sk backup copies");
+    let report = host.run_at(&broker, "at restore copies --topic orders --as copy");
+    assert!(report.contains("with 3 records"), "{report}");
+    assert_eq!(records(&host, &broker, "copy"), records(&host, &broker, "orders"));
+}
