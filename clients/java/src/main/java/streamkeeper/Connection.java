@@ -48,6 +48,8 @@ final class Connection {
         }
         try {
             HttpURLConnection connection = (HttpURLConnection) new URL(url + path).openConnection(Proxy.NO_PROXY);
+            // The broker decides when a wait times out, and extends it during an injected outage.
+            connection.setReadTimeout(0);
             connection.setRequestProperty("Connection", "close");
             if (token != null) {
                 connection.setRequestProperty("Authorization", "Bearer " + token);

@@ -17,10 +17,12 @@ public final class TestCase {
     private static final Map<String, Integer> INVOCATIONS = new ConcurrentHashMap<>();
 
     final String name;
+    final Class<?> testClass;
     final Method method;
 
-    private TestCase(String name, Method method) {
+    private TestCase(String name, Class<?> testClass, Method method) {
         this.name = name;
+        this.testClass = testClass;
         this.method = method;
     }
 
@@ -34,7 +36,7 @@ public final class TestCase {
     public static TestCase next(Class<?> testClass, Method method) {
         String name = nameOf(testClass, method);
         int invocation = INVOCATIONS.merge(name, 1, Integer::sum);
-        return new TestCase(invocation == 1 ? name : name + "[" + invocation + "]", method);
+        return new TestCase(invocation == 1 ? name : name + "[" + invocation + "]", testClass, method);
     }
 
     /**
@@ -50,7 +52,12 @@ public final class TestCase {
         while (invocation.find()) {
             name.append('[').append(invocation.group(1)).append(']');
         }
-        return new TestCase(name.toString(), method);
+        return new TestCase(name.toString(), context.getRequiredTestClass(), method);
+    }
+
+    /** Gives the tests of the next round the same names. */
+    static void resetInvocations() {
+        INVOCATIONS.clear();
     }
 
     private static String nameOf(Class<?> testClass, Method method) {

@@ -19,10 +19,13 @@ public final class TestRun {
             "org.testng.SkipException");
 
     private final Streamkeeper kafka;
-    private final String name;
+    private final TestCase test;
     private Lock heldLock;
     /** The broker's id for this run, or null if the broker does not track it. */
     private Long id;
+
+    /** Whether the broker accepts the description of a failure. */
+    private boolean isExplored;
 
     private boolean isReported;
 
@@ -35,7 +38,7 @@ public final class TestRun {
      */
     public TestRun(Streamkeeper kafka, TestCase test) {
         this.kafka = kafka;
-        name = test.name;
+        this.test = test;
         if (!kafka.isRunning()) {
             return;
         }
@@ -66,7 +69,7 @@ public final class TestRun {
     public void report(Throwable thrown) throws InterruptedException {
         if (!isReported && outcome(thrown).equals("failed")) {
             isReported = true;
-            kafka.explainFailure(name);
+            kafka.explainFailure(test.name);
         }
     }
 
@@ -81,7 +84,7 @@ public final class TestRun {
         } catch (InterruptedException interrupted) {
             Thread.currentThread().interrupt();
         } finally {
-            finish(outcome(thrown));
+            finish(thrown);
         }
     }
 
@@ -90,16 +93,18 @@ public final class TestRun {
             return;
         }
         try {
-            id = (Long) kafka.request("POST", "/test/v1/tests", Map.of("name", name, "language", "java")).get("id");
+            var response = kafka.request("POST", "/test/v1/tests", Map.of("name", test.name, "language", "java"));
+            id = (Long) response.get("id");
+            isExplored = Boolean.TRUE.equals(response.get("explored"));
         } catch (Connection.NotFoundException olderBroker) {
             // Only `streamkeeper chaos` needs the route, and a binary that lacks it also lacks that command.
         }
     }
 
-    private void finish(String outcome) {
+    private void finish(Throwable thrown) {
         try {
             if (id != null && kafka.isRunning()) {
-                kafka.request("POST", "/test/v1/tests/" + id + "/end", Map.of("outcome", outcome));
+                kafka.request("POST", "/test/v1/tests/" + id + "/end", result(thrown));
             }
         } finally {
             id = null;
@@ -108,6 +113,15 @@ public final class TestRun {
                 heldLock = null;
             }
         }
+    }
+
+    private Map<String, Object> result(Throwable thrown) {
+        String outcome = outcome(thrown);
+        if (!isExplored || !outcome.equals("failed")) {
+            return Map.of("outcome", outcome);
+        }
+        Failure failure = new Failure(test, thrown);
+        return Map.of("outcome", outcome, "failure", failure.text(), "check", failure.check());
     }
 
     private static String outcome(Throwable thrown) {

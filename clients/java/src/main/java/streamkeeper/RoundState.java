@@ -1,0 +1,78 @@
+package streamkeeper;
+
+import java.lang.reflect.Field;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Set;
+
+/**
+ * What a round leaves in the JVM outside the project's classes. A test could pass on such old data, so whatever is
+ * known to survive a reset fails the next round. {@code streamkeeper chaos} then uses separate processes.
+ */
+final class RoundState {
+    static final boolean HAS_SPRING = find("org.springframework.test.context.cache.ContextCache") != null;
+
+    private final Properties properties = (Properties) System.getProperties().clone();
+    /** The previous round's broker addresses, if that round has left a Kafka client running. */
+    private Set<String> leakedAddresses = Set.of();
+
+    private boolean isReset;
+
+    /** Each round would start the containers in static fields again, and they stop only with the JVM. */
+    static boolean usesTestcontainers() {
+        return Thread.getAllStackTraces().keySet().stream()
+                .anyMatch(thread -> thread.getName().startsWith("testcontainers"));
+    }
+
+    void reset() throws ReflectiveOperationException {
+        isReset = false;
+        Set<String> addresses;
+        try {
+            if (HAS_SPRING) {
+                SpringRounds.closeContexts();
+            }
+        } finally {
+            addresses = BrokerProcess.stopAll();
+        }
+        TestCase.resetInvocations();
+        System.getProperties().keySet().retainAll(properties.keySet());
+        System.getProperties().putAll(properties);
+        if (!Collections.disjoint(addresses, leakedAddresses)) {
+            throw new IllegalStateException("a broker has a fixed port, and a Kafka client was not closed");
+        }
+        leakedAddresses = isKafkaClientRunning() ? addresses : Set.of();
+        isReset = true;
+    }
+
+    void checkIsClean() throws ReflectiveOperationException {
+        if (!isReset) {
+            throw new IllegalStateException("an earlier round did not stop completely");
+        }
+        Class<?> h2 = find("org.h2.engine.Engine");
+        if (h2 != null && !((Map<?, ?>) readField(h2, "DATABASES", null)).isEmpty()) {
+            throw new IllegalStateException("an H2 database is still open, for example because of DB_CLOSE_DELAY");
+        }
+    }
+
+    static Object readField(Class<?> type, String name, Object instance) throws ReflectiveOperationException {
+        Field field = type.getDeclaredField(name);
+        field.setAccessible(true);
+        return field.get(instance);
+    }
+
+    private static boolean isKafkaClientRunning() {
+        return Thread.getAllStackTraces().values().stream()
+                .flatMap(Arrays::stream)
+                .anyMatch(frame -> frame.getClassName().startsWith("org.apache.kafka."));
+    }
+
+    private static Class<?> find(String name) {
+        try {
+            return Class.forName(name, false, RoundState.class.getClassLoader());
+        } catch (ClassNotFoundException | LinkageError absent) {
+            return null;
+        }
+    }
+}
