@@ -1,16 +1,17 @@
 /** Connects a fixture to Jest, Vitest or node:test, which each describe a test in their own way. */
 
 const { relative, sep } = require('node:path');
+const { describeFailure } = require('./failure.js');
 
 /**
  * @import { Hooks } from './index'
  * @import { Outcome, Test } from './running.js'
  * @typedef {{ name: string, suite?: VitestTask }} VitestTask
  * @typedef {{
- *   task: VitestTask & { file: { filepath: string }, fails?: boolean, result?: { state?: string } },
+ *   task: VitestTask & { file: { filepath: string }, fails?: boolean, result?: { state?: string, errors?: unknown[] } },
  *   onTestFinished?: (run: () => Promise<void>, limit?: number) => void,
  * }} VitestContext
- * @typedef {{ name: string, fullName?: string, passed: boolean, signal: AbortSignal }} NodeContext
+ * @typedef {{ name: string, fullName?: string, passed: boolean, error?: Error, signal: AbortSignal }} NodeContext
  * @typedef {{ name: string, parent?: JestBlock }} JestBlock
  * @typedef {JestBlock & { errors: unknown[], concurrent?: boolean }} JestTest
  * @typedef {(event: { name: string, test: JestTest }) => Promise<void>} JestHandler
@@ -36,13 +37,17 @@ const vitestTest = ({ task }) => {
     // Vitest inverts the result of `test.fails` only after the hooks.
     return (task.result?.state === 'fail') === Boolean(task.fails) ? 'passed' : 'failed';
   };
-  return { name: fullName(task.file.filepath, titles), outcome };
+  const failures = () => (task.result?.errors ?? []).map((error) => describeFailure(error, task.file.filepath));
+  return { name: fullName(task.file.filepath, titles), outcome, failures };
 };
 
 /** @param {NodeContext} context @returns {Test} */
 const nodeTest = (context) => ({
   name: fullName(process.argv[1] ?? '.', [context.fullName ?? context.name]),
   outcome: () => (context.passed ? 'passed' : 'failed'),
+  // node:test wraps what the test has thrown.
+  failures: () =>
+    context.error ? [describeFailure(context.error.cause ?? context.error, process.argv[1] ?? '.')] : [],
   canHaveSubtests: true,
 });
 
@@ -56,6 +61,12 @@ const currentJestTest = () => {
 /** Returns the list of event handlers, which Jest has shared since version 30. @returns {JestHandler[] | undefined} */
 const jestHandlers = () => Reflect.get(globalThis, Symbol.for('EVENT_HANDLERS'));
 
+/** Jest pairs what was thrown with an error that locates the test or hook. A timeout is a string. @param {unknown} entry */
+const jestError = (entry) => {
+  const [thrown, definition] = Array.isArray(entry) ? entry : [entry];
+  return typeof thrown === 'string' ? { message: thrown, stack: definition?.stack } : thrown;
+};
+
 /** @param {JestTest} test @returns {Test} */
 const jestTest = (test) => {
   const titles = [];
@@ -64,6 +75,7 @@ const jestTest = (test) => {
   return {
     name: fullName(testPath, titles),
     outcome: () => (test.errors.length > 0 ? 'failed' : 'passed'),
+    failures: () => test.errors.map((entry) => describeFailure(jestError(entry), testPath)),
     // Jest runs no `beforeEach` for a concurrent test, so such a test relies on what `beforeAll` has created.
     keepsData: test.concurrent,
   };

@@ -20,7 +20,7 @@ export class Streamkeeper {
    * Starts the server before the tests, resets it before each unless other tests or test runs are using it, and stops
    * it afterwards. When a test fails, prints `explain()` and reports what any unfinished wait was missing.
    */
-  register(hooks: Hooks): this;
+  register(hooks: Hooks, options?: RegisterOptions): this;
   /** Starts the server and waits until it is ready, or attaches to the running one. */
   start(): Promise<this>;
   /** Stops the server and deletes its data. An attached broker keeps running, without this test's unique topics. */
@@ -293,4 +293,12 @@ export interface Fault {
 /** Reports the coordinator of `group` or `transactionalId` as moved or loading. */
 export interface CoordinatorFault extends Pick<Fault, 'group' | 'transactionalId' | 'times' | 'clientId' | 'delayMs'> {
   coordinator: 'moved' | 'loading';
+}
+
+export interface RegisterOptions {
+  /**
+   * Whether to reset the server before each test. The default is true. With false, the tests share all state, such as
+   * the topics that `beforeAll` has created, and unique topics remain until the server stops.
+   */
+  reset?: boolean;
 }

@@ -7,7 +7,7 @@
  * @param {string[]} names
  */
 exports.checkOptions = (options, names) => {
-  const expected = `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;
+  const expected = names.length === 1 ? names[0] : `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     throw new TypeError(`invalid options: expected an object with ${expected}`);
   }

@@ -4,17 +4,21 @@
  * as one test, named after the first.
  */
 
+const { failureFields } = require('./failure.js');
+
 /**
+ * @import { Failure } from './failure.js'
  * @typedef {'skipped' | 'passed' | 'failed'} Outcome
  * @typedef {object} Test
  * @property {string} [name] The file and the full title. A test without a name is not reported.
  * @property {() => Outcome} outcome The outcome so far.
+ * @property {() => Failure[]} [failures]
  * @property {boolean} [canHaveSubtests]
  * @property {boolean} [keepsData] The broker is not reset before the test, or cleaned up after it.
  * @typedef {object} Broker
  * @property {() => Promise<void>} reset
  * @property {() => Promise<void>} cleanUp
- * @property {(path: string, body: object) => Promise<{ id?: number }>} report
+ * @property {(path: string, body: object) => Promise<{ id?: number, explored?: boolean }>} report
  */
 
 /** A later outcome overrides an earlier one. @type {Outcome[]} */
@@ -29,7 +33,10 @@ class RunningTests {
   #tests = new Set();
   /** The tests that have created a unique topic themselves, rather than in a subtest. @type {WeakSet<Test>} */
   #withData = new WeakSet();
-  /** The test that the broker knows to be running. @type {{ id: number, outcome: Outcome } | undefined} */
+  /**
+   * The test that the broker knows to be running. It has `failures` only if the broker accepts them.
+   * @type {{ id: number, outcome: Outcome, failures?: Failure[] } | undefined}
+   */
   #reported;
   /** Tests begin and end one at a time, so that none starts during a reset. @type {Promise<unknown>} */
   #queue = Promise.resolve();
@@ -66,8 +73,8 @@ class RunningTests {
         this.#tests.add(test);
       }
       if (test.name === undefined) return;
-      const { id } = await this.#broker.report('/test/v1/tests', { name: test.name, language: 'node' });
-      if (id !== undefined) this.#reported = { id, outcome: 'skipped' };
+      const { id, explored } = await this.#broker.report('/test/v1/tests', { name: test.name, language: 'node' });
+      if (id !== undefined) this.#reported = { id, outcome: 'skipped', failures: explored ? [] : undefined };
     });
   }
 
@@ -76,6 +83,7 @@ class RunningTests {
     const outcome = test.outcome();
     return this.#enqueue(async () => {
       this.#tests.delete(test);
+      if (outcome === 'failed') this.#reported?.failures?.push(...(test.failures?.() ?? []));
       if (!this.#isAlone(test)) return this.#record(outcome);
       await this.#report(outcome);
       if (!test.keepsData) await this.#broker.cleanUp();
@@ -103,7 +111,9 @@ class RunningTests {
     this.#record(outcome);
     const reported = this.#reported;
     this.#reported = undefined;
-    if (reported) await this.#broker.report(`/test/v1/tests/${reported.id}/end`, { outcome: reported.outcome });
+    if (!reported) return;
+    const body = { outcome: reported.outcome, ...failureFields(reported.failures ?? []) };
+    await this.#broker.report(`/test/v1/tests/${reported.id}/end`, body);
   }
 
   /** @param {() => Promise<void>} step */

@@ -24,7 +24,7 @@ const IS_WINDOWS = process.platform === 'win32';
 
 /**
  * @import { ChaosReport, CoordinatorFault, Fault, GroupOffset, GroupState, GroupWait, Hooks } from './index'
- * @import { JsonOptions, Member, Options, SchemaOptions, Streamkeeper as Declared } from './index'
+ * @import { JsonOptions, Member, Options, RegisterOptions, SchemaOptions, Streamkeeper as Declared } from './index'
  * @import { Test } from './running.js'
  * @typedef {ChaosReport & {
  *   reached: boolean, reason: string, bootstrap: string, name: string, text: string, id: number, lag: number,
@@ -110,12 +110,16 @@ class Streamkeeper {
     return `http://${this.#schemaRegistry}`;
   }
 
-  /** @param {Hooks} hooks */
-  register(hooks) {
+  /** @param {Hooks} hooks @param {RegisterOptions} options */
+  register(hooks, options = {}) {
+    const { reset = true } = checkOptions(options, ['reset']);
     const fixture = {
       start: () => this.start(),
       stop: () => this.stop(),
-      begin: (/** @type {Test} */ test) => this.#tests.begin(test),
+      begin: (/** @type {Test} */ test) => {
+        if (!reset) test.keepsData = true;
+        return this.#tests.begin(test);
+      },
       explain: (/** @type {Test} */ test) => this.#explainIfFailed(test),
       end: (/** @type {Test} */ test) => this.#tests.end(test),
     };

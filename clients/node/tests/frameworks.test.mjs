@@ -1,4 +1,4 @@
-/** Runs the tests in failing/ with each framework, and checks what the fixture prints and reports to the broker. */
+/** Runs the tests in failing/ and explored/ with each framework, and checks what the fixture prints and reports. */
 
 import { exec } from 'node:child_process';
 import { test } from 'vitest';
@@ -24,4 +24,18 @@ test.concurrent.for([
   expect(output).toContain('was waiting: billing has not caught up on partition orders-0');
   for (const part of ['billing (classic) is Empty', 'Web UI: http://', 'records: 1']) expect(output).toContain(part);
   expect(output.match(/seed 7/g)).toHaveLength(3);
+});
+
+test.concurrent.for([
+  ['npx jest tests/explored/jest.test.js', "Error at hooks.expect(['a book']).toEqual([]);"],
+  ['npx vitest run --root tests/explored', "AssertionError at hooks.expect(['a book']).toEqual([]);"],
+  ['node tests/explored/node.test.js', "AssertionError at assert.deepEqual(['a book'], []);"],
+])('%s', { timeout: 120_000 }, async ([command, check], { expect }) => {
+  /** @type {string} */
+  const output = await new Promise((resolve) => exec(command, (_, out, errors) => resolve(out + errors)));
+  const [long, passes, compares] = [...output.matchAll(/^ended: (.*)$/gm)].map(([, body]) => JSON.parse(body));
+  expect(long.check).toContain("Error at assert.fail('x'.repeat(9000));");
+  expect(long.failure).toMatch(/[^x]x{6000,7000}\nat .*define\.js:\d+/);
+  expect(passes).toEqual({ outcome: 'passed' });
+  expect(compares).toEqual({ outcome: 'failed', check, failure: expect.stringMatching(/a book.*\nat /s) });
 });

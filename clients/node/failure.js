@@ -1,0 +1,59 @@
+/** Describes a test's failure for `streamkeeper chaos`. */
+
+const { readFileSync } = require('node:fs');
+const { dirname, resolve, sep } = require('node:path');
+const { fileURLToPath } = require('node:url');
+const { format, stripVTControlCharacters } = require('node:util');
+
+const FAILURE_CHARS_MAX = 8000;
+/** Leaves room for the location. */
+const MESSAGE_CHARS_MAX = 7000;
+const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm;
+
+/**
+ * @typedef {object} Failure
+ * @property {string} check Identifies where the test failed, without run-time values or line numbers.
+ * @property {string} text
+ */
+
+/** Returns the frames in the user's code, the deepest first. @param {string} stack */
+const userFrames = (stack) =>
+  [...stack.matchAll(FRAME)].flatMap(([, location, line]) => {
+    try {
+      const file = location.startsWith('file:') ? fileURLToPath(location) : resolve(location);
+      if (file.split(sep).includes('node_modules') || dirname(file) === __dirname) return [];
+      return [{ file, line, source: readFileSync(file, 'utf8').split('\n')[Number(line) - 1].trim() }];
+    } catch {
+      // Built-in and generated code has no source file.
+      return [];
+    }
+  });
+
+/**
+ * Locates an error in the test's file, or else in the user's other code.
+ * @param {unknown} error
+ * @param {string} testFile
+ * @returns {Failure}
+ */
+exports.describeFailure = (error, testFile) => {
+  // Vitest shortens the values in its message, and has them in full in `diff`. Jest turns an error of
+  // node:assert into a message that includes the stack.
+  const { name = 'Error', message = format(error), stack = message, diff = '' } = Object(error);
+  const text = stripVTControlCharacters(`${name}: ${message}\n${diff}`).trim().slice(0, MESSAGE_CHARS_MAX);
+  const frames = userFrames(String(stack));
+  const frame = frames.find(({ file }) => file === resolve(testFile)) ?? frames.at(0);
+  if (!frame) return { check: String(name), text };
+  return { check: `${name} at ${frame.source}`, text: `${text}\nat ${frame.file}:${frame.line}: ${frame.source}` };
+};
+
+/**
+ * Returns the fields for the end of a test. All checks are named, so that an accepted one cannot hide another.
+ * @param {Failure[]} failures
+ */
+exports.failureFields = (failures) => {
+  if (failures.length === 0) return {};
+  const texts = new Map(failures.map(({ check, text }) => [check, text]));
+  const text = [...texts.values()].join('\n').slice(0, FAILURE_CHARS_MAX);
+  // The conversion replaces unpaired surrogates, which the broker rejects.
+  return { failure: Buffer.from(text).toString(), check: [...texts.keys()].sort().join(' and ') };
+};
