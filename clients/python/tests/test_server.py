@@ -99,3 +99,12 @@ def test_schema_registry_is_served_on_request(streamkeeper: Streamkeeper) -> Non
         assert call("GET", "/subjects") == ["orders-value"]
         server.reset()
         assert call("GET", "/subjects") == []
+
+
+def test_a_wait_outlasts_the_default_socket_timeout(streamkeeper: Streamkeeper) -> None:
+    socket.setdefaulttimeout(0.01)
+    try:
+        with pytest.raises(TimeoutError, match="orders"):
+            streamkeeper.wait_for_records("orders", 1, timeout=0.2)
+    finally:
+        socket.setdefaulttimeout(None)

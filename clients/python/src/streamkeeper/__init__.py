@@ -150,7 +150,7 @@ class Streamkeeper:
 
     def stop(self) -> None:
         """Stop the server and delete its data. An attached broker keeps running, without this test's unique topics."""
-        self._reporter.flush()
+        self._reporter.stop()
         if self._url and self._is_started:
             if self._chaos is not None and not self.is_shared:
                 self.pause_chaos()
@@ -476,7 +476,8 @@ class Streamkeeper:
         connection_type = http.client.HTTPSConnection if self._scheme == "https" else http.client.HTTPConnection
         headers = {"Authorization": f"Bearer {self._token}"} if self._token else {}
         try:
-            with closing(connection_type(self.http)) as connection:
+            # Ignore `socket.setdefaulttimeout`, because the broker decides how long a wait takes.
+            with closing(connection_type(self.http, timeout=None)) as connection:
                 connection.request(method, path, content, headers)
                 response = connection.getresponse()
                 text = response.read().decode(errors="replace")

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, Literal
 
+from streamkeeper._failure import Failure, failure_fields
 from streamkeeper._model import StreamkeeperError
 
 Outcome = Literal["skipped", "passed", "failed"]
@@ -49,32 +50,48 @@ class TestReporter:
         self._running = 0
         self._id: int | None = None
         self._outcome: Outcome = "skipped"
+        self._failures: list[Failure] = []
+        self._is_explored = False
+        self.before_stop: Callable[[], None] | None = None
+        """The current test's last chance to record a failure."""
 
     def begin(self, name: str) -> None:
         """Begin a test."""
         with self._lock:
             if self._running == 0:
-                self._outcome = "skipped"
-                self._id = self._post("/test/v1/tests", {"name": name, "language": "python"}).get("id")
+                self._outcome, self._failures = "skipped", []
+                response = self._post("/test/v1/tests", {"name": name, "language": "python"})
+                self._id, self._is_explored = response.get("id"), response.get("explored", False)
             self._running += 1
 
-    def record(self, outcome: Outcome) -> None:
+    def record(self, outcome: Outcome, failure: Failure | None = None) -> None:
         """Record the outcome of a test's setup, call or teardown."""
         with self._lock:
             self._outcome = max(self._outcome, outcome, key=OUTCOMES.index)
+            if failure is not None:
+                self._failures.append(failure)
 
     def end(self) -> None:
         """End a test."""
         with self._lock:
             self._running -= 1
+            self.before_stop = None
             if self._running == 0:
-                self.flush()
+                self._flush()
 
-    def flush(self) -> None:
+    def stop(self) -> None:
+        """Report the current test, because its broker is about to stop."""
+        if self.before_stop is not None:
+            self.before_stop()
+        self._flush()
+
+    def _flush(self) -> None:
         """Send the outcome so far, unless it has been sent."""
         test, self._id = self._id, None
         if test is None:
             return
+        # An older broker rejects these fields.
+        fields = failure_fields(self._failures) if self._is_explored and self._failures else {}
         # A broker that is gone has already failed the test, or will fail the next one.
         with suppress(StreamkeeperError):
-            self._post(f"/test/v1/tests/{test}/end", {"outcome": self._outcome})
+            self._post(f"/test/v1/tests/{test}/end", {"outcome": self._outcome, **fields})

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import nullcontext
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from streamkeeper import Streamkeeper, StreamkeeperError
+from streamkeeper._failure import Failure, describe
+from streamkeeper._repeat import Repeater
 from streamkeeper._tests import Outcome
 
 _servers: dict[pytest.FixtureDef[object], Streamkeeper] = {}
@@ -57,12 +62,21 @@ class _Test:
     def long_lived_servers(self) -> list[Streamkeeper]:
         return [_servers[fixture] for fixture in self.fixtures if fixture in _servers]
 
-    def record(self, outcome: Outcome) -> None:
+    def record(self, outcome: Outcome, failure: Failure | None = None) -> None:
         for server in self.servers:
-            server._reporter.record(outcome)
+            server._reporter.record(outcome, failure)
 
-    def fail_in_teardown(self) -> None:
-        self.record("failed")
+    def fail(self, error: BaseException) -> None:
+        if self.servers:
+            # Before pytest 7, an item has no `path`.
+            self.record("failed", describe(error, getattr(self.item, "path", Path())))
+
+    def notice_teardown_error(self) -> None:
+        """Fail the test if an exception is propagating."""
+        error = sys.exc_info()[1]
+        if not isinstance(error, (Exception, pytest.fail.Exception)):
+            return
+        self.fail(error)
         if not self.is_explained:
             for text in self.explain():
                 self.item.add_report_section("teardown", "Streamkeeper", text)
@@ -83,6 +97,18 @@ class _Test:
         with capture.global_and_fixture_disabled() if capture else nullcontext():
             server.keep_up(self.item.nodeid)
         return text
+
+
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Prepare a session that runs under `streamkeeper chaos`."""
+    directory = os.environ.get("STREAMKEEPER_CHAOS_DIR")
+    if not directory:
+        return
+    is_nested = "PYTEST_CURRENT_TEST" in os.environ or "PYTEST_XDIST_WORKER" in os.environ
+    if hasattr(os, "fork") and not is_nested:
+        early_config.pluginmanager.register(Repeater(Path(directory)))
+    # Keep pytest from shortening the values of a failed assertion. A plugin has no public way to set this option.
+    getattr(early_config, "_inicache", {})["verbosity_assertions"] = "2"
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -112,6 +138,14 @@ def pytest_fixture_setup(
         test.begin([server, *test.long_lived_servers()])
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_teardown(item: pytest.Item) -> None:
+    """Notice if a server stops because of an error in its own fixture, as at the end of a `with` block."""
+    if (test := _tests.get(item)) is not None:
+        for server in test.servers:
+            server._reporter.before_stop = test.notice_teardown_error
+
+
 def _test_of(request: pytest.FixtureRequest) -> _Test | None:
     """Return the test for which a fixture runs. For a fixture with a wider scope, that is the latest test."""
     return _tests.get(request.node) or next(reversed(list(_tests.values())), None)
@@ -127,18 +161,20 @@ def _watch_teardown(request: pytest.FixtureRequest) -> None:
             finalizer()
         except (Exception, pytest.fail.Exception):
             if (test := _test_of(request)) is not None:
-                test.fail_in_teardown()
+                test.notice_teardown_error()
             raise
 
     request.addfinalizer = lambda finalizer: add_finalizer(lambda: run(finalizer))  # type: ignore[method-assign]
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
     """Add the explanation of its groups to a failed test's report, before its fixtures are torn down."""
     report: pytest.TestReport = (yield).get_result()
     test = _tests.get(item) or _Test(item)
-    if report.failed or report.when == "call":
+    if report.failed and call.excinfo is not None:
+        test.fail(call.excinfo.value)
+    elif report.failed or report.when == "call":
         test.record(report.outcome)
     if report.when == "teardown":
         _tests.pop(item, None)

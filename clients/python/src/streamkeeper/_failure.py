@@ -1,0 +1,43 @@
+"""Describes a test's failure for `streamkeeper chaos`."""
+
+from __future__ import annotations
+
+import traceback
+from pathlib import Path
+from typing import NamedTuple
+
+FAILURE_CHARS_MAX = 8000
+MESSAGE_CHARS_MAX = 7000
+"""Leaves room for the location."""
+
+
+class Failure(NamedTuple):
+    check: str
+    """Identifies where the test failed. It has no run-time values or line numbers, so that users can accept it."""
+    text: str
+
+
+def describe(error: BaseException, test_file: Path) -> Failure:
+    """Locate an error in the test's file, or else in the user's other code, such as a fixture in conftest.py."""
+    kind = type(error).__name__
+    message = "".join(traceback.format_exception_only(type(error), error)).strip()[:MESSAGE_CHARS_MAX]
+    stack = traceback.extract_tb(error.__traceback__)
+    frames = [frame for frame in stack if Path(frame.filename) == test_file]
+    frames = frames or [frame for frame in stack if frame.line and not _is_library(Path(frame.filename))]
+    if not frames:
+        return Failure(kind, message)
+    frame = frames[-1]
+    return Failure(f"{kind} at {frame.line}", f"{message}\nat {frame.filename}:{frame.lineno}: {frame.line}")
+
+
+def failure_fields(failures: list[Failure]) -> dict[str, str]:
+    """Return the fields for the end of a test. All checks are named, so that an accepted one cannot hide another."""
+    texts = dict(failures)
+    # The broker rejects unpaired surrogates.
+    text = "\n".join(texts.values()).encode(errors="backslashreplace").decode()
+    return {"failure": text[:FAILURE_CHARS_MAX], "check": " and ".join(sorted(texts))}
+
+
+def _is_library(file: Path) -> bool:
+    is_installed = "site-packages" in file.parts or "dist-packages" in file.parts
+    return is_installed or any(file.is_relative_to(Path(module).parent) for module in (__file__, traceback.__file__))
