@@ -9,15 +9,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
 /** A broker that runs as a child process. */
 final class BrokerProcess {
     private static final int STOP_SECONDS = 10;
-    private static final Set<BrokerProcess> RUNNING = ConcurrentHashMap.newKeySet();
-    private static final Set<String> ADDRESSES = ConcurrentHashMap.newKeySet();
 
     final Map<String, Object> readyLine;
     private final Process process;
@@ -40,8 +36,6 @@ final class BrokerProcess {
                         + startupLog.toString().strip());
             }
             readyLine = Json.parseObject(line);
-            RUNNING.add(this);
-            ADDRESSES.add(String.valueOf(readyLine.get("bootstrap")));
             System.err.print(startupLog);
             Thread log = new Thread(() -> output.lines().forEach(System.err::println), "streamkeeper log");
             log.setDaemon(true);
@@ -49,14 +43,6 @@ final class BrokerProcess {
         } catch (IOException error) {
             throw new UncheckedIOException(error);
         }
-    }
-
-    /** Stops every broker, and returns the Kafka addresses of all that have started since the previous call. */
-    static Set<String> stopAll() {
-        RUNNING.forEach(BrokerProcess::stop);
-        Set<String> addresses = Set.copyOf(ADDRESSES);
-        ADDRESSES.clear();
-        return addresses;
     }
 
     void stop() {
@@ -71,7 +57,6 @@ final class BrokerProcess {
         }
         process.onExit().completeOnTimeout(process, STOP_SECONDS, TimeUnit.SECONDS).join();
         process.destroyForcibly();
-        RUNNING.remove(this);
     }
 
     /** By default, Java on Windows does not escape the quotes in an argument, so the broker would not receive them. */

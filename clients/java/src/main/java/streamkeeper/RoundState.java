@@ -6,6 +6,7 @@ import java.util.Collections;
 import java.util.Map;
 import java.util.Properties;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * What a round leaves in the JVM outside the project's classes. A test could pass on such old data, so whatever is
@@ -13,6 +14,11 @@ import java.util.Set;
  */
 final class RoundState {
     static final boolean HAS_SPRING = find("org.springframework.test.context.cache.ContextCache") != null;
+
+    private static final Map<String, String> CLIENT_ID_COUNTERS = Map.of(
+            "org.apache.kafka.clients.producer.ProducerConfig", "PRODUCER_CLIENT_ID_SEQUENCE",
+            "org.apache.kafka.clients.consumer.ConsumerConfig", "CONSUMER_CLIENT_ID_SEQUENCE",
+            "org.apache.kafka.clients.admin.KafkaAdminClient", "ADMIN_CLIENT_ID_SEQUENCE");
 
     private final Properties properties = (Properties) System.getProperties().clone();
     /** The previous round's broker addresses, if that round has left a Kafka client running. */
@@ -26,7 +32,7 @@ final class RoundState {
                 .anyMatch(thread -> thread.getName().startsWith("testcontainers"));
     }
 
-    void reset() throws ReflectiveOperationException {
+    void reset() throws ReflectiveOperationException, InterruptedException {
         isReset = false;
         Set<String> addresses;
         try {
@@ -34,9 +40,10 @@ final class RoundState {
                 SpringRounds.closeContexts();
             }
         } finally {
-            addresses = BrokerProcess.stopAll();
+            addresses = Brokers.stopAll();
         }
         TestCase.resetInvocations();
+        resetClientIds();
         System.getProperties().keySet().retainAll(properties.keySet());
         System.getProperties().putAll(properties);
         if (!Collections.disjoint(addresses, leakedAddresses)) {
@@ -60,6 +67,16 @@ final class RoundState {
         Field field = type.getDeclaredField(name);
         field.setAccessible(true);
         return field.get(instance);
+    }
+
+    /** Users and reports name a client by its generated id, such as {@code producer-1}. */
+    private static void resetClientIds() throws ReflectiveOperationException {
+        for (var counter : CLIENT_ID_COUNTERS.entrySet()) {
+            Class<?> owner = find(counter.getKey());
+            if (owner != null) {
+                ((AtomicInteger) readField(owner, counter.getValue(), null)).set(1);
+            }
+        }
     }
 
     private static boolean isKafkaClientRunning() {

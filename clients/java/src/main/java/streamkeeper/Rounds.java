@@ -74,7 +74,7 @@ final class Rounds {
         return false;
     }
 
-    private boolean runRound() throws IOException, ReflectiveOperationException {
+    private boolean runRound() throws IOException, ReflectiveOperationException, InterruptedException {
         state.checkIsClean();
         try (ProjectLoader loader = ProjectLoader.create(libraries)) {
             Thread.currentThread().setContextClassLoader(loader);

@@ -14,14 +14,21 @@ final class SpringRounds {
     private SpringRounds() {}
 
     /** Closes all cached contexts, also those without a broker. Spring has no API that lists them. */
-    static void closeContexts() throws ReflectiveOperationException {
+    static void closeContexts() throws ReflectiveOperationException, InterruptedException {
         var cache = (ContextCache)
                 RoundState.readField(DefaultCacheAwareContextLoaderDelegate.class, "defaultContextCache", null);
         var contexts = (Map<?, ?>) RoundState.readField(cache.getClass(), "contextMap", cache);
-        for (Object key : contexts.keySet().toArray()) {
-            cache.remove((MergedContextConfiguration) key, HierarchyMode.EXHAUSTIVE);
+        Thread clock = new Thread(Brokers::expireFetches, "streamkeeper clock");
+        clock.start();
+        try {
+            for (Object key : contexts.keySet().toArray()) {
+                cache.remove((MergedContextConfiguration) key, HierarchyMode.EXHAUSTIVE);
+            }
+            cache.reset();
+        } finally {
+            clock.interrupt();
+            clock.join();
         }
-        cache.reset();
     }
 
     static ProjectLoader createLoader(ClassLoader libraries) throws IOException {

@@ -169,6 +169,7 @@ public class Streamkeeper implements AutoCloseable {
             http = (String) process.readyLine.get("http");
             decodesRecords = process.readyLine.get("schema_registry") != null;
             connection = new Connection("http://" + http, token, false);
+            Brokers.add(this);
         }
         try {
             betweenTests(this::prepare);
@@ -188,6 +189,7 @@ public class Streamkeeper implements AutoCloseable {
             }
             cleanUp();
         } else {
+            Brokers.remove(this);
             process.stop();
             process = null;
         }
