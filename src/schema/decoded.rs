@@ -12,11 +12,13 @@ pub(crate) struct DecodedRecord {
     pub(crate) is_truncated: bool,
     /// Whether a Protobuf record has fields that the schema lacks. `json` omits them.
     pub(crate) has_unknown_fields: bool,
+    /// One character for each number in `json`, up to the last Avro decimal: `1` for a decimal, and otherwise `0`.
+    pub(crate) decimal_mask: String,
 }
 
 impl DecodedRecord {
     pub(super) fn whole(json: String) -> Self {
-        Self { json, is_truncated: false, has_unknown_fields: false }
+        Self { json, is_truncated: false, has_unknown_fields: false, decimal_mask: String::new() }
     }
 
     /// Keeps at most `bytes_max` of the start of a record's JSON.

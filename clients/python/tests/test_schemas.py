@@ -10,7 +10,7 @@ import pytest
 
 from streamkeeper import Json, Record, Streamkeeper, StreamkeeperError
 
-FIELDS = {
+FIELDS: dict[str, str | dict[str, object]] = {
     "id": "long",
     "day": {"type": "int", "logicalType": "date"},
     "price": {"type": "bytes", "logicalType": "decimal", "precision": 20, "scale": 2},
@@ -40,6 +40,24 @@ def test_structured_data_is_encoded_and_decoded(registry_server: Streamkeeper) -
         _ = poison.data
     with pytest.raises(StreamkeeperError, match="id"):
         registry_server.produce("orders", {**order, "id": "one"})
+
+
+def test_only_decimals_become_decimal(registry_server: Streamkeeper) -> None:
+    kinds = {
+        **FIELDS,
+        "weight": "double",
+        "refunds": {"type": "array", "items": ["null", FIELDS["price"]]},
+        "units": {"type": "fixed", "name": "Units", "size": 4, "logicalType": "decimal", "precision": 5},
+        "ratio": "float",
+    }
+    fields = [{"name": name, "type": kind} for name, kind in kinds.items()]
+    registry_server.register_schema("sales-value", {"type": "record", "name": "Sale", "fields": fields})
+    registry_server.register_schema("sales-key", FIELDS["price"])
+    values = [1, "2030-01-02", Decimal("9.99"), 9.99, [None, Decimal("-123456789012345678.90")], Decimal(3), 0.5]
+    sale = dict(zip(kinds, values))
+    registry_server.produce("sales", Record(sale, key=Decimal("0.10")))
+    [read] = registry_server.records("sales")
+    assert (repr(read.data), read.key_data) == (repr(sale), Decimal("0.10"))
 
 
 def test_attached_fixture_decodes_keys_and_protobuf_messages(registry_server: Streamkeeper) -> None:

@@ -31,6 +31,8 @@ pub(in crate::http) struct DecodedPayload {
     pub(in crate::http) is_truncated: bool,
     /// The full name of the Protobuf message.
     pub(in crate::http) message: Option<String>,
+    /// Marks the numbers in `json` that are Avro decimals. Empty if there are none.
+    pub(in crate::http) decimal_mask: String,
 }
 
 /// Decodes the payloads of one request.
@@ -101,6 +103,7 @@ impl<'a> SchemaDecoder<'a> {
             json: record.json,
             is_truncated: record.is_truncated,
             message: schema.message_name(payload),
+            decimal_mask: record.decimal_mask,
         })
     }
 

@@ -1,6 +1,7 @@
 //! Converts Avro's binary encoding to JSON. This is the hot path of a search, so it writes straight to the output.
 
 use std::fmt::{Debug, Display, Write as _};
+use std::iter::repeat_n;
 
 use uuid::Uuid;
 
@@ -16,7 +17,8 @@ use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX};
 
 pub(super) fn decode(schema: &AvroSchema, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord> {
     let out = String::with_capacity(payload.len().saturating_mul(3).clamp(64, 1 << 16));
-    let mut decoder = Decoder { schema, input: Input(payload), out, bytes_max, depth: 0 };
+    let input = Input(payload);
+    let mut decoder = Decoder { schema, input, out, bytes_max, depth: 0, number_count: 0, decimal_mask: String::new() };
     let result = if let Type::Primitive(Primitive::Bytes, logical, _) = schema.root {
         // Confluent's serializers write top-level bytes without a length.
         decoder.bytes(payload.len(), logical, Storage::Bytes)
@@ -28,7 +30,7 @@ pub(super) fn decode(schema: &AvroSchema, payload: &[u8], bytes_max: usize) -> R
     }
     result?;
     match decoder.input.0.len() {
-        0 => Ok(DecodedRecord::whole(decoder.out)),
+        0 => Ok(DecodedRecord { decimal_mask: decoder.decimal_mask, ..DecodedRecord::whole(decoder.out) }),
         left => {
             Err(PathError::new(format!("the record ends after {} of {} bytes", payload.len() - left, payload.len())))
         }
@@ -111,6 +113,9 @@ struct Decoder<'a> {
     bytes_max: usize,
     /// The nesting depth of the JSON.
     depth: usize,
+    /// How many numbers `out` has.
+    number_count: usize,
+    decimal_mask: String,
 }
 
 impl Decoder<'_> {
@@ -159,7 +164,7 @@ impl Decoder<'_> {
                     _ => None,
                 };
                 if converted.is_none() {
-                    self.display(value);
+                    self.number(value);
                 }
             }
             Primitive::Float => {
@@ -185,7 +190,7 @@ impl Decoder<'_> {
     /// A NaN other than the standard one, such as Go's, is printed with its bits.
     fn floating_point(&mut self, value: impl Into<f64> + Debug + Copy, bits: u64, standard_nan: u64) {
         match non_finite_name(value.into()) {
-            None => self.display(format_args!("{value:?}")),
+            None => self.number(format_args!("{value:?}")),
             Some("NaN") if bits != standard_nan => self.display(format_args!("\"NaN({bits:#x})\"")),
             Some(name) => push_string(&mut self.out, name, HexCase::Upper),
         }
@@ -196,6 +201,10 @@ impl Decoder<'_> {
         if let Some(Logical::Decimal(decimal)) = logical {
             let converted = decimal.push(&mut self.out, bytes, storage);
             if converted.is_some() {
+                let other_numbers = self.number_count - self.decimal_mask.len();
+                self.decimal_mask.extend(repeat_n('0', other_numbers));
+                self.decimal_mask.push('1');
+                self.number_count += 1;
                 return Ok(());
             }
         }
@@ -302,6 +311,11 @@ impl Decoder<'_> {
         self.out.push(close);
         self.depth -= 1;
         Ok(())
+    }
+
+    fn number(&mut self, value: impl Display) {
+        self.display(value);
+        self.number_count += 1;
     }
 
     fn display(&mut self, value: impl Display) {

@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 from datetime import date, time
 from decimal import Decimal
+from typing import Any
 from uuid import UUID
 
 
@@ -34,6 +35,18 @@ class Json(bytes):
 def data_field(data: Json) -> dict[str, object]:
     """Return the `key_data` or `value_data` of a record in the test control API."""
     return {"json": data.decode(), **data._options}
+
+
+def from_json_text(text: str, decimal_mask: str) -> Any:  # noqa: ANN401
+    """Like `json.loads`, but the nth number becomes a Decimal if the nth character of the mask is "1"."""
+    if not decimal_mask:
+        return json.loads(text)
+    marks = iter(decimal_mask)
+    return json.loads(
+        text,
+        parse_int=lambda number: Decimal(number) if next(marks, "0") == "1" else int(number),
+        parse_float=lambda number: Decimal(number) if next(marks, "0") == "1" else float(number),
+    )
 
 
 def to_json_text(data: object) -> str:

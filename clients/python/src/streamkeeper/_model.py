@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from streamkeeper._json import Json, data_field, to_json_text
+from streamkeeper._json import Json, data_field, from_json_text, to_json_text
 
 
 class StreamkeeperError(Exception):
@@ -71,7 +70,7 @@ class Record:
         """The value, decoded with its schema or else as JSON. Raises StreamkeeperError if it cannot be decoded."""
         try:
             text = self.json
-            return None if text is None else json.loads(text)
+            return None if text is None else self._parse("value", text)
         except ValueError as error:
             raise StreamkeeperError(f"the value has no schema and is not JSON ({error}); use text or value") from None
 
@@ -80,11 +79,15 @@ class Record:
         """The key, decoded with its schema or else as UTF-8. Raises StreamkeeperError if it cannot be decoded."""
         decoded = self._decoded_json("key")
         if decoded is not None:
-            return json.loads(decoded)
+            return self._parse("key", decoded)
         try:
             return None if self.key is None else self.key.decode()
         except UnicodeDecodeError:
             raise StreamkeeperError("the key has no schema and is not UTF-8; use key") from None
+
+    def _parse(self, part: str, text: str) -> Any:  # noqa: ANN401
+        decoded = self._decoded.get(part) or {}
+        return from_json_text(text, decoded.get("decimal_mask", ""))
 
     def _decoded_json(self, part: str) -> str | None:
         decoded = self._decoded.get(part)

@@ -115,6 +115,16 @@ fn decimals_are_exact_numbers() {
 }
 
 #[test]
+fn decimals_are_marked_among_the_numbers() {
+    let price = "{'type':'bytes','logicalType':'decimal','precision':5,'scale':2}";
+    let item = record("R", &format!("{{'name':'price','type':{price}}},{{'name':'weight','type':'double'}}"));
+    let items = format!("{{'type':'array','items':{item}}}");
+    let text = "[{'price':1,'weight':'NaN'},{'price':2,'weight':2},{'price':3,'weight':3}]";
+    let payload = encode(&items, text).unwrap();
+    assert_eq!(schema(&items).decode_whole(&payload).unwrap().decimal_mask, "1101");
+}
+
+#[test]
 fn dates_and_times_are_iso_8601() {
     assert_reads(&logical("int", "date"), "19782", "'2024-02-29'");
     assert_reads(&logical("int", "date"), "2147483647", "2147483647");
