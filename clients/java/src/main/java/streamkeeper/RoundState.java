@@ -9,8 +9,8 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * What a round leaves in the JVM outside the project's classes. A test could pass on such old data, so whatever is
- * known to survive a reset fails the next round. {@code streamkeeper chaos} then uses separate processes.
+ * What a round leaves in the JVM outside the project's classes. A test could pass on such old data, so after an
+ * incomplete reset, every round fails. {@code streamkeeper chaos} then uses separate processes.
  */
 final class RoundState {
     static final boolean HAS_SPRING = find("org.springframework.test.context.cache.ContextCache") != null;
@@ -44,6 +44,7 @@ final class RoundState {
         }
         TestCase.resetInvocations();
         resetClientIds();
+        dropH2Databases();
         System.getProperties().keySet().retainAll(properties.keySet());
         System.getProperties().putAll(properties);
         if (!Collections.disjoint(addresses, leakedAddresses)) {
@@ -53,13 +54,9 @@ final class RoundState {
         isReset = true;
     }
 
-    void checkIsClean() throws ReflectiveOperationException {
+    void checkIsClean() {
         if (!isReset) {
             throw new IllegalStateException("an earlier round did not stop completely");
-        }
-        Class<?> h2 = find("org.h2.engine.Engine");
-        if (h2 != null && !((Map<?, ?>) readField(h2, "DATABASES", null)).isEmpty()) {
-            throw new IllegalStateException("an H2 database is still open, for example because of DB_CLOSE_DELAY");
         }
     }
 
@@ -75,6 +72,17 @@ final class RoundState {
             Class<?> owner = find(counter.getKey());
             if (owner != null) {
                 ((AtomicInteger) readField(owner, counter.getValue(), null)).set(1);
+            }
+        }
+    }
+
+    /** With {@code DB_CLOSE_DELAY=-1}, an in-memory database outlives its connections. */
+    private static void dropH2Databases() throws ReflectiveOperationException {
+        Class<?> engine = find("org.h2.engine.Engine");
+        if (engine != null) {
+            var databases = (Map<?, ?>) readField(engine, "DATABASES", null);
+            synchronized (databases) {
+                databases.keySet().removeIf(name -> name.toString().startsWith("mem:"));
             }
         }
     }

@@ -70,6 +70,13 @@ class RoundsTest {
         }
 
         @Test
+        void database() throws Exception {
+            try (var connection = DriverManager.getConnection("jdbc:h2:mem:shop;DB_CLOSE_DELAY=-1")) {
+                connection.createStatement().execute("create table orders (id int)");
+            }
+        }
+
+        @Test
         void propertyAndClientId() {
             assertNull(System.setProperty("leaked", "yes"));
             try (var producer = producer(kafka)) {
@@ -176,19 +183,6 @@ class RoundsTest {
         assertFalse(exists("passed-1"));
     }
 
-    static class LeaksDatabase {
-        @Test
-        void connects() throws Exception {
-            String options = Files.exists(Path.of("leak")) ? ";DB_CLOSE_DELAY=-1" : "";
-            DriverManager.getConnection("jdbc:h2:mem:orders" + options).close();
-        }
-    }
-
-    @Test
-    void anOpenDatabaseFailsTheNextRound() throws Exception {
-        assertLeakIsFound(LeaksDatabase.class, "an H2 database is still open");
-    }
-
     static class LeaksClient {
         @Test
         void connects() throws IOException {
@@ -206,7 +200,14 @@ class RoundsTest {
 
     @Test
     void anOpenClientOfAFixedPortFailsTheNextRound() throws Exception {
-        assertLeakIsFound(LeaksClient.class, "a Kafka client was not closed");
+        create("repeat");
+        start(LeaksClient.class);
+        assertTrue(passes(1), this::output);
+        create("leak");
+        assertTrue(passes(2), this::output);
+        assertFalse(passes(3), this::output);
+        assertPrinted("a Kafka client was not closed");
+        finish();
     }
 
     @AfterEach
@@ -224,17 +225,6 @@ class RoundsTest {
     static KafkaProducer<String, String> producer(Streamkeeper kafka) {
         Map<String, Object> settings = Map.of("bootstrap.servers", kafka.bootstrap());
         return new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
-    }
-
-    private void assertLeakIsFound(Class<?> test, String message) throws Exception {
-        create("repeat");
-        start(test);
-        assertTrue(passes(1), this::output);
-        create("leak");
-        assertTrue(passes(2), this::output);
-        assertFalse(passes(3), this::output);
-        assertPrinted(message);
-        finish();
     }
 
     private static List<String> classPath() {
