@@ -17,6 +17,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::dispatch;
 use super::frames::FramePrefix;
 use crate::memory::{Budget, Lane, Purpose, Reservation};
 use crate::protocol::ApiKey;
@@ -71,7 +72,8 @@ pub(super) struct MemoryCost {
 impl MemoryCost {
     pub(super) fn of(api: ApiKey, frame_bytes: usize, decoded_bytes: usize, elements: usize) -> Self {
         let decoded_bytes = decoded_bytes.max(elements.saturating_mul(ELEMENT_BYTES_MIN));
-        let is_listing = api.payload() == Payload::Listing;
+        // The response to a tiny JoinGroup or SyncGroup request can have megabytes of stored metadata.
+        let is_listing = api.payload() == Payload::Listing || dispatch::is_parked(api);
         if api == ApiKey::Produce {
             let produce = frame_bytes.saturating_mul(PRODUCE_COPIES);
             let request = decoded_bytes.saturating_mul(PRODUCE_WORKING_FACTOR);

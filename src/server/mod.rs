@@ -7,6 +7,7 @@
 //! and the metadata image. A step that takes long ([`cost`]) runs on a blocking thread ([`offload`]).
 
 mod admission;
+mod append_queue;
 pub(crate) mod authentication;
 mod authorization;
 pub(crate) mod blocking;
@@ -92,6 +93,7 @@ struct Shared {
     fetch_sessions: FetchSessionCache,
     share_fetch_locks: handlers::share::ShareFetchLocks,
     produce_rules: RulesCache,
+    append_queue: append_queue::AppendQueue,
     read_pool: ReadPool,
     /// The threads for the long requests of authenticated clients.
     offload: Offload,
@@ -115,6 +117,7 @@ impl Shared {
             fetch_sessions: FetchSessionCache::new(session_slots, options.seed),
             share_fetch_locks: handlers::share::ShareFetchLocks::default(),
             produce_rules: RulesCache::default(),
+            append_queue: append_queue::AppendQueue::default(),
             read_pool: ReadPool::new(options.handle.memory()),
             offload: Offload::default(),
             slow_listing: tokio::sync::Mutex::default(),

@@ -92,7 +92,7 @@ fn is_bulk(request: &Request, elements: usize) -> bool {
 
 fn takes_long(request: &Request, elements: usize) -> bool {
     match request {
-        // The produce pool limits these.
+        // The produce pool and the append queue limit these.
         Request::Produce(_) => false,
         _ if elements > CHEAP_ELEMENTS_MAX => true,
         Request::ConsumerGroupHeartbeat(request) => {

@@ -28,13 +28,15 @@ use crate::runtime::progress::Progress;
 use crate::runtime::state_monitor::StateMonitor;
 use crate::runtime::{Clock, Input, assignments};
 use crate::state::ReplyTo;
-use crate::state::coordinator::AssignmentTask;
+use crate::state::coordinator::{self, AssignmentTask, TimerKey};
 use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
 /// Requests get their turn once expired timers have changed this many items. One timer can change thousands.
 const BATCH_TIMER_ITEMS_MAX: usize = 2_000;
+/// A timer that computes an assignment counts as this many more items. Its few records can have thousands of tasks.
+const ASSIGNMENT_TIMER_ITEMS: usize = 250;
 
 /// Maximum checkpoint interval after a topic was deleted, and while free disk space is near the floor (the free-space
 /// minimum). A checkpoint removes deleted segments and old journal files, and allows closed segments to be compacted.
@@ -345,6 +347,11 @@ impl Batcher {
         let mut item_count = 0;
         for _ in 0..BATCH_TIMERS_MAX {
             let Some(input) = self.engine.pop_due() else { break };
+            if let Input::Coordinator(coordinator::Input::Expired(timer)) = &input
+                && matches!(timer, TimerKey::StreamsInitialRebalance(_) | TimerKey::StreamsHeldJoin(..))
+            {
+                item_count += ASSIGNMENT_TIMER_ITEMS;
+            }
             let earlier_entries = batch.entries.len();
             self.step(input, None, batch);
             item_count += batch.entries.iter().skip(earlier_entries).map(|entry| entry.items.len()).sum::<usize>();

@@ -513,9 +513,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         let (mut slow_turn, mut turn) = (None, None);
         loop {
+            // Slow work is validated one request at a time, and must not keep the room of others meanwhile.
+            let queued_count = if slow_turn.is_some() { 0 } else { request.elements };
+            let room = self.context.shared.append_queue.enter(request.api, queued_count).await;
             // Reserve the slot before decoding, so that the runtime's queue size bounds the number of decoded requests.
             let slot = match self.context.handle().reserve().await {
-                Ok(slot) => slot,
+                Ok(slot) => slot.holding(room),
                 Err(cause) => {
                     return unavailable::outcome(request.api, self.context.version, request.body, cause)
                         .map(Work::Done);

@@ -109,17 +109,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.output.pools().chain(request.map(Reservation::pool)).cloned().collect()
     }
 
-    /// Moves the output to the spool, followed by the responses to all requests in flight that hold memory.
+    /// Moves the output to the spool, followed by the responses that are ready, and those of the requests that hold memory.
     ///
     /// Those requests complete promptly. A long poll is never in flight together with another request, and a request
     /// after a parked one reserves no memory.
     async fn spool_responses(&mut self) -> io::Result<()> {
         loop {
             self.output.spool(&self.context.shared.spool).await?;
-            if self.held_pools().is_empty() {
+            let has_more = poll_fn(|context| match self.poll_responses(context) {
+                false if !self.held_pools().is_empty() => Poll::Pending,
+                has_more => Poll::Ready(has_more),
+            });
+            if !has_more.await {
                 return Ok(());
             }
-            poll_fn(|context| if self.poll_responses(context) { Poll::Ready(()) } else { Poll::Pending }).await;
         }
     }
 }

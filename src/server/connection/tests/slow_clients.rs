@@ -7,7 +7,7 @@ use super::memory::{KB, connect, fail, idle, join, produce, send, small_fixture,
 use super::*;
 use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use crate::protocol::messages::list_groups_response::ListedGroup;
-use crate::protocol::messages::{FetchRequest, FetchResponse};
+use crate::protocol::messages::{FetchRequest, FetchResponse, SyncGroupRequest, SyncGroupResponse};
 use crate::server::fetch_memory;
 use crate::server::testing::partition;
 use crate::types::Rng;
@@ -333,4 +333,43 @@ async fn a_place_among_large_fetches_gives_no_priority_among_small_ones() {
         drop(fetch_memory::settle(&small, granted, KB));
         last_free = retry.now_or_never().flatten().unwrap();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unread_assignments_are_built_a_few_at_a_time_and_one_per_connection() {
+    let mut fixture = small_fixture();
+    let clients: Vec<_> = (0..20).map(|_| send(&fixture, frame(SyncGroupRequest::default(), 3).repeat(10))).collect();
+    let mut built_count = 0;
+    for _ in 0..100 {
+        tokio::time::sleep(PATIENCE).await;
+        let submissions = fixture.inbox.drain();
+        assert!(submissions.len() <= 5, "{} responses are built at once", submissions.len());
+        built_count += submissions.len();
+        for submission in submissions {
+            let response = message!(SyncGroupResponse { assignment: vec![0; 900 * KB].into() });
+            submission.reply(Ok(Reply::Response(response.into())));
+        }
+    }
+    assert_eq!((built_count, used(&fixture)), (clients.len(), [0; 3]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_narrow_produce_request_overtakes_wide_ones_beyond_the_append_queue() {
+    let mut fixture = Fixture::with_budget(500_000_000);
+    fixture.topic("orders", 100, &[]);
+    let Request::Produce(mut wide) = samples::request(ApiKey::Produce, 9) else { panic!() };
+    let partitions = &mut wide.topic_data[0].partition_data;
+    *partitions = vec![partitions[0].clone(); 100];
+    for (index, partition) in (0..).zip(partitions) {
+        (partition.index, partition.records) = (index, Some(crate::server::testing::batch(&["x"])));
+    }
+    let _clients: Vec<_> = (0..5).map(|_| send(&fixture, frame(*wide.clone(), 9).repeat(30))).collect();
+    let mut queued = Vec::new();
+    for _ in 0..50 {
+        idle().await;
+        queued.extend(fixture.inbox.drain());
+    }
+    assert!((8_000..=10_240).contains(&queued.len()), "{} batches are queued", queued.len());
+    let _narrow = send(&fixture, produce(5));
+    assert_eq!(fixture.inbox.next().await.len(), 1);
 }

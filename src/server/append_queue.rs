@@ -1,0 +1,31 @@
+//! Limits the batches of wide Produce requests that wait in the runtime. All other writes queue behind those, and each
+//! takes microseconds however small it is.
+
+use std::sync::Arc;
+
+use crate::memory::{Pool, Reservation};
+use crate::protocol::ApiKey;
+
+const BATCHES_MAX: usize = 8_192;
+/// A request with at most this many topics and partitions does not count.
+const NARROW_ELEMENTS_MAX: usize = 16;
+/// A pool counts bytes. At this weight, requests for up to 128 partitions have their own queue.
+const BATCH_WEIGHT: usize = 1024;
+
+pub(super) struct AppendQueue(Pool);
+
+impl Default for AppendQueue {
+    fn default() -> Self {
+        Self(Pool::new(BATCHES_MAX * BATCH_WEIGHT))
+    }
+}
+
+impl AppendQueue {
+    /// Waits for room for a request with this many list elements. The runtime holds the result until it has written them.
+    pub(super) async fn enter(&self, api: ApiKey, elements: usize) -> Option<Arc<Reservation>> {
+        if api != ApiKey::Produce || elements <= NARROW_ELEMENTS_MAX {
+            return None;
+        }
+        Some(Arc::new(self.0.reserve(elements.min(BATCHES_MAX) * BATCH_WEIGHT).await))
+    }
+}
