@@ -107,7 +107,7 @@ fn run() -> ExitCode {
         Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),
         Command::Backup(arguments) => backup::run(&arguments).map_err(|error| error.to_string()),
         Command::Offline(command) => offline::run(&command).map_err(|error| error.to_string()),
-        Command::Chaos(arguments) => match chaos::run(arguments) {
+        Command::Chaos(arguments) => match chaos::run(&arguments) {
             Ok(code) => return code,
             Err(error) => Err(error.to_string()),
         },

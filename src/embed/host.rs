@@ -179,6 +179,7 @@ impl Host {
             stop: self.stop.clone(),
             timeout,
             connections: Arc::clone(&self.options.registry),
+            faults: Some(Arc::clone(&self.options.faults)),
         }
     }
 

@@ -60,9 +60,9 @@ impl Examples {
 }
 
 /// Checks that at most two faults are found, and that their line breaks only the version with the bug.
-fn assert_bug_is_found(test: &'static str, consequence: &str) {
+fn assert_bug_is_found(test: &'static str, budget: &str, consequence: &str) {
     let examples = Examples::copy(test);
-    let (code, report) = examples.run(&[BINARY, "chaos", "--time=3m", "--outage=5s", "--"], "1");
+    let (code, report) = examples.run(&[BINARY, "chaos", budget, "--outage=5s", "--"], "1");
     assert_eq!(code, Some(1), "{report}");
     assert!(report.contains(consequence), "{report}");
     let line = report.lines().map(str::trim).find(|line| line.starts_with("streamkeeper.replay_chaos("));
@@ -79,15 +79,15 @@ fn assert_bug_is_found(test: &'static str, consequence: &str) {
 
 #[test]
 fn a_producer_without_idempotence_is_found() {
-    assert_bug_is_found("test_idempotence", "Stored twice");
+    assert_bug_is_found("test_idempotence", "--runs=5", "Stored twice");
 }
 
 macro_rules! bugs {
     ($($test:ident: $consequence:literal,)+) => {
         $(#[test]
-        #[ignore = "takes up to a minute; `.ci/run release` runs it"]
+        #[ignore = "takes minutes; `.ci/run release` runs it"]
         fn $test() {
-            assert_bug_is_found(stringify!($test), $consequence);
+            assert_bug_is_found(stringify!($test), "--time=3m", $consequence);
         })+
     };
 }

@@ -1,33 +1,57 @@
 //! Selects the lines of a test runner's output that say why a test failed.
 
-const LINES_MAX: usize = 12;
+const LINES_MAX: usize = 24;
 
-/// Returns the lines from the last one that names the test, because a runner lists its failures at the end. If no line
-/// names the test, returns the last lines.
+/// Returns the lines from the one that introduces the test's failure. If there is none, returns the last lines.
 pub(super) fn excerpt(output: &str, test: &str) -> Vec<String> {
-    let lines: Vec<String> = output.lines().filter(|line| !line.trim().is_empty()).map(plain).collect();
-    let title = title(test);
-    let last_lines = lines.len().saturating_sub(LINES_MAX);
-    let start = match lines.iter().rposition(|line| line.contains(title)) {
-        Some(index) if !title.is_empty() => index,
-        _ => last_lines,
-    };
+    let lines: Vec<String> = plain_lines(output).collect();
+    let start = start(&lines, test).unwrap_or(lines.len().saturating_sub(LINES_MAX));
     let selected = lines.into_iter().skip(start).take(LINES_MAX);
     // Maven follows its failures with advice about itself.
     selected.take_while(|line| !line.contains("Failed to execute goal")).collect()
 }
 
-/// The name of a test without its file, class or package, and without its parameters.
-fn title(test: &str) -> &str {
-    let mut title = test.split('[').next().unwrap_or(test);
+pub(super) fn first_lines(message: &str) -> Vec<String> {
+    plain_lines(message).take(LINES_MAX).collect()
+}
+
+fn plain_lines(text: &str) -> impl Iterator<Item = String> {
+    text.lines().filter(|line| !line.trim().is_empty()).map(plain)
+}
+
+fn start(lines: &[String], test: &str) -> Option<usize> {
+    let (name, parameters) = test.split_at(test.find('[').unwrap_or(test.len()));
+    let title = title(name);
+    if title.is_empty() {
+        return None;
+    }
+    let full_title = format!("{title}{parameters}");
+
+    // Go and Rust print a test's messages below a heading, and name the test again later.
+    let is_heading = |line: &String| {
+        let line = line.trim();
+        line.strip_prefix("=== RUN").is_some_and(|running| running.trim() == full_title)
+            || line.starts_with(&format!("--- FAIL: {full_title} "))
+            || line == format!("---- {test} stdout ----")
+    };
+    // The other runners list their failures at the end.
+    let last_with = |text: &str| lines.iter().rposition(|line| line.contains(text));
+    lines.iter().position(is_heading).or_else(|| last_with(&full_title)).or_else(|| last_with(title))
+}
+
+/// The name of a test without its file, class or package.
+fn title(name: &str) -> &str {
+    // In Go, a space separates the package from the function.
+    if let Some((_package, function)) = name.split_once(' ')
+        && function.starts_with("Test")
+    {
+        return function;
+    }
+    let mut title = name;
     for separator in ["::", "#", " > "] {
         title = title.rsplit(separator).next().unwrap_or(title);
     }
-    // In Go, a space separates the package from the function.
-    match title.find(" Test") {
-        Some(space) => title.split_at(space + 1).1,
-        None => title,
-    }
+    title
 }
 
 /// Removes tabs, and the escape sequences that set colors, which some test runners also write to a file.
@@ -56,8 +80,19 @@ mod tests {
     }
 
     #[test]
+    fn the_excerpt_has_the_message_of_the_test_itself() {
+        let output = "FAILED a.py::once[book] - two books\nFAILED a.py::once[lamp] - two lamps";
+        assert_eq!(excerpt(output, "a.py::once[book]")[0], "FAILED a.py::once[book] - two books");
+        let quiet = "--- FAIL: TestBills (0.1s)\nError: Not equal\nTest: TestBills";
+        let verbose = "=== RUN   TestBills\nError: Not equal\nTest: TestBills\n--- FAIL: TestBills (0.1s)";
+        for output in [quiet, verbose] {
+            assert_eq!(excerpt(output, "shop TestBills")[1], "Error: Not equal");
+        }
+    }
+
+    #[test]
     fn without_the_name_the_excerpt_is_the_end() {
-        let lines: Vec<String> = (0..20).map(|number| number.to_string()).collect();
+        let lines: Vec<String> = (0..32).map(|number| number.to_string()).collect();
         assert_eq!(excerpt(&lines.join("\n"), ""), lines[8..]);
         assert_eq!(excerpt(&lines.join("\n"), "bills"), lines[8..]);
     }

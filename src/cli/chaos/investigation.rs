@@ -1,6 +1,12 @@
 //! Shrinks a failure to the fewest faults, confirms it, and checks that the test passes without them.
 
-use super::suite::Injected;
+use super::ChaosError;
+use super::explore::Attempts;
+use super::finding::{Failure, Finding, Standing};
+use super::run::{Process, Runner, SuiteRun};
+use super::search::Attempt;
+use super::worker::Worker;
+use crate::server::chaos::exploration::TestOutcome;
 use crate::server::chaos::plan::PlannedFault;
 
 /// The maximum number of runs that shrink one failure.
@@ -8,207 +14,180 @@ const SHRINK_RUNS_MAX: u32 = 100;
 /// The shrunk faults must break the test this often again, in at most [`REPLAYS_MAX`] runs.
 const CONFIRMATIONS: u32 = 2;
 const REPLAYS_MAX: u32 = 5;
-/// The number of runs without faults that must pass if every replay failed.
+/// The number of runs without faults that must pass if every replay failed. Those of earlier findings count.
 const CONTROL_RUNS: u32 = 4;
-/// The same number if a replay passed, which makes it more likely that the test is flaky.
+/// The number of new runs without faults if a replay passed, which makes it more likely that the test is flaky.
 const CONTROL_RUNS_IF_INTERMITTENT: u32 = 10;
 
-/// A run in which a test failed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Failure {
-    pub(super) injected: Vec<Injected>,
-    /// The broker's account of the faults and their consequences.
-    pub(super) observed: String,
-    /// The lines of the command's output that concern the test.
-    pub(super) output: Vec<String>,
-    pub(super) has_timed_out: bool,
+/// The faults that a failure comes down to.
+pub(super) struct Culprits {
+    faults: Vec<PlannedFault>,
+    standing: Standing,
 }
 
-impl Failure {
-    pub(super) fn faults(&self) -> Vec<PlannedFault> {
-        self.injected.iter().map(|injected| injected.fault).collect()
-    }
-}
-
-/// A failure, and how often its faults caused it again.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Finding {
-    pub(super) failure: Failure,
-    /// The number of faults before shrinking.
-    pub(super) first_fault_count: usize,
-    pub(super) replays: u32,
-    pub(super) failed_replays: u32,
-    /// The number of runs without faults that passed.
-    pub(super) controls: u32,
-}
-
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Conclusion {
-    Confirmed,
-    /// The test passes without faults, but the same faults rarely break it again.
-    Unconfirmed,
-    /// The test failed in this run without faults.
-    Flaky(Failure),
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Step {
-    /// Omit `length` faults from `start` on.
-    Shrink {
-        start: usize,
-        length: usize,
-    },
-    Confirm,
-    Control,
-}
-
-#[derive(Debug)]
-pub(super) struct Investigation {
-    pub(super) finding: Finding,
-    step: Step,
-    shrink_runs: u32,
-}
-
-impl Investigation {
-    /// `failure` must have at least one fault.
-    pub(super) fn new(failure: Failure) -> Self {
-        let count = failure.injected.len();
-        let finding = Finding { failure, first_fault_count: count, replays: 0, failed_replays: 0, controls: 0 };
-        let mut investigation = Self { finding, step: Step::Confirm, shrink_runs: 0 };
-        investigation.shrink_from(0, count.div_ceil(2));
-        investigation
-    }
-
-    /// What the next run is for.
-    pub(super) fn activity(&self) -> &'static str {
-        match self.step {
-            Step::Shrink { .. } => "shrinking",
-            Step::Confirm => "confirming",
-            Step::Control => "checking for flakiness",
+impl<R: Runner> Worker<'_, R> {
+    /// Ends the attempt of a failed run in which only `test` had faults.
+    pub(super) async fn examine(&mut self, test: &str, attempt: Attempt, run: &SuiteRun) -> Result<(), ChaosError> {
+        let mut failed_tests = self.explorer.borrow().failed_tests(run);
+        if let Some(own) = failed_tests.iter().position(|failed_test| failed_test == test) {
+            failed_tests.swap(0, own);
         }
-    }
-
-    /// The faults for the next run.
-    pub(super) fn next_faults(&self) -> Vec<PlannedFault> {
-        let mut faults = self.finding.failure.faults();
-        match self.step {
-            Step::Shrink { start, length } => {
-                let end = faults.len().min(start + length);
-                faults.drain(start..end);
+        let mut culprits = Vec::new();
+        for failed_test in &failed_tests {
+            let Some(found) = self.investigate(Failure::of(run, test, failed_test)).await? else { continue };
+            culprits.extend(found.faults);
+            if found.standing == Standing::Confirmed {
+                break;
             }
-            Step::Confirm => {}
-            Step::Control => faults.clear(),
         }
-        faults
+
+        let mut explorer = self.explorer.borrow_mut();
+        if culprits.is_empty() {
+            explorer.record_pass(Attempts::from([(test.to_owned(), attempt)]), run);
+            return Ok(());
+        }
+        let is_cut_short = explorer.is_cut_short(run);
+        let search = explorer.search(test);
+        search.coverage.lacks_later_tests |= is_cut_short;
+        let mut faults = run.faults(test);
+        search.record(&attempt, faults.len());
+        // The failure may have hidden what a seed's other faults do.
+        faults.retain(|fault| !culprits.contains(fault));
+        search.queue_replay(faults);
+        Ok(())
     }
 
-    /// Takes the result of the run with [`Self::next_faults`], which is `None` if the test passed.
-    pub(super) fn record(&mut self, failure: Option<Failure>) -> Option<Conclusion> {
-        match (self.step, failure) {
-            (Step::Control, Some(failure)) => return Some(Conclusion::Flaky(failure)),
-            (_, Some(failure)) if failure.injected.is_empty() => return Some(Conclusion::Flaky(failure)),
-            (Step::Shrink { start, length }, Some(failure)) => {
-                self.shrink_runs += 1;
-                self.finding.failure = failure;
-                self.shrink_from(start, length);
+    /// Adds a failure to the findings. Returns `None` if the failed test is flaky.
+    pub(super) async fn investigate(&mut self, failure: Failure) -> Result<Option<Culprits>, ChaosError> {
+        if let Some(culprits) = self.known_culprits(&failure) {
+            return Ok(Some(culprits));
+        }
+        self.suspect = Some(Finding::new(failure));
+        self.shrink().await?;
+        let standing = match self.known_standing() {
+            Some(standing) => standing,
+            None => self.confirm().await?,
+        };
+
+        let culprits = self.is_stable().then(|| Culprits { faults: self.suspect().failure.faults(), standing });
+        let finding = self.suspect.take().expect("it was set above");
+        self.explorer.borrow_mut().add(Finding { standing, ..finding });
+        Ok(culprits)
+    }
+
+    /// Finds faults among several that are already known to fail the same check.
+    fn known_culprits(&self, failure: &Failure) -> Option<Culprits> {
+        let faults = failure.faults();
+        let is_part =
+            |known: &Vec<PlannedFault>| known.len() < faults.len() && known.iter().all(|it| faults.contains(it));
+        for finding in &self.explorer.borrow().tests.get(&failure.test)?.findings {
+            let known = &finding.failure.cause;
+            let is_same_check = known.failed_test == failure.cause.failed_test && known.check == failure.cause.check;
+            let faults: Vec<PlannedFault> = finding.fault_lists().filter(is_part).flatten().collect();
+            if is_same_check && finding.standing != Standing::Unconfirmed && !faults.is_empty() {
+                return Some(Culprits { faults, standing: finding.standing });
             }
-            (Step::Shrink { start, length }, None) => {
-                self.shrink_runs += 1;
-                self.shrink_from(start + length, length);
-            }
-            (Step::Confirm, failure) => self.record_replay(failure.is_some()),
-            (Step::Control, None) => return self.record_control(),
         }
         None
     }
 
-    /// Moves to the next part of the faults to omit. After the last part, it starts again with parts of half the length.
-    fn shrink_from(&mut self, start: usize, length: usize) {
-        let count = self.finding.failure.injected.len();
-        let omits_all = start == 0 && length >= count;
-        if count <= 1 || self.shrink_runs == SHRINK_RUNS_MAX {
-            self.step = Step::Confirm;
-        } else if start < count && !omits_all {
-            self.step = Step::Shrink { start, length };
-        } else if length > 1 {
-            self.shrink_from(0, length.div_ceil(2));
-        } else {
-            self.step = Step::Confirm;
-        }
-    }
-
-    fn record_replay(&mut self, has_failed: bool) {
-        let finding = &mut self.finding;
-        finding.replays += 1;
-        finding.failed_replays += u32::from(has_failed);
-        if finding.failed_replays == CONFIRMATIONS || finding.replays == REPLAYS_MAX {
-            self.step = Step::Control;
-        }
-    }
-
-    fn record_control(&mut self) -> Option<Conclusion> {
-        let finding = &mut self.finding;
-        finding.controls += 1;
-        let is_intermittent = finding.failed_replays < finding.replays;
-        let required = if is_intermittent { CONTROL_RUNS_IF_INTERMITTENT } else { CONTROL_RUNS };
-        if finding.controls < required {
-            return None;
-        }
-        Some(if finding.failed_replays == CONFIRMATIONS { Conclusion::Confirmed } else { Conclusion::Unconfirmed })
-    }
-}
-
-#[cfg(test)]
-pub(super) mod tests {
-    use super::*;
-    use crate::protocol::ApiKey;
-    use crate::server::chaos::plan::ChaosFault;
-
-    fn lost_response(request: u64) -> PlannedFault {
-        PlannedFault { api: ApiKey::Produce, request, fault: ChaosFault::LostResponse }
-    }
-
-    pub(in crate::cli::chaos) fn failure(faults: &[PlannedFault]) -> Failure {
-        let injected = faults.iter().map(|&fault| Injected { fault, description: String::new() }).collect();
-        Failure { injected, ..Failure::default() }
-    }
-
-    fn investigate(count: u64, mut fails: impl FnMut(&[PlannedFault]) -> bool) -> (Conclusion, Finding) {
-        let faults: Vec<PlannedFault> = (1..=count).map(lost_response).collect();
-        let mut investigation = Investigation::new(failure(&faults));
-        loop {
-            let faults = investigation.next_faults();
-            if let Some(conclusion) = investigation.record(fails(&faults).then(|| failure(&faults))) {
-                return (conclusion, investigation.finding);
+    /// Omits parts of the faults while the test still fails. After the last part, it starts again with shorter parts.
+    async fn shrink(&mut self) -> Result<(), ChaosError> {
+        let mut start = 0;
+        let mut length = self.suspect().first_fault_count.div_ceil(2);
+        let mut runs = 0;
+        while runs < SHRINK_RUNS_MAX && self.has_time_to_shrink() && self.is_stable() {
+            let mut faults = self.suspect().failure.faults();
+            let count = faults.len();
+            if start >= count || (start == 0 && length >= count) {
+                if length <= 1 {
+                    break;
+                }
+                start = 0;
+                length = length.div_ceil(2);
+                continue;
+            }
+            faults.drain(start..count.min(start + length));
+            runs += 1;
+            match self.replay(faults, Process::Reused).await? {
+                Some(failure) => self.suspect_mut().failure = failure,
+                None => start += length,
             }
         }
+        Ok(())
     }
 
-    #[test]
-    fn any_one_or_two_faults_among_many_are_isolated() {
-        for count in 1..=20 {
-            for first in 1..=count {
-                for second in first..=count {
-                    let mut needed = vec![lost_response(first), lost_response(second)];
-                    needed.dedup();
-                    let (conclusion, finding) =
-                        investigate(count, |faults| needed.iter().all(|fault| faults.contains(fault)));
-                    assert_eq!(conclusion, Conclusion::Confirmed);
-                    assert_eq!(finding.failure.faults(), needed);
+    /// Half of the time between the budget and the deadline is kept for the confirmation.
+    fn has_time_to_shrink(&self) -> bool {
+        let explorer = self.explorer.borrow();
+        explorer.started.elapsed() < explorer.options.time / 2 + explorer.options.deadline() / 2
+    }
+
+    /// The standing of the suspect's cause, if it needs no confirmation.
+    fn known_standing(&self) -> Option<Standing> {
+        let explorer = self.explorer.borrow();
+        let Failure { test, cause, .. } = &self.suspect().failure;
+        if explorer.options.acceptance.accepts(cause) {
+            return Some(Standing::Accepted);
+        }
+        let known = explorer.tests.get(test)?.findings.iter().find(|finding| finding.failure.cause == *cause)?;
+        (known.standing == Standing::Confirmed).then_some(Standing::Confirmed)
+    }
+
+    async fn confirm(&mut self) -> Result<Standing, ChaosError> {
+        let faults = self.suspect().failure.faults();
+        let is_decided = |finding: &Finding| finding.failed_replays == CONFIRMATIONS || finding.replays == REPLAYS_MAX;
+        while !faults.is_empty() && !is_decided(self.suspect()) && self.is_stable() {
+            let failure = self.replay(faults.clone(), Process::New).await?;
+            let failure = failure.filter(|failure| !self.explorer.borrow().options.acceptance.accepts(&failure.cause));
+            let finding = self.suspect_mut();
+            finding.replays += 1;
+            if let Some(failure) = failure {
+                finding.failed_replays += 1;
+                // A new process has the test framework's complete output.
+                if failure.cause == finding.failure.cause {
+                    finding.failure = failure;
                 }
             }
         }
+
+        let is_confirmed = self.suspect().failed_replays == CONFIRMATIONS;
+        let control_count = if is_confirmed && self.suspect().replays == CONFIRMATIONS {
+            CONTROL_RUNS.saturating_sub(self.explorer.borrow().controls).max(1)
+        } else {
+            CONTROL_RUNS_IF_INTERMITTENT
+        };
+        for _ in 0..control_count {
+            if !self.is_stable() {
+                break;
+            }
+            self.run(&Attempts::new(), Process::New).await?;
+            let mut explorer = self.explorer.borrow_mut();
+            explorer.controls += 1;
+            self.suspect_mut().controls = explorer.controls;
+        }
+        Ok(if is_confirmed { Standing::Confirmed } else { Standing::Unconfirmed })
     }
 
-    #[test]
-    fn a_test_that_also_fails_without_faults_is_flaky() {
-        assert_eq!(investigate(4, |_| true).0, Conclusion::Flaky(Failure::default()));
+    /// Runs the suspect's test with these faults. Returns the failure if the same test fails again.
+    async fn replay(&mut self, faults: Vec<PlannedFault>, process: Process) -> Result<Option<Failure>, ChaosError> {
+        let attempts = Attempts::from([(self.suspect().failure.test.clone(), Attempt::Replay(faults))]);
+        let run = self.run(&attempts, process).await?;
+        let Failure { test, cause, .. } = &self.suspect().failure;
+        let has_failed = run.outcome(&cause.failed_test) == TestOutcome::Failed;
+        Ok(has_failed.then(|| Failure::of(&run, test, &cause.failed_test)))
     }
 
-    #[test]
-    fn a_failure_that_does_not_recur_is_not_confirmed() {
-        let (conclusion, finding) = investigate(3, |_| false);
-        assert_eq!(conclusion, Conclusion::Unconfirmed);
-        assert_eq!((finding.replays, finding.failed_replays, finding.controls), (5, 0, 10));
+    /// Whether the test that failed has passed every run without faults.
+    fn is_stable(&self) -> bool {
+        self.explorer.borrow().is_stable(&self.suspect().failure.cause.failed_test)
+    }
+
+    fn suspect(&self) -> &Finding {
+        self.suspect.as_ref().expect("an investigation is in progress")
+    }
+
+    fn suspect_mut(&mut self) -> &mut Finding {
+        self.suspect.as_mut().expect("an investigation is in progress")
     }
 }

@@ -1,315 +1,261 @@
-//! Chooses the faults for each run of one test, and reaches a verdict on it.
+//! The search of one test: the faults that remain, what they have shown, and the verdict.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::iter::StepBy;
+use std::ops::RangeInclusive;
 
-use super::investigation::{Conclusion, Failure, Finding, Investigation};
-use super::suite::TestLog;
+use super::finding::{Failure, Finding, Standing};
+use super::run::TestLog;
+use super::scope::Scope;
 use crate::protocol::ApiKey;
-use crate::server::chaos::ChaosKind;
-use crate::server::chaos::exploration::{Language, Trial};
-use crate::server::chaos::plan::{ChaosFault, PlannedFault};
+use crate::protocol::apis::Traffic;
+use crate::server::chaos::exploration::{Trial, is_sent_while_idle};
+use crate::server::chaos::plan::PlannedFault;
 
-/// A test is given up after this many runs in a row that did not include it.
+/// A test is given up after this many runs in a row without a result for it.
 const ABSENCES_MAX: u32 = 10;
+/// The number of runs in which a write may be missing before its fault counts as unreached.
+const MISSES_MAX: u32 = 3;
 
-/// The faults to try.
-#[derive(Clone, Debug)]
-pub(super) struct Scope {
-    pub(super) kinds: Vec<ChaosKind>,
-    pub(super) outage: Option<Duration>,
-    pub(super) seeds: u64,
-}
-
-/// One run of the test.
+/// The faults for one run of the test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Attempt {
-    Single(PlannedFault),
+    Single {
+        fault: PlannedFault,
+        misses: u32,
+    },
     Seed(u64),
-    /// A step of an investigation.
+    /// Faults of an earlier run.
     Replay(Vec<PlannedFault>),
 }
 
-#[derive(Debug)]
-pub(super) enum AttemptResult {
-    Passed {
-        injected_count: usize,
-    },
-    Failed(Failure),
-    /// The suite skipped the test, or ended before it.
-    Absent,
+/// From the best to the worst. `docs/chaos.md` has the meaning of each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verdict {
+    Passed,
+    Accepted,
+    Partial,
+    Incomplete,
+    Undecided,
+    Flaky,
+    Failing,
+    Broken,
 }
 
-/// The reason why a test's search has ended early.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Broken(Finding),
-    /// The test failed in this run without faults.
-    Flaky(Failure),
-    /// Later runs did not include the test.
-    Absent,
+/// The reason why a search is incomplete.
+pub(super) enum Gap {
+    /// This many attempts remain.
+    Untried(usize),
+    /// The API had more requests than are recorded.
+    Truncated(ApiKey),
+    /// Only the recording had writes of this API.
+    Vanished(ApiKey),
+    /// The tests after an accepted failure did not run.
+    LaterTests,
 }
 
 /// What the search has tried.
 #[derive(Debug, Default)]
 pub(super) struct Coverage {
-    pub(super) request_count: usize,
     pub(super) single_count: usize,
     /// The single faults that were injected, by API.
     pub(super) injected: BTreeMap<ApiKey, usize>,
     /// The single faults whose request did not occur again.
     pub(super) unreached: Vec<PlannedFault>,
-    /// The APIs with requests that were not recorded, each with the number that were.
-    pub(super) truncated: BTreeMap<String, u64>,
-    pub(super) seeds: u64,
+    pub(super) seed_count: usize,
+    pub(super) seeds_tried: usize,
     /// The number of faults that the seeds injected.
     pub(super) seed_faults: usize,
-    pub(super) could_have_outage: bool,
+    /// Whether other shards have faults for the test.
+    is_partial: bool,
+    /// Whether the suite stopped at a failure.
+    pub(super) lacks_later_tests: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Search {
-    pub(super) language: Option<Language>,
+    /// The test's first run, without faults.
+    pub(super) recording: TestLog,
     pub(super) coverage: Coverage,
-    pub(super) verdict: Option<Verdict>,
-    /// The first failure that was not confirmed.
-    pub(super) unconfirmed: Option<Finding>,
-    pub(super) investigation: Option<Investigation>,
-    /// Whether a run of the investigation is in progress. Its steps depend on each other.
-    is_replaying: bool,
-    /// Failures of concurrent runs, which wait for the current investigation.
-    suspects: VecDeque<Failure>,
+    pub(super) findings: Vec<Finding>,
+    /// A failure in a run without faults. It ends the search, and later failures of the test prove nothing.
+    pub(super) instability: Option<Failure>,
+    /// Whether the test passed in any run.
+    pub(super) has_passed: bool,
     queue: VecDeque<Attempt>,
-    /// The seeds that have not been queued.
-    seeds: std::ops::RangeInclusive<u64>,
+    seeds: StepBy<RangeInclusive<u64>>,
+    /// The number of attempts that have started, and have no result yet.
+    open_count: usize,
     absences: u32,
 }
 
 impl Search {
-    /// Plans the search for a test from its run without faults.
-    pub(super) fn new(log: TestLog, scope: &Scope) -> Self {
-        let could_have_outage = log.applicable.iter().any(|planned| matches!(planned.fault, ChaosFault::Outage(_)));
-        let mut singles: Vec<PlannedFault> =
-            log.applicable.iter().filter_map(|planned| scope.admit(*planned)).collect();
-        singles.sort_by_cached_key(|planned| (rank(planned), planned.request, planned.to_string()));
-        // A test with several brokers has recorded some faults more than once.
-        singles.dedup();
-
-        let coverage = Coverage {
-            request_count: log.request_count,
-            single_count: singles.len(),
-            truncated: log.truncated,
-            could_have_outage,
-            ..Coverage::default()
-        };
+    pub(super) fn new(recording: TestLog, scope: &Scope) -> Self {
+        let mut singles = scope.singles(&recording.applicable);
+        let is_partial = scope.shard.count > 1 && !singles.is_empty();
+        singles.retain(|planned| scope.shard.contains(planned));
+        let last_seed = if recording.request_count == 0 { 0 } else { scope.seeds };
+        let seeds = (scope.shard.number.into()..=last_seed).step_by(scope.shard.count.into());
+        let (seed_count, _) = seeds.size_hint();
         Self {
-            language: log.language,
-            coverage,
-            verdict: None,
-            unconfirmed: None,
-            investigation: None,
-            is_replaying: false,
-            suspects: VecDeque::new(),
-            queue: singles.into_iter().map(Attempt::Single).collect(),
-            seeds: 1..=scope.seeds,
+            recording,
+            coverage: Coverage { single_count: singles.len(), seed_count, is_partial, ..Coverage::default() },
+            findings: Vec::new(),
+            instability: None,
+            has_passed: false,
+            queue: singles.into_iter().map(|fault| Attempt::Single { fault, misses: 0 }).collect(),
+            seeds,
+            open_count: 0,
             absences: 0,
         }
     }
 
-    /// The number of single faults and seeds that have not been started.
+    /// Whether later runs gave no result for the test.
+    pub(super) const fn is_absent(&self) -> bool {
+        self.absences >= ABSENCES_MAX
+    }
+
+    /// The number of attempts that have not been started.
     pub(super) fn remaining(&self) -> usize {
-        if self.verdict.is_some() {
+        if self.instability.is_some() || self.is_absent() {
             return 0;
         }
         let (seed_count, _) = self.seeds.size_hint();
         self.queue.len().saturating_add(seed_count)
     }
 
-    /// Returns the next step of an investigation, if one can start now.
-    pub(super) fn next_replay(&mut self) -> Option<Attempt> {
-        if self.verdict.is_some() || self.is_replaying {
-            return None;
-        }
-        let faults = self.investigation.as_ref()?.next_faults();
-        self.is_replaying = true;
-        Some(Attempt::Replay(faults))
-    }
-
-    /// Returns the next single fault or seed. The search waits while a failure is investigated.
     pub(super) fn next_attempt(&mut self) -> Option<Attempt> {
-        if self.verdict.is_some() || self.investigation.is_some() {
+        if self.remaining() == 0 {
             return None;
         }
+        self.open_count += 1;
         self.queue.pop_front().or_else(|| self.seeds.next().map(Attempt::Seed))
     }
 
-    pub(super) fn record(&mut self, attempt: Attempt, result: AttemptResult) {
-        if self.verdict.is_some() {
-            return;
-        }
-        let (injected_count, failure) = match result {
-            AttemptResult::Absent => return self.record_absence(attempt),
-            AttemptResult::Passed { injected_count } => (injected_count, None),
-            AttemptResult::Failed(failure) => (failure.injected.len(), Some(failure)),
-        };
+    /// Ends an attempt in which this many faults were injected.
+    pub(super) fn record(&mut self, attempt: &Attempt, injected_count: usize) {
+        self.open_count -= 1;
         self.absences = 0;
-
-        match attempt {
-            Attempt::Replay(_) => return self.record_replay(failure),
-            Attempt::Single(planned) if injected_count == 0 => self.coverage.unreached.push(planned),
-            Attempt::Single(planned) => *self.coverage.injected.entry(planned.api).or_default() += 1,
+        match *attempt {
+            Attempt::Single { fault, .. } if injected_count > 0 => {
+                *self.coverage.injected.entry(fault.api).or_default() += 1;
+            }
+            Attempt::Single { fault, misses } if is_write(fault.api) && !attempt.is_last_try() => {
+                self.queue.push_back(Attempt::Single { fault, misses: misses + 1 });
+            }
+            Attempt::Single { fault, .. } => self.coverage.unreached.push(fault),
             Attempt::Seed(_) => {
-                self.coverage.seeds += 1;
+                self.coverage.seeds_tried += 1;
                 self.coverage.seed_faults += injected_count;
             }
-        }
-        match failure {
-            None => {}
-            Some(failure) if failure.injected.is_empty() => self.verdict = Some(Verdict::Flaky(failure)),
-            Some(failure) if self.investigation.is_some() => self.suspects.push_back(failure),
-            Some(failure) => self.investigation = Some(Investigation::new(failure)),
+            Attempt::Replay(_) => {}
         }
     }
 
-    fn record_absence(&mut self, attempt: Attempt) {
-        match attempt {
-            Attempt::Replay(_) => self.is_replaying = false,
-            Attempt::Single(_) | Attempt::Seed(_) => self.queue.push_front(attempt),
-        }
+    /// Ends an attempt that gave no result, and queues it again.
+    pub(super) fn record_absence(&mut self, attempt: Attempt) {
+        self.open_count -= 1;
         self.absences += 1;
-        if self.absences == ABSENCES_MAX {
-            self.verdict = Some(Verdict::Absent);
+        self.queue.push_back(attempt);
+    }
+
+    pub(super) fn queue_replay(&mut self, faults: Vec<PlannedFault>) {
+        if !faults.is_empty() {
+            self.queue.push_back(Attempt::Replay(faults));
         }
     }
 
-    fn record_replay(&mut self, failure: Option<Failure>) {
-        self.is_replaying = false;
-        let mut investigation = self.investigation.take().expect("only an investigation starts a replay");
-        match investigation.record(failure) {
-            None => self.investigation = Some(investigation),
-            Some(Conclusion::Confirmed) => self.verdict = Some(Verdict::Broken(investigation.finding)),
-            Some(Conclusion::Flaky(failure)) => self.verdict = Some(Verdict::Flaky(failure)),
-            Some(Conclusion::Unconfirmed) => {
-                self.unconfirmed.get_or_insert(investigation.finding);
-                self.investigation = self.suspects.pop_front().map(Investigation::new);
+    /// Adds a finding, or merges it into the one with its cause.
+    pub(super) fn add(&mut self, mut finding: Finding) {
+        let Some(known) = self.findings.iter_mut().find(|known| known.failure.cause == finding.failure.cause) else {
+            return self.findings.push(finding);
+        };
+        if known.standing == Standing::Unconfirmed && finding.standing == Standing::Confirmed {
+            std::mem::swap(known, &mut finding);
+        }
+        for faults in finding.fault_lists() {
+            if !known.fault_lists().any(|listed| listed == faults) {
+                known.others.push(faults);
             }
         }
+    }
+
+    /// Drops the findings that rest on a flaky test. Their faults are tried again, because they may break another.
+    pub(super) fn retract(&mut self, flaky_test: &str) {
+        let is_void = |finding: &mut Finding| finding.failure.cause.failed_test == flaky_test;
+        let retracted: Vec<Finding> = self.findings.extract_if(.., is_void).collect();
+        for faults in retracted.iter().flat_map(Finding::fault_lists) {
+            self.queue_replay(faults);
+        }
+    }
+
+    pub(super) fn gaps(&self) -> Vec<Gap> {
+        let Coverage { injected, unreached, lacks_later_tests, .. } = &self.coverage;
+        let untried = self.remaining().saturating_add(self.open_count);
+        let mut gaps = Vec::from_iter((untried > 0).then_some(Gap::Untried(untried)));
+
+        let apis: BTreeSet<ApiKey> = injected.keys().copied().chain(unreached.iter().map(|fault| fault.api)).collect();
+        for api in apis {
+            if !is_sent_while_idle(api) && self.recording.truncated.contains_key(api.name()) {
+                gaps.push(Gap::Truncated(api));
+            }
+            let lacks_first = unreached.iter().any(|fault| fault.is_at(api, 1));
+            if is_write(api) && lacks_first && !injected.contains_key(&api) {
+                gaps.push(Gap::Vanished(api));
+            }
+        }
+        if *lacks_later_tests && !self.has(Standing::Confirmed) {
+            gaps.push(Gap::LaterTests);
+        }
+        gaps
+    }
+
+    /// Returns `None` for a test that has no requests and has never failed.
+    pub(super) fn verdict(&self) -> Option<Verdict> {
+        let is_complete = self.gaps().is_empty();
+        let has_injected = !self.coverage.injected.is_empty() || self.coverage.seed_faults > 0;
+        Some(if self.has(Standing::Confirmed) {
+            Verdict::Broken
+        } else if self.instability.is_some() {
+            if self.has_passed { Verdict::Flaky } else { Verdict::Failing }
+        } else if self.has(Standing::Unconfirmed) || self.is_absent() {
+            Verdict::Undecided
+        } else if self.recording.request_count == 0 {
+            return None;
+        } else if is_complete && self.coverage.is_partial {
+            Verdict::Partial
+        } else if !has_injected {
+            Verdict::Undecided
+        } else if !is_complete {
+            Verdict::Incomplete
+        } else if self.has(Standing::Accepted) {
+            Verdict::Accepted
+        } else {
+            Verdict::Passed
+        })
+    }
+
+    fn has(&self, standing: Standing) -> bool {
+        self.findings.iter().any(|finding| finding.standing == standing)
     }
 }
 
 impl Attempt {
     pub(super) fn trial(&self, scope: &Scope) -> Trial {
         match self {
-            Self::Single(planned) => Trial::Faults(vec![*planned]),
+            Self::Single { fault, .. } => Trial::Faults(vec![*fault]),
             Self::Seed(seed) => Trial::Seed { seed: *seed, kinds: scope.kinds.clone() },
             Self::Replay(faults) => Trial::Faults(faults.clone()),
         }
     }
-}
 
-impl Scope {
-    /// Returns a recorded fault as it is to be tried, or `None` if it is out of scope.
-    fn admit(&self, planned: PlannedFault) -> Option<PlannedFault> {
-        match planned.fault {
-            ChaosFault::Outage(_) => Some(PlannedFault { fault: ChaosFault::Outage(self.outage?), ..planned }),
-            fault if self.kinds.contains(&fault.kind()) => Some(planned),
-            _ => None,
-        }
+    /// Whether the fault counts as unreached if its request is missing once more.
+    pub(super) const fn is_last_try(&self) -> bool {
+        matches!(self, Self::Single { misses, .. } if *misses + 1 == MISSES_MAX)
     }
 }
 
-/// Orders the faults, so that those which most often lose or duplicate records come first.
-fn rank(planned: &PlannedFault) -> u8 {
-    use ChaosFault::{Abort, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, LostResponse, Outage};
-
-    let is_commit = matches!(
-        planned.api,
-        ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::ShareAcknowledge
-    );
-    let is_produce = planned.api == ApiKey::Produce;
-    match planned.fault {
-        Outage(_) | Abort => 0,
-        LostResponse if is_produce => 0,
-        Fence if is_commit => 0,
-        Fence => 1,
-        Error(_) | ErrorAfterWrite(_) | LostResponse if is_produce || is_commit => 1,
-        Disconnect | Crash(_) if is_produce || is_commit => 2,
-        Error(_) | ErrorAfterWrite(_) | LostResponse => 3,
-        Disconnect | Crash(_) => 4,
-        Delay(_) => 5,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cli::chaos::investigation::tests::failure;
-    use crate::server::chaos::plan::parse_plan;
-
-    fn fault(text: &str) -> PlannedFault {
-        text.parse().unwrap()
-    }
-
-    fn search(kinds: &[ChaosKind], outage: Option<Duration>) -> Search {
-        let recorded =
-            ["Fetch#1:delay=1s", "Produce#2:lost_response", "Produce#1:outage=0s", "Produce#1:lost_response"];
-        let mut applicable = parse_plan("Metadata#1:disconnect").unwrap();
-        applicable.extend(recorded.iter().chain(&recorded).map(|text| fault(text)));
-        let log = TestLog { applicable, ..TestLog::default() };
-        Search::new(log, &Scope { kinds: kinds.to_vec(), outage, seeds: 1 })
-    }
-
-    fn attempts(mut search: Search) -> Vec<Attempt> {
-        std::iter::from_fn(|| search.next_attempt()).collect()
-    }
-
-    #[test]
-    fn each_fault_is_tried_once_with_the_likely_ones_first_and_then_the_seeds() {
-        let single = |text| Attempt::Single(fault(text));
-        let all = [
-            single("Produce#1:lost_response"),
-            single("Produce#2:lost_response"),
-            single("Metadata#1:disconnect"),
-            single("Fetch#1:delay=1s"),
-            Attempt::Seed(1),
-        ];
-        assert_eq!(attempts(search(ChaosKind::ALL, None)), all);
-
-        let selected = [single("Produce#1:outage=3s"), single("Fetch#1:delay=1s"), Attempt::Seed(1)];
-        assert_eq!(attempts(search(&[ChaosKind::Delay], Some(Duration::from_secs(3)))), selected);
-    }
-
-    #[test]
-    fn a_concurrent_failure_is_investigated_if_the_first_is_not_confirmed() {
-        let mut search = search(ChaosKind::ALL, None);
-        let faults = [fault("Produce#1:lost_response"), fault("Produce#2:lost_response")];
-        let started = [search.next_attempt().unwrap(), search.next_attempt().unwrap()];
-        for (attempt, fault) in started.into_iter().zip(faults) {
-            search.record(attempt, AttemptResult::Failed(failure(&[fault])));
-        }
-
-        while let Some(attempt) = search.next_replay() {
-            assert_eq!(search.next_replay().or(search.next_attempt()), None, "a replay runs alone");
-            let result = if attempt == Attempt::Replay(vec![faults[1]]) {
-                AttemptResult::Failed(failure(&faults[1..]))
-            } else {
-                AttemptResult::Passed { injected_count: 0 }
-            };
-            search.record(attempt, result);
-        }
-        assert_eq!(search.unconfirmed.unwrap().failure.faults(), faults[..1]);
-        let Some(Verdict::Broken(finding)) = search.verdict else { panic!("{:?}", search.verdict) };
-        assert_eq!(finding.failure.faults(), faults[1..]);
-    }
-
-    #[test]
-    fn an_attempt_is_repeated_until_the_test_has_been_absent_too_often() {
-        let mut search = search(ChaosKind::ALL, None);
-        for _ in 0..ABSENCES_MAX {
-            let attempt = search.next_attempt().unwrap();
-            assert_eq!(attempt, Attempt::Single(fault("Produce#1:lost_response")));
-            search.record(attempt, AttemptResult::Absent);
-        }
-        assert_eq!(search.verdict, Some(Verdict::Absent));
-    }
+/// Whether an API's requests change state, and are sent because of what the test does.
+pub(super) fn is_write(api: ApiKey) -> bool {
+    matches!(api.traffic(), Some(Traffic::Write))
 }

@@ -1,206 +1,204 @@
-//! Runs the user's test command once, and reads what its brokers have logged.
+//! Runs the user's test command, and has its test framework repeat the tests.
+//!
+//! A fixture and this module signal each other with empty files in the directory of the plan:
+//!
+//! | File | Creator | Meaning |
+//! |---|---|---|
+//! | `runner-*` | Fixture | A test session could be repeated. |
+//! | `repeat` | This module | While it exists, the session waits after each round instead of ending. |
+//! | `passed-N`, `failed-N` | Fixture | Round N has ended, and its brokers have stopped. |
+//! | `next-N` | This module | The plan for the round after N is in place. |
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
-use std::path::Path;
-use std::process::Stdio;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tokio::process::Command;
+use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::platform::Os;
-use crate::platform::process::ProcessGroup;
-use crate::server::chaos::exploration::{
-    DIRECTORY_VARIABLE, LOG_PREFIX, Language, LogEntry, PLAN_FILE, RunPlan, TestEvent, TestOutcome,
-};
-use crate::server::chaos::plan::PlannedFault;
+use super::ChaosError;
+use super::run::{Exit, Limit, Process, Runner, SuiteRun};
+use super::supervisor::{OUTPUT_FILE, POLL_INTERVAL, Supervisor};
+use crate::server::chaos::exploration::{LOG_PREFIX, PLAN_FILE, RunPlan};
 
-const OUTPUT_FILE: &str = "output";
-/// How much of the end of the command's output is kept.
-const OUTPUT_BYTES_MAX: u64 = 64 << 10;
+const RUNNER_PREFIX: &str = "runner-";
+const REPEAT_FILE: &str = "repeat";
+/// Only a command that names one of these is repeated. A script may check more after its test framework has ended.
+const FRAMEWORK_PROGRAMS: [&str; 5] = ["pytest", "mvn", "mvnw", "gradle", "gradlew"];
+/// A process is replaced after this many rounds, because each may leak memory and threads.
+const ROUNDS_MAX: u32 = 200;
+/// How long a build tool may take to finish after its last round.
+const FINISH_WAIT: Duration = Duration::from_secs(5);
+/// How much of the end of a run's output is kept.
+const OUTPUT_BYTES_MAX: u64 = 8 << 20;
 const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a command may take to exit after SIGTERM.
-const EXIT_WAIT: Duration = Duration::from_secs(5);
 
-/// The reason why a suite cannot be explored.
-#[derive(Debug, thiserror::Error)]
-pub(in crate::cli) enum SuiteError {
-    #[error("cannot run {program:?}: {error}; give the program and its arguments as separate words")]
-    Start { program: String, error: io::Error },
-    #[error("cannot use a temporary directory: {0}")]
-    Files(#[from] io::Error),
-    #[error("the command failed before any test used a broker; make it pass without faults first")]
-    Failed,
-    #[error(
-        "the command started no broker that reported to this one; the tests must use a fixture or `serve \
-         --test-control` of this version, must not come from a cache (give Gradle --rerun), and must pass {DIRECTORY_VARIABLE} on"
-    )]
-    NoBroker,
-    #[error("no Kafka client sent a request during a test, so there is no place for a fault")]
-    NoRequests,
+/// The user's test command. It has at most one process, because a build tool locks its project.
+pub(super) struct Suite<'a> {
+    command: &'a [OsString],
+    execution: Option<Execution>,
 }
 
-/// The user's test command.
-pub(super) struct Suite {
-    command: Vec<OsString>,
+/// One start of the command.
+struct Execution {
+    supervisor: Supervisor,
+    directory: TempDir,
+    round: u32,
+    /// Whether the round has ended, and the test framework waits for the next one.
+    is_waiting: bool,
+    /// The position at which the round's output begins.
+    output_start: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Exit {
-    Success,
-    Failure,
-    TimedOut,
-}
-
-/// One run of the command.
-pub(super) struct SuiteRun {
-    pub(super) exit: Exit,
-    pub(super) duration: Duration,
-    /// The end of its stdout and stderr.
-    pub(super) output: String,
-    pub(super) tests: BTreeMap<String, TestLog>,
-}
-
-/// What the brokers logged for one test in one run. A test may use several brokers.
-#[derive(Clone, Debug, Default)]
-pub(super) struct TestLog {
-    pub(super) language: Option<Language>,
-    pub(super) has_overlapped: bool,
-    /// The faults that apply to the recorded requests.
-    pub(super) applicable: Vec<PlannedFault>,
-    pub(super) request_count: usize,
-    /// The APIs with requests that were not recorded, each with the number that were.
-    pub(super) truncated: BTreeMap<String, u64>,
-    pub(super) injected: Vec<Injected>,
-    pub(super) observed: String,
-    /// `None` if the test did not end.
-    pub(super) outcome: Option<TestOutcome>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Injected {
-    pub(super) fault: PlannedFault,
-    pub(super) description: String,
-}
-
-/// Ends a command's processes when dropped. SIGTERM lets their brokers delete their data.
-struct Processes(ProcessGroup);
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        self.0.terminate_or_kill();
-    }
-}
-
-impl Suite {
-    pub(super) fn new(command: Vec<OsString>) -> Self {
-        Self { command }
+impl<'a> Suite<'a> {
+    pub(super) const fn new(command: &'a [OsString]) -> Self {
+        Self { command, execution: None }
     }
 
-    /// Runs the command with the faults of a plan. It is ended if no test ends for as long as `limit`.
-    pub(super) async fn run(&self, plan: &RunPlan, limit: Duration) -> Result<SuiteRun, SuiteError> {
-        let temporary = tempfile::Builder::new().prefix("streamkeeper-chaos-").tempdir()?;
-        let directory = std::path::absolute(temporary.path())?;
-        fs::write(directory.join(PLAN_FILE), serde_json::to_vec(plan).map_err(io::Error::from)?)?;
-
-        let began = Instant::now();
-        let exit = self.execute(&directory, limit).await?;
-        let duration = began.elapsed();
-        Ok(SuiteRun { exit, duration, output: read_output(&directory)?, tests: read_logs(&directory)? })
-    }
-
-    async fn execute(&self, directory: &Path, limit: Duration) -> Result<Exit, SuiteError> {
-        let (program, arguments) = self.command.split_first().expect("the command is a required argument");
-        // The programs of Git for Windows cannot write to a file that is open only for appending.
-        let appends = Os::CURRENT != Os::Windows;
-        let output = File::options().create_new(true).write(true).append(appends).open(directory.join(OUTPUT_FILE))?;
-        // Without this flag, `go test` prints a cached result instead of running the tests.
-        let mut go_flags = std::env::var_os("GOFLAGS").unwrap_or_default();
-        go_flags.push(" -count=1");
-
-        let mut command = Command::new(program);
-        command.args(arguments).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).kill_on_drop(true);
-        command.env(DIRECTORY_VARIABLE, directory).env("GOFLAGS", go_flags);
-        command.env_remove("STREAMKEEPER_CHAOS").env_remove("STREAMKEEPER_KEEP");
-        let (mut child, group) = ProcessGroup::spawn(&mut command)
-            .map_err(|error| SuiteError::Start { program: program.to_string_lossy().into_owned(), error })?;
-        let processes = Processes(group);
-
-        tokio::select! {
-            status = child.wait() => return Ok(if status?.success() { Exit::Success } else { Exit::Failure }),
-            stall = stalled(directory, limit) => stall?,
+    /// Ends the command's processes.
+    pub(super) async fn stop(&mut self) -> io::Result<()> {
+        let Some(execution) = &mut self.execution else { return Ok(()) };
+        let mut patience = Duration::ZERO;
+        if std::mem::take(&mut execution.is_waiting) {
+            fs::remove_file(execution.path(REPEAT_FILE))?;
+            patience = FINISH_WAIT;
         }
-        processes.0.terminate_or_kill();
-        let _ = tokio::time::timeout(EXIT_WAIT, child.wait()).await;
-        processes.0.kill();
-        Ok(Exit::TimedOut)
+        execution.supervisor.stop(patience).await?;
+        self.execution = None;
+        Ok(())
+    }
+
+    fn names_framework(&self) -> bool {
+        let mut stems = self.command.iter().filter_map(|word| Path::new(word).file_stem());
+        let has_script = self.command.iter().any(|word| word.to_string_lossy().contains([';', '&', '|', '\n']));
+        !has_script && stems.any(|stem| FRAMEWORK_PROGRAMS.iter().any(|program| stem == *program))
     }
 }
 
-/// Completes when no test has ended for as long as `limit`.
-async fn stalled(directory: &Path, limit: Duration) -> io::Result<()> {
-    let mut last_progress = Instant::now();
-    let mut last_count = 0;
-    while last_progress.elapsed() < limit {
-        tokio::time::sleep(STALL_CHECK_INTERVAL).await;
-        let ended_count = read_logs(directory)?.values().filter(|log| log.outcome.is_some()).count();
-        if ended_count > last_count {
-            last_count = ended_count;
-            last_progress = Instant::now();
-        }
-    }
-    Ok(())
-}
-
-fn read_output(directory: &Path) -> io::Result<String> {
-    let mut file = File::open(directory.join(OUTPUT_FILE))?;
-    let start = file.metadata()?.len().saturating_sub(OUTPUT_BYTES_MAX);
-    file.seek(SeekFrom::Start(start))?;
-    let mut bytes = Vec::new();
-    file.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-fn read_logs(directory: &Path) -> io::Result<BTreeMap<String, TestLog>> {
-    let mut tests: BTreeMap<String, TestLog> = BTreeMap::new();
-    for file in fs::read_dir(directory)? {
-        let file = file?;
-        if !file.file_name().to_string_lossy().starts_with(LOG_PREFIX) {
-            continue;
-        }
-        for line in BufReader::new(File::open(file.path())?).split(b'\n') {
-            // A broker that was killed may have left an incomplete last line.
-            let Ok(LogEntry { test, event }) = serde_json::from_slice(&line?) else { continue };
-            tests.entry(test).or_default().add(event);
-        }
-    }
-    Ok(tests)
-}
-
-impl TestLog {
-    fn add(&mut self, event: TestEvent) {
-        match event {
-            TestEvent::Began(language) => self.language = language,
-            TestEvent::Overlapped => self.has_overlapped = true,
-            TestEvent::Request(faults) => {
-                self.request_count += usize::from(!faults.is_empty());
-                self.applicable.extend(faults);
+impl Runner for Suite<'_> {
+    async fn run(&mut self, plan: &RunPlan, process: Process, limit: Limit) -> Result<SuiteRun, ChaosError> {
+        let names_framework = self.names_framework();
+        let is_reusable = |execution: &&mut Execution| execution.is_waiting && execution.round < ROUNDS_MAX;
+        match self.execution.as_mut().filter(is_reusable) {
+            Some(execution) if process == Process::Reused => execution.repeat(plan)?,
+            _ => {
+                self.stop().await?;
+                self.execution = Some(Execution::start(self.command, plan, process)?);
             }
-            TestEvent::Truncated { api, limit } => {
-                self.truncated.insert(api, limit);
+        }
+        let execution = self.execution.as_mut().expect("it was reused or started");
+        let exit = execution.wait(limit).await?;
+        let can_repeat = match process {
+            Process::New => names_framework && execution.files(RUNNER_PREFIX)?.len() == 1,
+            Process::Reused => execution.is_waiting,
+        };
+        let run = SuiteRun { exit, can_repeat, output: execution.take_output()?.into(), ..execution.read_logs()? };
+        if !execution.is_waiting {
+            self.execution = None;
+        }
+        Ok(run)
+    }
+}
+
+impl Execution {
+    fn start(command: &[OsString], plan: &RunPlan, process: Process) -> io::Result<Self> {
+        let directory = tempfile::Builder::new().prefix("streamkeeper-chaos-").tempdir()?;
+        let path = std::path::absolute(directory.path())?;
+        fs::write(path.join(PLAN_FILE), serde_json::to_vec(plan)?)?;
+        if process == Process::Reused {
+            File::create(path.join(REPEAT_FILE))?;
+        }
+        Ok(Self {
+            supervisor: Supervisor::start(command, &path)?,
+            directory,
+            round: 1,
+            is_waiting: false,
+            output_start: 0,
+        })
+    }
+
+    fn repeat(&mut self, plan: &RunPlan) -> io::Result<()> {
+        self.files(LOG_PREFIX)?.iter().try_for_each(fs::remove_file)?;
+        fs::write(self.path(PLAN_FILE), serde_json::to_vec(plan)?)?;
+        File::create(self.signal("next"))?;
+        self.round += 1;
+        self.is_waiting = false;
+        Ok(())
+    }
+
+    /// Waits for the end of the round or of the command. A hung command is stopped.
+    async fn wait(&mut self, limit: Limit) -> Result<Exit, ChaosError> {
+        let (Limit::Total(time_max) | Limit::Stall(time_max)) = limit;
+        let mut since = Instant::now();
+        let mut checked_at = since;
+        let mut ended_count = 0;
+        while since.elapsed() < time_max {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if let Some(exit) = self.supervisor.exit(self.directory.path())? {
+                return Ok(exit);
             }
-            TestEvent::Injected { fault, description } => {
-                // Each broker of a test follows the same plan, and a plan has one fault for each request.
-                if !self.injected.iter().any(|other| other.fault.is_at(fault.api, fault.request)) {
-                    self.injected.push(Injected { fault, description });
+            for (name, exit) in [("passed", Exit::Success), ("failed", Exit::Failure)] {
+                if self.signal(name).exists() {
+                    self.is_waiting = true;
+                    return Ok(exit);
                 }
             }
-            TestEvent::Observed(text) => self.observed.push_str(&text),
-            TestEvent::Ended(_) if self.outcome == Some(TestOutcome::Failed) => {}
-            TestEvent::Ended(outcome) => self.outcome = Some(outcome),
+            if matches!(limit, Limit::Stall(_)) && checked_at.elapsed() >= STALL_CHECK_INTERVAL {
+                checked_at = Instant::now();
+                let count = self.read_logs()?.tests.values().filter(|log| log.outcome.is_some()).count();
+                if count > ended_count {
+                    ended_count = count;
+                    since = checked_at;
+                }
+            }
         }
+        self.supervisor.stop(Duration::ZERO).await?;
+        Ok(Exit::TimedOut)
+    }
+
+    fn take_output(&mut self) -> io::Result<String> {
+        let mut file = File::open(self.path(OUTPUT_FILE))?;
+        let end = file.metadata()?.len();
+        file.seek(SeekFrom::Start(self.output_start.max(end.saturating_sub(OUTPUT_BYTES_MAX))))?;
+        self.output_start = end;
+        let mut bytes = Vec::new();
+        file.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    fn read_logs(&self) -> io::Result<SuiteRun> {
+        let mut run = SuiteRun::default();
+        for path in self.files(LOG_PREFIX)? {
+            let mut entries = Vec::new();
+            for line in BufReader::new(File::open(path)?).split(b'\n') {
+                // A broker that was killed may have left an incomplete last line.
+                if let Ok(entry) = serde_json::from_slice(&line?) {
+                    entries.push(entry);
+                }
+            }
+            run.add_broker(entries);
+        }
+        Ok(run)
+    }
+
+    fn files(&self, prefix: &str) -> io::Result<Vec<PathBuf>> {
+        let mut paths = Vec::new();
+        for file in fs::read_dir(&self.directory)? {
+            let file = file?;
+            if file.file_name().to_string_lossy().starts_with(prefix) {
+                paths.push(file.path());
+            }
+        }
+        Ok(paths)
+    }
+
+    fn signal(&self, name: &str) -> PathBuf {
+        self.path(&format!("{name}-{}", self.round))
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
     }
 }

@@ -8,13 +8,14 @@ use crate::http::body::NoFields;
 use crate::http::call::Call;
 use crate::http::parameters::Parameter;
 use crate::http::responses::{HttpError, HttpResult, done, ok};
-use crate::server::chaos::exploration::{Language, TestOutcome};
+use crate::server::chaos::exploration::{Language, TestError, TestOutcome};
 use crate::server::chaos::plan::parse_plan;
 use crate::server::chaos::{Chaos, ChaosIntensity, ChaosKind};
 use crate::types::printable::abbreviated;
 
-/// The length to which a test's name is abbreviated.
+/// The length to which a test's name and its failed check are abbreviated.
 const NAME_BYTES_MAX: usize = 1_000;
+const FAILURE_BYTES_MAX: usize = 32 << 10;
 
 pub(in crate::http) const TEST_ID: Parameter<u64> = Parameter::new("id").label("test id").description("The test's id.");
 
@@ -43,6 +44,8 @@ struct BeginBody {
 #[serde(deny_unknown_fields)]
 struct EndBody {
     outcome: TestOutcome,
+    failure: Option<String>,
+    check: Option<String>,
 }
 
 pub(in crate::http) fn report(call: &Call<'_>) -> HttpResult {
@@ -90,16 +93,21 @@ pub(in crate::http) fn begin_test(call: &Call<'_>) -> HttpResult {
         return Err(HttpError::bad_request("name is empty; give each test a name that is the same in every run"));
     }
     let name = abbreviated(&name, NAME_BYTES_MAX).into_owned();
-    let id = enabled(call.context)?.faults.begin_test(name, language);
-    Ok(ok(&json!({ "id": id })))
+    let faults = &enabled(call.context)?.faults;
+    let id = faults.begin_test(name, language);
+    Ok(ok(&json!({ "id": id, "explored": faults.chaos.is_exploring() })))
 }
 
 pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
     let id = call.get(&TEST_ID)?;
-    let EndBody { outcome } = call.body.parse()?;
+    let EndBody { outcome, failure, check } = call.body.parse()?;
+    let error = TestError {
+        message: failure.map(|text| abbreviated(&text, FAILURE_BYTES_MAX).into_owned()),
+        check: check.map(|text| abbreviated(&text, NAME_BYTES_MAX).into_owned()),
+    };
     let faults = &enabled(call.context)?.faults;
     let running = call.running().ok();
-    if !faults.end_test(id, outcome, running.as_ref().map(|running| &running.handle)) {
+    if !faults.end_test(id, outcome, error, running.as_ref().map(|running| &running.handle)) {
         return Err(HttpError::not_found(format!("test {id} does not exist")));
     }
     // The test's last request may have triggered a crash.

@@ -90,7 +90,10 @@ impl InputTopics {
 fn has_lost_member(history: &History) -> bool {
     for cause in history.decisions.iter().flat_map(|entry| &entry.causes).rev() {
         match cause {
-            Cause::SessionTimedOut(_) | Cause::RevocationTimedOut(_) | Cause::MissedRebalance(_) => return true,
+            Cause::SessionTimedOut(_)
+            | Cause::FenceInjected(_)
+            | Cause::RevocationTimedOut(_)
+            | Cause::MissedRebalance(_) => return true,
             Cause::Left(_) => return false,
             _ => {}
         }

@@ -29,7 +29,7 @@ use inputs::InputTopics;
 use records::RecordCounter;
 
 use crate::runtime::Unavailable;
-use crate::server::{ConnectionRegistry, Running, ServerState};
+use crate::server::{ConnectionRegistry, Faults, Running, ServerState};
 
 /// The minimum and maximum time between two checks, unless `PAUSE_FACTOR` requires a longer pause.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
@@ -93,6 +93,7 @@ pub(crate) struct Waiter {
     pub(crate) stop: CancellationToken,
     pub(crate) timeout: Duration,
     pub(crate) connections: Arc<ConnectionRegistry>,
+    pub(crate) faults: Option<Arc<Faults>>,
 }
 
 impl Waiter {
@@ -113,7 +114,7 @@ impl Waiter {
         let mut counter = RecordCounter::default();
         let mut consuming = ConsumingCheck::new(Arc::clone(&self.connections));
         let mut inputs = InputTopics::new(Arc::clone(&self.connections));
-        let deadline = Instant::now() + self.timeout;
+        let began = Instant::now();
         let mut reason = "the server is starting".to_owned();
         let mut backoff = PAUSE_MIN;
         loop {
@@ -133,6 +134,9 @@ impl Waiter {
                 }
             }
 
+            // No application can make progress during an injected outage, so the timeout starts again after it.
+            let outage_end = self.faults.as_ref().and_then(|faults| faults.chaos.outage_end());
+            let deadline = began.max(outage_end.unwrap_or(began)) + self.timeout;
             let checked_at = Instant::now();
             if checked_at >= deadline {
                 if let Some(running) = &running {

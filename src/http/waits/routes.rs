@@ -110,7 +110,8 @@ async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
     let Timeout(timeout) = call.get(&TIMEOUT)?;
     let _permit = acquire_permit(context)?;
     let connections = Arc::clone(&context.ui.connections);
-    let waiter = Waiter { state: context.state.clone(), stop: context.stop.clone(), timeout, connections };
+    let faults = context.control.as_ref().map(|control| Arc::clone(&control.faults));
+    let waiter = Waiter { state: context.state.clone(), stop: context.stop.clone(), timeout, connections, faults };
     let result = waiter.wait_for(condition).await;
     Ok(match result {
         Ok(outcome) => ok(&ReachedResponse { reached: true, found: outcome }),

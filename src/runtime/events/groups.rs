@@ -97,6 +97,7 @@ pub(in crate::runtime) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
             Cause::Left(member) => (Some(member), "member left"),
             Cause::LeftTemporarily(member) => (Some(member), "static member left temporarily"),
             Cause::SessionTimedOut(member) => (Some(member), "member removed: its session timeout expired"),
+            Cause::FenceInjected(member) => (Some(member), "member removed by an injected fault"),
             Cause::RevocationTimedOut(member) | Cause::MissedRebalance(member) => {
                 (Some(member), "member removed: its rebalance timeout expired")
             }

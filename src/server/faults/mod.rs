@@ -14,7 +14,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use chaos::exploration::{Language, TestOutcome};
+use chaos::exploration::{Language, Observation, TestError, TestOutcome};
 use chaos::{ChaosControl, Triggered};
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
@@ -198,7 +198,7 @@ impl Faults {
     /// Lists the faults since the test began, each with its consequences. The text is empty if there is nothing to
     /// report. `scope` limits the consequences to those of one test.
     pub(crate) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> String {
-        in_place(true, || self.observer.report(handle, scope))
+        in_place(true, || self.observer.report(handle, scope)).text
     }
 
     /// Begins a test, and returns its id.
@@ -211,8 +211,8 @@ impl Faults {
     }
 
     /// Ends a test. Returns false if no test had this id. `handle` is `None` if the broker is down.
-    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome, handle: Option<&Handle>) -> bool {
-        self.chaos.end_test(id, outcome, self.report_for_exploration(handle))
+    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome, error: TestError, handle: Option<&Handle>) -> bool {
+        self.chaos.end_test(id, outcome, error, self.report_for_exploration(handle))
     }
 
     /// Tells `streamkeeper chaos` what the broker observed outside the announced tests.
@@ -221,10 +221,12 @@ impl Faults {
     }
 
     /// The report for `streamkeeper chaos`. It is empty unless that command can use it, because it reads the logs.
-    fn report_for_exploration(&self, handle: Option<&Handle>) -> String {
+    fn report_for_exploration(&self, handle: Option<&Handle>) -> Observation {
         match handle {
-            Some(handle) if self.chaos.is_exploring() && self.observer.has_faults() => self.report(handle, None),
-            _ => String::new(),
+            Some(handle) if self.chaos.is_exploring() && self.observer.has_faults() => {
+                in_place(true, || self.observer.report(handle, None))
+            }
+            _ => Observation::default(),
         }
     }
 

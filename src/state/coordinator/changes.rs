@@ -17,6 +17,9 @@ impl Coordinator {
 impl Soft {
     /// The entries added to the group's history since the last call.
     pub(crate) fn take_new_decisions(&mut self, group_id: &str) -> impl Iterator<Item = &HistoryEntry> {
+        if let Some(member) = self.fenced_by_test.take() {
+            self.histories_mut(group_id).for_each(|history| history.record_injected_fence(&member));
+        }
         self.histories_mut(group_id).flat_map(History::take_new)
     }
 }

@@ -156,6 +156,8 @@ pub(crate) struct Soft {
     notes: Evictable<GroupId>,
     /// The streams members that have reported task offsets.
     task_offsets: Evictable<(GroupId, MemberId)>,
+    /// The member whose session a test has expired, until the history has recorded that.
+    fenced_by_test: Option<MemberId>,
     meters: Meters,
     unstable: unstable::UnstableGroups,
 }
@@ -166,6 +168,7 @@ impl Soft {
     pub(crate) fn expire_session(&mut self, group: &GroupId, member: &MemberId) -> Option<Input> {
         let session = members::timers::session(group, member);
         let has_session = self.timers.cancel(&session);
+        self.fenced_by_test = has_session.then(|| member.clone());
         if has_session { Some(Input::Expired(session)) } else { None }
     }
 

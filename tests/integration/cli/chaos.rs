@@ -1,6 +1,10 @@
 //! `streamkeeper chaos`, with shell scripts as test suites. `tests/interop/explore.rs` has real applications.
 
+use std::fs;
 use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
 
 /// Starts a broker, which exits with the script.
 const START: &str = r#"
@@ -18,6 +22,7 @@ struct Outcome {
     code: Option<i32>,
     stdout: String,
     stderr: String,
+    dir: TempDir,
 }
 
 fn explore(options: &str, script: &[&str], variables: &[(&str, &str)]) -> Outcome {
@@ -25,12 +30,17 @@ fn explore(options: &str, script: &[&str], variables: &[(&str, &str)]) -> Outcom
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mut command = Command::new(binary);
     command.arg("chaos").args(options.split_whitespace()).args(["--", "sh", "-c", &script.join("\n"), binary]);
-    let output = command.envs(variables.iter().copied()).current_dir(&dir).output().expect("the command starts");
+    command.envs(variables.iter().copied()).env("TMPDIR", dir.path());
+    let output = command.current_dir(&dir).output().expect("the command starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    Outcome { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr) }
+    Outcome { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr), dir }
 }
 
 impl Outcome {
+    fn file(&self, name: &str) -> String {
+        fs::read_to_string(self.dir.path().join(name)).expect("the file exists")
+    }
+
     fn assert(&self, code: i32, parts: &[&str]) {
         let text = format!("{}{}", self.stderr, self.stdout);
         assert_eq!(self.code, Some(code), "{text}");
@@ -56,25 +66,28 @@ fn an_outage_finds_an_ignored_send_result() {
 }
 
 #[test]
-fn a_pass_says_what_was_covered_and_what_was_not() {
+fn an_incomplete_search_says_what_was_covered_and_what_was_not() {
     let outcome = explore("--runs 1 --kinds lost_response", &[START, SEND, CHECK], &[]);
     outcome.assert(
         0,
         &[
-            "PASSED the whole command",
+            "INCOMPLETE the whole command",
             "By API: Produce 1.",
             "because the limit of --runs was reached",
             "The kinds that --kinds omits: error, delay, disconnect, crash, fence, abort.",
             "Set --outage",
-            "1 passed (2 runs",
+            "1 incomplete (2 runs",
         ],
     );
+    explore("--runs 1 --require-complete", &[START, SEND], &[]).assert(3, &["INCOMPLETE"]);
+    explore("--kinds lost_response --seeds 0 --require-complete", &[START, SEND], &[]).assert(0, &["PASSED"]);
 }
 
 #[test]
 fn a_test_that_also_fails_without_faults_is_flaky() {
     let passes_once = "mkdir passed || { echo 'no luck'; exit 1; }";
     explore("", &[START, SEND, passes_once], &[]).assert(3, &["FLAKY the whole command", "| no luck"]);
+    explore("", &[START, SEND, "false"], &[]).assert(3, &["FAILING the whole command", "(3 runs"]);
 }
 
 #[test]
@@ -89,4 +102,56 @@ fn a_suite_that_cannot_be_explored_gets_the_reason() {
     explore("", &[START], &[]).assert(1, &["no Kafka client sent a request"]);
     explore("", &["true"], &[("STREAMKEEPER_URL", "http://127.0.0.1:1")]).assert(1, &["STREAMKEEPER_URL is set"]);
     explore("--outage 11m", &["true"], &[]).assert(2, &["from 1ms to 10m"]);
+    explore("--shard 0/2", &["true"], &[]).assert(2, &["K from 1 to N"]);
+    explore("--accept missing.txt", &["true"], &[]).assert(2, &["missing.txt"]);
+    explore("missing-program", &["true"], &[]).assert(1, &["cannot run \"missing-program\""]);
+}
+
+#[test]
+fn a_finding_is_reported_for_ci_and_accepted_with_its_line() {
+    let options = "--outage 1m --kinds fence --seeds 0 --report-dir out";
+    let send = format!("{SEND} --timeout 3000 || {{ echo '<lost> & gone'; false; }}");
+    let broken = explore(options, &[START, &send], &[]);
+    broken.assert(1, &["BROKEN"]);
+    let junit = broken.file("out/junit.xml");
+    assert!(
+        junit.contains(r#"tests="1" failures="1" errors="0""#) && junit.contains("&lt;lost&gt; &amp; gone"),
+        "{junit}"
+    );
+    assert!(broken.file("out/failure-1.log").contains("<lost> & gone"));
+    let report: Value = serde_json::from_str(&broken.file("out/report.json")).expect("valid JSON");
+    let line = r#"accept lost:orders test="""#;
+    assert_eq!(report.pointer("/tests/0/findings/0/accept"), Some(&json!(line)), "{report}");
+
+    let file = broken.dir.path().join("accepted");
+    let accepting = |text: &str| {
+        fs::write(&file, text).expect("the file is written");
+        explore(&format!("{options} --require-complete --accept {}", file.display()), &[START, &send], &[])
+    };
+    let accepted = accepting(&format!("\u{feff}{line}\r\naccept lost:audit\r\nspare checker"));
+    accepted.assert(0, &["ACCEPTED the whole command", "Line 2 matched no failure", "Line 3 spared no client"]);
+    accepting("spare *").assert(1, &["spares every client"]);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_signal_ends_the_suite_and_leaves_no_files() {
+    use std::io::{BufRead, BufReader, Read};
+    use std::process::Stdio;
+
+    for (signal, code) in [("TERM", Some(3)), ("KILL", None)] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        // The suite inherits the pipe as descriptor 3, so the pipe ends only once the suite has.
+        let script = r#"exec "$0" chaos -- sh -c 'echo started >&3; sleep 60; echo survived >&3' 3>&1"#;
+        let mut command = Command::new("sh");
+        command.args(["-c", script, env!("CARGO_BIN_EXE_streamkeeper")]).env("TMPDIR", dir.path());
+        let mut chaos = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the command starts");
+        let mut pipe = BufReader::new(chaos.stdout.take().expect("stdout is piped"));
+        let mut output = String::new();
+        pipe.read_line(&mut output).expect("the pipe is readable");
+        crate::support::send_signal(chaos.id(), signal);
+        pipe.read_to_string(&mut output).expect("the pipe is readable");
+        assert_eq!((output.as_str(), chaos.wait().expect("the command exits").code()), ("started\n", code));
+        assert_eq!(fs::read_dir(&dir).expect("the directory exists").count(), 0);
+    }
 }

@@ -2,6 +2,8 @@
 
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
 
+use std::time::Duration;
+
 use serde_json::json;
 use streamkeeper::client::Client;
 use streamkeeper::protocol::batch::{BatchBuilder, Compression, NewRecord};
@@ -199,6 +201,8 @@ async fn redelivery_is_reported_only_within_a_group_and_beside_the_fence() {
     let mut billing = Consumer::join(&broker, "billing").await;
     assert!(billing.fetch(0).await && billing.commit(&broker, 1).await);
     broker.server().fence("billing", "m1").await.expect("the member exists");
+    let report = broker.kafka.explain().await.expect("a report");
+    assert!(report.contains("m1 was fenced by an injected fault"), "{report}");
     broker.inject(Fault::of(ApiKey::OffsetCommit).error(NotCoordinator));
     assert!(!billing.commit(&broker, 3).await);
 
@@ -339,6 +343,22 @@ async fn report_says_when_a_limit_was_reached() {
     let expected = [
         "Faults with no loss or duplicate seen: fault 1 (Produce: NOT_ENOUGH_REPLICAS)",
         "The broker could not keep all failed sends, so it cannot tell which were never retried.",
+    ];
+    broker.assert_report(&expected).await;
+}
+
+#[tokio::test]
+async fn a_record_that_is_sent_again_after_a_delay_is_possibly_stored_twice() {
+    let broker = Broker::start(0).await;
+    broker.inject(Fault::of(ApiKey::Produce).delay(Duration::from_millis(10)));
+    assert!(broker.send_values(&["pen"], 0).await);
+    broker.assert_report(&["Faults with no loss or duplicate seen: fault 1 (Produce: delay of 10 ms)"]).await;
+    assert!(broker.send_values(&["pen"], 5).await);
+    let expected = [
+        "Faults with consequences:",
+        "  fault 1 (Produce: delay of 10 ms)",
+        "    Possibly stored twice: offset 0 of orders-0 from client C, again at offset 1 of orders-0 (a retry, or a new \
+         record with the same key and value)",
     ];
     broker.assert_report(&expected).await;
 }

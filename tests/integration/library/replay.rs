@@ -1,5 +1,7 @@
 //! Replaying chosen faults of chaos mode, at requests that are counted from the start of a test.
 
+use std::time::Duration;
+
 use streamkeeper::types::ErrorCode;
 use streamkeeper::{Chaos, ChaosState, Fixture, FixtureError, NewTopic, Server, ServerBuilder};
 
@@ -84,5 +86,26 @@ async fn a_fault_that_a_cluster_cannot_produce_is_not_injected() -> Result<(), F
     kafka.replay_chaos("Produce#1:error=NOT_COORDINATOR").await?;
     assert_eq!(errors(&kafka, 1).await, [0]);
     assert!(kafka.explain().await?.contains("Produce#1:error=NOT_COORDINATOR"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_wait_outlasts_an_outage() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder()).await;
+    kafka.replay_chaos("Produce#1:outage=600s").await?;
+    assert_eq!(errors(&kafka, 1).await, [REJECTED]);
+    let wait = kafka.wait_for_records("orders", 1, Duration::from_millis(1));
+    let result = tokio::time::timeout(Duration::from_millis(300), wait).await;
+    assert!(result.is_err(), "the wait has ended: {result:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_requests_of_a_spared_client_are_not_counted() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder()).await;
+    kafka.replay_chaos(&format!("{THIRD_REJECTED} spare=stream*")).await?;
+    assert_eq!(errors(&kafka, 3).await, [0, 0, 0]);
+    kafka.replay_chaos("Fetch#1:disconnect spare=another").await?;
+    assert_eq!(errors(&kafka, 3).await, [0, 0, REJECTED]);
     Ok(())
 }

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::catalog;
-use super::exploration::{Exploration, Language, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max};
+use super::exploration::{
+    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max,
+};
 use super::options::{Chaos, ChaosIntensity};
-use super::plan::PlannedFault;
+use super::plan::{PlannedFault, Replay};
 use super::report::ChaosState;
 use super::run::Run;
 use crate::protocol::Request;
@@ -76,7 +78,7 @@ impl Controller {
         true
     }
 
-    pub(super) fn replay(&mut self, faults: Vec<PlannedFault>) -> Result<(), String> {
+    pub(super) fn replay(&mut self, faults: Replay) -> Result<(), String> {
         if self.exploration.is_some() {
             tracing::info!("the faults are not replayed, because `streamkeeper chaos` chooses the faults");
             return Ok(());
@@ -109,10 +111,15 @@ impl Controller {
     }
 
     /// Ends a test and its plan. Returns false if no test had this id.
-    pub(super) fn end_test(&mut self, id: u64, outcome: TestOutcome, observed: String) -> bool {
+    pub(super) fn end_test(&mut self, id: u64, outcome: TestOutcome, error: TestError, observed: Observation) -> bool {
         let Some(name) = self.tests.remove(&id) else { return (1..=self.last_test_id).contains(&id) };
         if let Some(exploration) = &mut self.exploration {
-            exploration.log(&name, TestEvent::Observed(observed));
+            for event in observed.into_events() {
+                exploration.log(&name, event);
+            }
+            if outcome == TestOutcome::Failed {
+                exploration.log(&name, TestEvent::Error(error));
+            }
             exploration.log(&name, TestEvent::Ended(outcome));
         }
         if self.tests.is_empty() {
@@ -124,10 +131,20 @@ impl Controller {
         true
     }
 
+    /// Whether a client's requests get no faults.
+    pub(super) fn spares(&mut self, client_id: &str) -> bool {
+        let explored = self.exploration.iter().flat_map(|exploration| &exploration.plan.spared);
+        let mut patterns = explored.chain(self.run.iter().flat_map(|run| &run.spared));
+        let Some(pattern) = patterns.find(|pattern| pattern.matches(client_id)) else { return false };
+        if self.is_recording() {
+            self.log(TestEvent::Spared(pattern.clone()));
+        }
+        true
+    }
+
     /// Logs the faults that apply to a request, if `streamkeeper chaos` is recording.
     pub(super) fn record(&mut self, request: &Request, version: i16, number: u64) {
-        let is_recording = self.exploration.as_ref().is_some_and(|exploration| exploration.plan.is_recording);
-        if !is_recording {
+        if !self.is_recording() {
             return;
         }
         let api = request.api();
@@ -146,6 +163,10 @@ impl Controller {
             let test = self.tests.values().next().map_or(WHOLE_COMMAND, String::as_str);
             exploration.log(test, event);
         }
+    }
+
+    fn is_recording(&self) -> bool {
+        self.exploration.as_ref().is_some_and(|exploration| exploration.plan.is_recording)
     }
 
     fn is_one_test(&self) -> bool {

@@ -4,7 +4,7 @@
 //! control inherits the variable, reads the plan, and appends [`LogEntry`] lines to its own file in that directory. An
 //! entry is written when it happens, because a test suite may kill its brokers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -12,6 +12,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::options::ChaosKind;
+use super::pattern::NamePattern;
 use super::plan::PlannedFault;
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Traffic;
@@ -33,6 +34,9 @@ pub(crate) struct RunPlan {
     pub(crate) is_one_test: bool,
     /// The faults by the name of the test. The other tests get none.
     pub(crate) trials: BTreeMap<String, Trial>,
+    /// The ids of the clients whose requests are not counted, and get no faults.
+    #[serde(default)]
+    pub(crate) spared: Vec<NamePattern>,
 }
 
 /// The faults for one run of one test.
@@ -61,6 +65,47 @@ pub(crate) enum TestOutcome {
     Skipped,
 }
 
+/// A fixture's account of why a test failed.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct TestError {
+    pub(crate) message: Option<String>,
+    /// The place in the test that failed, in words that are the same in every run.
+    pub(crate) check: Option<String>,
+}
+
+/// What happened to records in a topic.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+pub(crate) struct Consequence {
+    pub(crate) kind: ConsequenceKind,
+    pub(crate) topic: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+pub(crate) enum ConsequenceKind {
+    StoredTwice,
+    DeliveredTwice,
+    /// Sent, but missing from the topic.
+    Lost,
+    /// Stored, but neither acknowledged nor sent again.
+    Unacknowledged,
+    /// Committed without being fetched.
+    Skipped,
+}
+
+/// The broker's account of a test's faults.
+#[derive(Debug, Default)]
+pub(crate) struct Observation {
+    pub(crate) text: String,
+    /// Empty if the broker could not check all records.
+    pub(crate) consequences: BTreeSet<Consequence>,
+}
+
+impl Observation {
+    pub(super) fn into_events(self) -> [TestEvent; 2] {
+        [TestEvent::Observed(self.text), TestEvent::Consequences(self.consequences)]
+    }
+}
+
 /// One line of a broker's log.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct LogEntry {
@@ -80,21 +125,27 @@ pub(crate) enum TestEvent {
         api: String,
         limit: u64,
     },
+    /// A request arrived from a client that this pattern spares.
+    Spared(NamePattern),
     Injected {
         fault: PlannedFault,
         description: String,
     },
     /// The broker's account of the faults and their consequences.
     Observed(String),
+    Consequences(BTreeSet<Consequence>),
+    Error(TestError),
     Ended(TestOutcome),
+}
+
+/// Whether the number of an API's requests depends on how long a test waits, and not on what it does.
+pub(crate) fn is_sent_while_idle(api: ApiKey) -> bool {
+    matches!(api, ApiKey::Heartbeat | ApiKey::Metadata) || api.traffic().is_some_and(Traffic::is_periodic)
 }
 
 /// The number of an API's requests that are recorded for one test.
 pub(super) fn recorded_max(api: ApiKey) -> u64 {
-    // The number of these requests depends on how long the test waits, and not on what it does.
-    let is_sent_while_idle =
-        matches!(api, ApiKey::Heartbeat | ApiKey::Metadata) || api.traffic().is_some_and(Traffic::is_periodic);
-    if is_sent_while_idle { 5 } else { 200 }
+    if is_sent_while_idle(api) { 5 } else { 200 }
 }
 
 /// A broker's side of the directory.

@@ -7,6 +7,7 @@ mod catalog;
 mod controller;
 pub(crate) mod exploration;
 mod options;
+pub(crate) mod pattern;
 pub(crate) mod plan;
 mod report;
 mod retries;
@@ -23,9 +24,9 @@ use tokio::time::Instant;
 
 use catalog::{Action, Effect};
 use controller::{BegunTest, Controller};
-use exploration::{DIRECTORY_VARIABLE, Exploration, Language, TestEvent, TestOutcome};
+use exploration::{DIRECTORY_VARIABLE, Exploration, Language, Observation, TestError, TestEvent, TestOutcome};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
-use plan::{ChaosFault, PlannedFault};
+use plan::{ChaosFault, PlannedFault, Replay};
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 
@@ -98,7 +99,7 @@ impl ChaosControl {
     }
 
     /// Injects these faults in place of any seed's. Requests are counted from the start of the test, or else from now.
-    pub(crate) fn replay(&self, faults: Vec<PlannedFault>) -> Result<(), String> {
+    pub(crate) fn replay(&self, faults: Replay) -> Result<(), String> {
         self.update(|controller| controller.replay(faults))
     }
 
@@ -126,7 +127,7 @@ impl ChaosControl {
     }
 
     /// Whether `streamkeeper chaos` directs this broker.
-    pub(super) fn is_exploring(&self) -> bool {
+    pub(crate) fn is_exploring(&self) -> bool {
         self.controller.lock().is_exploring()
     }
 
@@ -134,13 +135,20 @@ impl ChaosControl {
         self.update(|controller| controller.begin_test(name, language))
     }
 
-    pub(super) fn end_test(&self, id: u64, outcome: TestOutcome, observed: String) -> bool {
-        self.update(|controller| controller.end_test(id, outcome, observed))
+    pub(super) fn end_test(&self, id: u64, outcome: TestOutcome, error: TestError, observed: Observation) -> bool {
+        self.update(|controller| controller.end_test(id, outcome, error, observed))
     }
 
     /// Passes the account of the faults and their consequences to `streamkeeper chaos`.
-    pub(super) fn log_observed(&self, observed: String) {
-        self.controller.lock().log(TestEvent::Observed(observed));
+    pub(super) fn log_observed(&self, observed: Observation) {
+        for event in observed.into_events() {
+            self.controller.lock().log(event);
+        }
+    }
+
+    /// The end of the current test's latest outage.
+    pub(crate) fn outage_end(&self) -> Option<Instant> {
+        self.controller.lock().run.as_ref()?.outage_end
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut Controller) -> T) -> T {
@@ -241,6 +249,12 @@ impl ChaosControl {
         let api = request.api();
         let mut controller = self.controller.lock();
         if !self.covers(api) {
+            return None;
+        }
+        if controller.spares(&context.client_id) {
+            if catalog::is_setup(api) {
+                self.extend_setup(None);
+            }
             return None;
         }
         let number = controller.run.as_mut()?.count(api);

@@ -4,9 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
 use super::options::ChaosKind;
+use super::pattern::NamePattern;
 use crate::protocol::ApiKey;
 use crate::types::ErrorCode;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
@@ -15,6 +17,10 @@ use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 pub(crate) const DURATION_MAX: Duration = Duration::from_mins(10);
 /// The maximum number of faults in a plan.
 pub(super) const PLANNED_MAX: usize = 1_000;
+/// The start of a word that names a spared client.
+const SPARE_PREFIX: &str = "spare=";
+/// The characters that are percent-encoded in such a word, so that it needs no escaping in any language.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*');
 
 /// What chaos mode does to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +52,15 @@ impl ChaosFault {
             Self::Abort => ChaosKind::Abort,
         }
     }
+
+    /// The name in the text form.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::ErrorAfterWrite(_) => "error_after_write",
+            Self::Outage(_) => "outage",
+            _ => self.kind().name(),
+        }
+    }
 }
 
 /// A fault at one request.
@@ -58,24 +73,47 @@ pub(crate) struct PlannedFault {
     pub(crate) fault: ChaosFault,
 }
 
-/// Parses faults that are separated by spaces or commas.
-pub(crate) fn parse_plan(text: &str) -> Result<Vec<PlannedFault>, String> {
+/// The faults that reproduce a failure.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Replay {
+    pub(crate) faults: Vec<PlannedFault>,
+    /// The ids of the clients whose requests are not counted, and get no faults.
+    pub(crate) spared: Vec<NamePattern>,
+}
+
+/// Parses words that are separated by spaces or commas.
+pub(crate) fn parse_plan(text: &str) -> Result<Replay, String> {
     let words = text.split(|char: char| char.is_whitespace() || char == ',').filter(|word| !word.is_empty());
-    let mut plan: Vec<PlannedFault> = Vec::new();
-    for word in words {
-        if plan.len() == PLANNED_MAX {
+    let mut replay = Replay::default();
+    for (index, word) in words.enumerate() {
+        if index == PLANNED_MAX {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
+        if let Some(client) = word.strip_prefix(SPARE_PREFIX) {
+            replay.spared.push(NamePattern(percent_decode_str(client).decode_utf8_lossy().into_owned()));
+            continue;
+        }
         let planned: PlannedFault = word.parse()?;
-        if let Some(other) = plan.iter().find(|other| other.is_at(planned.api, planned.request)) {
+        if let Some(other) = replay.faults.iter().find(|other| other.is_at(planned.api, planned.request)) {
             return Err(format!("{other} and {planned} name the same request, which can get only one fault"));
         }
-        plan.push(planned);
+        replay.faults.push(planned);
     }
-    if plan.is_empty() {
+    if replay.faults.is_empty() {
         return Err("no fault is named; expected a list such as \"Produce#2:lost_response\"".to_owned());
     }
-    Ok(plan)
+    Ok(replay)
+}
+
+impl fmt::Display for Replay {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let faults: Vec<String> = self.faults.iter().map(ToString::to_string).collect();
+        out.write_str(&faults.join(" "))?;
+        for NamePattern(client) in &self.spared {
+            write!(out, " {SPARE_PREFIX}{}", utf8_percent_encode(client, ESCAPED))?;
+        }
+        Ok(())
+    }
 }
 
 impl PlannedFault {
@@ -86,16 +124,13 @@ impl PlannedFault {
 
 impl fmt::Display for PlannedFault {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}#{}:", self.api.name(), self.request)?;
+        write!(out, "{}#{}:{}", self.api.name(), self.request, self.fault.name())?;
         match self.fault {
-            ChaosFault::Error(error) => write!(out, "error={}", error.name()),
-            ChaosFault::ErrorAfterWrite(error) => write!(out, "error_after_write={}", error.name()),
-            ChaosFault::Outage(length) => write!(out, "outage={}ms", length.as_millis()),
-            ChaosFault::Delay(length) => write!(out, "delay={}ms", length.as_millis()),
-            ChaosFault::Crash(length) => write!(out, "crash={}ms", length.as_millis()),
-            ChaosFault::LostResponse | ChaosFault::Disconnect | ChaosFault::Fence | ChaosFault::Abort => {
-                out.write_str(self.fault.kind().name())
+            ChaosFault::Error(error) | ChaosFault::ErrorAfterWrite(error) => write!(out, "={}", error.name()),
+            ChaosFault::Outage(length) | ChaosFault::Delay(length) | ChaosFault::Crash(length) => {
+                write!(out, "={}ms", length.as_millis())
             }
+            ChaosFault::LostResponse | ChaosFault::Disconnect | ChaosFault::Fence | ChaosFault::Abort => Ok(()),
         }
     }
 }
@@ -189,9 +224,10 @@ mod tests {
     fn every_fault_is_parsed_as_it_is_printed() {
         let text = "Produce#1:error=NOT_ENOUGH_REPLICAS Produce#2:error_after_write=REQUEST_TIMED_OUT \
             Produce#3:outage=5000ms Fetch#1:delay=50ms Fetch#2:crash=0ms EndTxn#1:lost_response Metadata#9:disconnect \
-            OffsetCommit#1:fence EndTxn#2:abort";
-        let printed: Vec<String> = parse_plan(text).unwrap().iter().map(ToString::to_string).collect();
-        assert_eq!(printed.join(" "), text);
+            OffsetCommit#1:fence EndTxn#2:abort spare=my%20%22*";
+        let replay = parse_plan(text).unwrap();
+        assert_eq!(replay.to_string(), text);
+        assert!(replay.spared[0].matches("my \"test\""));
         assert_eq!(parse_plan(" Produce#3:outage=5s,\n"), parse_plan("Produce#3:outage=5000ms"));
     }
 

@@ -7,7 +7,8 @@ use tokio::time::Instant;
 
 use super::catalog::{self, Action};
 use super::options::Chaos;
-use super::plan::{ChaosFault, PLANNED_MAX, PlannedFault};
+use super::pattern::NamePattern;
+use super::plan::{ChaosFault, PLANNED_MAX, PlannedFault, Replay};
 use super::report::{ChaosReport, ChaosState};
 use super::schedule::Schedule;
 use crate::protocol::{ApiKey, Request};
@@ -19,8 +20,10 @@ pub(super) struct Run {
     schedule: Option<Schedule>,
     /// The planned faults that have not been injected.
     plan: Vec<PlannedFault>,
-    /// The time since the start at which the latest outage ends.
-    outage_end: Duration,
+    /// The clients that a replay spares.
+    pub(super) spared: Vec<NamePattern>,
+    /// The end of the latest outage.
+    pub(super) outage_end: Option<Instant>,
     /// While the state is [`ChaosState::Off`], the run only counts requests.
     pub(super) report: ChaosReport,
 }
@@ -33,7 +36,8 @@ impl Run {
             requests: BTreeMap::new(),
             schedule: None,
             plan: Vec::new(),
-            outage_end: Duration::ZERO,
+            spared: Vec::new(),
+            outage_end: None,
             report: ChaosReport::default(),
         }
     }
@@ -51,7 +55,7 @@ impl Run {
     }
 
     /// Adds faults to the plan, and ends any seed's schedule.
-    pub(super) fn replay(&mut self, faults: Vec<PlannedFault>) -> Result<(), String> {
+    pub(super) fn replay(&mut self, Replay { faults, spared }: Replay) -> Result<(), String> {
         if self.plan.len() + faults.len() > PLANNED_MAX {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
@@ -61,6 +65,7 @@ impl Run {
             }
         }
         self.plan.extend(faults);
+        self.spared = spared;
         self.schedule = None;
         self.report.options = None;
         if self.report.state == ChaosState::Off {
@@ -91,7 +96,7 @@ impl Run {
     }
 
     pub(super) fn is_in_outage(&self) -> bool {
-        self.elapsed() < self.outage_end
+        self.outage_end.is_some_and(|end| Instant::now() < end)
     }
 
     /// Returns the fault for the request with this number, if it has one.
@@ -107,7 +112,7 @@ impl Run {
         let action = catalog::action(fault, request, version)?;
         self.plan.remove(index);
         if let ChaosFault::Outage(length) = fault {
-            self.outage_end = now + length;
+            self.outage_end = Some(Instant::now() + length);
         }
         Some(action)
     }

@@ -10,6 +10,7 @@ use super::retries::{Affected, SendFinding, SendFindingKind, SendFindings};
 use super::scan::Scanner;
 use super::sends::Sends;
 use crate::runtime::Handle;
+use crate::server::chaos::exploration::{Consequence, ConsequenceKind, Observation};
 use crate::types::printable::{printable, quoted};
 use crate::types::{MetadataImage, TopicId, TopicPartition};
 
@@ -48,14 +49,17 @@ type Consequences = BTreeMap<Option<FaultId>, Vec<String>>;
 impl Observer {
     /// Returns the faults with their consequences, or an empty text if there is nothing to report. Blocks while it
     /// reads the logs.
-    pub(in crate::server::faults) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> String {
+    pub(in crate::server::faults) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> Observation {
         let Snapshot { faults, consumers, sends, mut limits } = self.snapshot();
         let image = handle.image();
         let topics = image.topics.values().filter(|topic| scope.is_none_or(|it| it.topics.contains(&*topic.name)));
         let topics: BTreeSet<TopicId> = topics.map(|topic| topic.id).collect();
         let mut scanner = Scanner::default();
         let mut consequences = Consequences::new();
-        let mut add = |cause: Option<FaultId>, text: String| {
+        let mut kinds = BTreeSet::new();
+        let mut add = |cause: Option<FaultId>, kind: ConsequenceKind, partition: TopicPartition, text: String| {
+            let topic = image.topic_name(partition.topic_id).map(ToString::to_string).unwrap_or_default();
+            kinds.insert(Consequence { kind, topic });
             // The fault is unknown if it occurred before the test began.
             let cause = cause.filter(|id| faults.kind_of(*id).is_some());
             consequences.entry(cause).or_default().push(text);
@@ -69,12 +73,19 @@ impl Observer {
             let Some(log) = handle.logs().get(finding.partition) else { continue };
             let offsets = scanner.trim(&log, offsets);
             if !offsets.is_empty() {
-                add(finding.cause, describe_consumer(finding, &offsets, &image));
+                let is_redelivery = matches!(finding.kind, ConsumerFindingKind::DeliveredTwice { .. });
+                let kind = if is_redelivery { ConsequenceKind::DeliveredTwice } else { ConsequenceKind::Skipped };
+                add(finding.cause, kind, finding.partition, describe_consumer(finding, &offsets, &image));
             }
         }
         let found = SendFindings::of(&sends, &topics, handle, &mut scanner);
         for (finding, affected) in &found.findings {
-            add(finding.cause, describe_send(finding, affected, &image));
+            let kind = match finding.kind {
+                SendFindingKind::StoredTwice { .. } => ConsequenceKind::StoredTwice,
+                SendFindingKind::Missing | SendFindingKind::Aborted => ConsequenceKind::Lost,
+                SendFindingKind::Unacknowledged => ConsequenceKind::Unacknowledged,
+            };
+            add(finding.cause, kind, finding.partition, describe_send(finding, affected, &image));
         }
 
         if scanner.is_exhausted() {
@@ -82,9 +93,13 @@ impl Observer {
         } else if found.is_partial {
             limits.push(PARTIAL_SEARCH);
         }
+        // What happened without a fault, such as a deliberate seek, cannot explain a failure by itself.
+        if !limits.is_empty() || consequences.keys().all(Option::is_none) {
+            kinds.clear();
+        }
         let mut lines = fault_lines(&faults, &consequences, &found.unclear);
         lines.extend(limits.into_iter().map(str::to_owned));
-        lines.iter().map(|line| printable(line) + "\n").collect()
+        Observation { text: lines.iter().map(|line| printable(line) + "\n").collect(), consequences: kinds }
     }
 
     fn snapshot(&self) -> Snapshot {

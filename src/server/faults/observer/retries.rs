@@ -152,6 +152,7 @@ impl SendFindings {
         let Some((first, later)) = copies.split_first() else { return };
 
         for (send, copy) in sends.into_iter().zip(later) {
+            let is_identical = is_identical && send.fate != Fate::Late;
             if !is_identical && send.cause.is_none() {
                 // Without a fault, a second record is more likely than a retry.
                 continue;
@@ -165,8 +166,8 @@ impl SendFindings {
 
     fn add_missing(&mut self, trace: &Trace<'_>) {
         let Some(last) = trace.attempts.last() else { return };
-        let written_count = trace.attempts.iter().filter(|attempt| attempt.send.fate != Fate::Rejected).count();
-        if trace.aborted_count > written_count {
+        let is_written = |attempt: &&Attempt<'_>| !matches!(attempt.send.fate, Fate::Rejected | Fate::Late);
+        if last.send.fate == Fate::Late || trace.aborted_count > trace.attempts.iter().filter(is_written).count() {
             // The retry went into a transaction that was aborted.
             return;
         }
@@ -283,7 +284,7 @@ impl<'a> Search<'a> {
 impl<'a> Trace<'a> {
     fn possibly_stored(&self) -> impl Iterator<Item = &'a FailedSend> {
         let sends = self.attempts.iter().map(|attempt| attempt.send);
-        sends.filter(|send| matches!(send.fate, Fate::Stored | Fate::Unknown))
+        sends.filter(|send| matches!(send.fate, Fate::Stored | Fate::Unknown | Fate::Late))
     }
 
     /// Whether one record and its retries explain all attempts and copies.

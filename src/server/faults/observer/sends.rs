@@ -1,4 +1,4 @@
-//! Keeps the batches that producers sent without getting an acknowledgement.
+//! Keeps the batches that producers sent without getting an acknowledgement, or whose acknowledgement a fault delayed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +22,8 @@ pub(super) enum Fate {
     Stored,
     /// Only the log can tell, as after a crash.
     Unknown,
+    /// The batch was acknowledged late, so the application may have sent its records again.
+    Late,
     Rejected,
     /// The batch was acknowledged, but its transaction was aborted.
     Aborted,
@@ -99,7 +101,7 @@ impl Sends {
     /// The cause of an idempotent producer's last failed send. Its following batches are rejected as out of order.
     pub(super) fn last_cause(&self, producer_id: ProducerId) -> Option<FaultId> {
         let is_of_producer = |send: &&FailedSend| matches!(&send.records, Records::Batch(header, _) if header.producer_id == producer_id);
-        self.failed.iter().rfind(is_of_producer)?.cause
+        self.failed.iter().filter(|send| send.fate != Fate::Late).rfind(is_of_producer)?.cause
     }
 }
 

@@ -53,6 +53,8 @@ pub(crate) enum Cause {
     LeftTemporarily(MemberId),
     /// A member was fenced because its session timed out.
     SessionTimedOut(MemberId),
+    /// A member was fenced by test control or chaos mode.
+    FenceInjected(MemberId),
     /// A member was fenced because it did not revoke its partitions or tasks within the rebalance timeout.
     RevocationTimedOut(MemberId),
     /// A member of a classic group was removed because it did not take part in a rebalance in time.
@@ -139,6 +141,7 @@ impl Cause {
             | Self::Left(member_id)
             | Self::LeftTemporarily(member_id)
             | Self::SessionTimedOut(member_id)
+            | Self::FenceInjected(member_id)
             | Self::RevocationTimedOut(member_id)
             | Self::MissedRebalance(member_id)
             | Self::LeaderRejoined(member_id) => member_id,
@@ -178,6 +181,16 @@ impl History {
         let new_count = std::mem::take(&mut self.new_count);
         let first_new_index = self.decisions.len().saturating_sub(new_count);
         self.decisions.range(first_new_index..)
+    }
+
+    /// Corrects the new entries after a test has expired a member's session.
+    pub(in crate::state::coordinator) fn record_injected_fence(&mut self, member_id: &MemberId) {
+        let new_entries = self.decisions.iter_mut().rev().take(self.new_count);
+        for cause in new_entries.flat_map(|entry| &mut entry.causes) {
+            if *cause == Cause::SessionTimedOut(truncated_id(member_id)) {
+                *cause = Cause::FenceInjected(truncated_id(member_id));
+            }
+        }
     }
 
     /// Records the reason a join was rejected.

@@ -60,16 +60,21 @@ impl ObservedRequest {
         if self.arrived_at < history.since {
             return;
         }
+        let is_delayed = self.fault.is_some_and(|fault| history.faults.kind_of(fault) == Some(FaultKind::Delay));
         for HeldBatch { partition, header, bytes, log_end } in held.batches {
             if let Some(offset) = acknowledged.get(&partition) {
                 history.acknowledged(partition, &header, *offset);
-                continue;
+                if !is_delayed {
+                    continue;
+                }
             }
             let Some(bytes) = bytes else {
                 history.sends.has_overflowed = true;
                 continue;
             };
-            let fate = if self.is_rejected {
+            let fate = if acknowledged.contains_key(&partition) {
+                Fate::Late
+            } else if self.is_rejected {
                 Fate::Rejected
             } else if stored.contains_key(&partition) {
                 Fate::Stored

@@ -1,0 +1,120 @@
+//! The faults that an exploration tries, and their order.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::protocol::ApiKey;
+use crate::server::chaos::ChaosKind;
+use crate::server::chaos::plan::{ChaosFault, PlannedFault};
+use crate::types::Rng;
+
+#[derive(Clone, Debug)]
+pub(super) struct Scope {
+    pub(super) kinds: Vec<ChaosKind>,
+    pub(super) outage: Option<Duration>,
+    pub(super) seeds: u64,
+    pub(super) shard: Shard,
+}
+
+/// One of several disjoint parts of a search.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Shard {
+    /// From 1 to `count`.
+    pub(super) number: u16,
+    pub(super) count: u16,
+}
+
+impl Scope {
+    /// The single faults to try in all shards, in their order.
+    pub(super) fn singles(&self, recorded: &[PlannedFault]) -> Vec<PlannedFault> {
+        let mut singles: Vec<PlannedFault> = recorded.iter().filter_map(|planned| self.admit(*planned)).collect();
+        singles.sort_by_cached_key(|planned| (rank(planned), planned.request, planned.to_string()));
+        // A test with several brokers has recorded some faults more than once.
+        singles.dedup();
+        singles
+    }
+
+    /// Returns a recorded fault as it is to be tried, or `None` if it is out of scope.
+    fn admit(&self, planned: PlannedFault) -> Option<PlannedFault> {
+        match planned.fault {
+            ChaosFault::Outage(_) => Some(PlannedFault { fault: ChaosFault::Outage(self.outage?), ..planned }),
+            fault if self.kinds.contains(&fault.kind()) => Some(planned),
+            _ => None,
+        }
+    }
+}
+
+impl Shard {
+    /// This depends on the fault alone, because each shard makes its own recording, and those can differ.
+    pub(super) fn contains(self, planned: &PlannedFault) -> bool {
+        let checksum = crc32c::crc32c(planned.to_string().as_bytes());
+        Rng::from_seed(checksum.into()).next_u64() % u64::from(self.count) + 1 == u64::from(self.number)
+    }
+}
+
+impl FromStr for Shard {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.split_once('/').map(|(number, count)| (number.parse(), count.parse())) {
+            Some((Ok(number @ 1..), Ok(count))) if number <= count => Ok(Self { number, count }),
+            _ => Err("expected K/N with K from 1 to N and N up to 65535, such as 2/4"),
+        }
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}/{}", self.number, self.count)
+    }
+}
+
+/// Orders the faults, so that those which most often lose or duplicate records come first.
+fn rank(planned: &PlannedFault) -> u8 {
+    use ChaosFault::{Abort, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, LostResponse, Outage};
+
+    let is_commit = matches!(
+        planned.api,
+        ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::ShareAcknowledge
+    );
+    let is_produce = planned.api == ApiKey::Produce;
+    match planned.fault {
+        Outage(_) | Abort => 0,
+        LostResponse if is_produce => 0,
+        Fence if is_commit => 0,
+        Fence => 1,
+        Error(_) | ErrorAfterWrite(_) | LostResponse if is_produce || is_commit => 1,
+        Disconnect | Crash(_) if is_produce || is_commit => 2,
+        Error(_) | ErrorAfterWrite(_) | LostResponse => 3,
+        Disconnect | Crash(_) => 4,
+        Delay(_) => 5,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_fault_is_tried_once_with_the_likely_ones_first() {
+        let recorded = [
+            "Fetch#1:delay=1s",
+            "Produce#2:lost_response",
+            "Metadata#1:disconnect",
+            "Produce#1:outage=0s",
+            "Produce#1:lost_response",
+            "Fetch#1:delay=1s",
+        ];
+        let singles = |kinds: &[ChaosKind], outage| {
+            let scope = Scope { kinds: kinds.to_vec(), outage, seeds: 0, shard: Shard { number: 1, count: 1 } };
+            let singles = scope.singles(&recorded.map(|text| text.parse().unwrap()));
+            singles.iter().map(ToString::to_string).collect::<Vec<_>>()
+        };
+        let all =
+            ["Produce#1:lost_response", "Produce#2:lost_response", "Metadata#1:disconnect", "Fetch#1:delay=1000ms"];
+        assert_eq!(singles(ChaosKind::ALL, None), all);
+        let selected = ["Produce#1:outage=3000ms", "Fetch#1:delay=1000ms"];
+        assert_eq!(singles(&[ChaosKind::Delay], Some(Duration::from_secs(3))), selected);
+    }
+}

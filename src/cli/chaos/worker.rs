@@ -1,0 +1,178 @@
+//! One job of an exploration: runs the suite with a fault in every test, and finds the test whose fault caused a failure.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
+use super::ChaosError;
+use super::explore::{Attempts, Explorer, Repetition, Stop};
+use super::finding::{Failure, Finding};
+use super::run::{Process, Runner, SuiteRun};
+use super::search::{Attempt, Verdict};
+
+/// A test that has never passed is run this often before it counts as failing, and not as flaky.
+const FAILING_RUNS: u64 = 3;
+/// The number of tries for a run that flaky tests cut short.
+const TRIES_MAX: u32 = 3;
+
+pub(super) struct Worker<'a, R> {
+    pub(super) explorer: &'a RefCell<Explorer>,
+    runner: &'a mut R,
+    /// The failures in shared runs that no single test's faults have reproduced yet, by failed test.
+    unexplained: BTreeMap<String, Failure>,
+    /// The finding under investigation.
+    pub(super) suspect: Option<Finding>,
+}
+
+/// Searches with one worker per runner, until the faults or the budget are used up, or `signal` completes.
+pub(super) async fn explore(
+    explorer: &RefCell<Explorer>,
+    runners: &mut [impl Runner],
+    signal: impl Future<Output = ()>,
+) -> Result<(), ChaosError> {
+    let time_left = explorer.borrow().options.deadline().saturating_sub(explorer.borrow().started.elapsed());
+    let mut workers: Vec<_> = runners
+        .iter_mut()
+        .map(|runner| Worker { explorer, runner, unexplained: BTreeMap::new(), suspect: None })
+        .collect();
+    let work = async {
+        let mut searches: FuturesUnordered<_> = workers.iter_mut().map(Worker::search).collect();
+        while let Some(result) = searches.next().await {
+            result?;
+        }
+        Ok(())
+    };
+    let stop = tokio::select! {
+        biased;
+        () = signal => Stop::Signal,
+        result = work => return result,
+        () = tokio::time::sleep(time_left) => Stop::Deadline,
+    };
+
+    let mut explorer = explorer.borrow_mut();
+    explorer.stop = Some(stop);
+    for Worker { unexplained, suspect, .. } in workers {
+        for finding in suspect.into_iter().chain(unexplained.into_values().map(Finding::new)) {
+            explorer.add(finding);
+        }
+    }
+    Ok(())
+}
+
+impl<R: Runner> Worker<'_, R> {
+    async fn search(&mut self) -> Result<(), ChaosError> {
+        while self.has_unproven_failure() {
+            self.run(&Attempts::new(), Process::New).await?;
+        }
+        loop {
+            let Some(attempts) = self.explorer.borrow_mut().next_attempts() else { return Ok(()) };
+            self.try_attempts(attempts).await?;
+        }
+    }
+
+    fn has_unproven_failure(&self) -> bool {
+        let explorer = self.explorer.borrow();
+        explorer.runs < FAILING_RUNS && explorer.verdicts().any(|verdict| verdict == Verdict::Failing)
+    }
+
+    /// One test's fault can break another test. A run with a failure therefore counts only if one test had faults.
+    async fn try_attempts(&mut self, attempts: Attempts) -> Result<(), ChaosError> {
+        let mut groups = vec![attempts];
+        while let Some(mut group) = groups.pop() {
+            // A request that repetitions lack may occur in a new process.
+            let process = if group.values().any(Attempt::is_last_try) { Process::New } else { Process::Reused };
+            let run = self.run(&group, process).await?;
+            let failed_tests = self.explorer.borrow().failed_tests(&run);
+            if failed_tests.is_empty() {
+                self.explorer.borrow_mut().record_pass(group, &run);
+            } else if group.len() > 1 {
+                self.unexplained.extend(failed_tests.iter().map(|test| (test.clone(), Failure::of(&run, test, test))));
+                groups.extend(split(group, &failed_tests));
+            } else if let Some((test, attempt)) = group.pop_first() {
+                self.unexplained.retain(|failed_test, _| !failed_tests.contains(failed_test));
+                self.examine(&test, attempt, &run).await?;
+            }
+        }
+        while let Some((_, failure)) = self.unexplained.pop_first() {
+            self.investigate(failure).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs the suite. A process is reused only if `process` allows it, and while that gives the same results.
+    pub(super) async fn run(&mut self, attempts: &Attempts, process: Process) -> Result<SuiteRun, ChaosError> {
+        let mut tries = 1;
+        loop {
+            let repeated = if process == Process::Reused { self.repeat(attempts).await? } else { None };
+            let run = match repeated {
+                Some(run) => run,
+                None => self.execute(attempts, Process::New).await?,
+            };
+            let mut explorer = self.explorer.borrow_mut();
+            explorer.observe(&run);
+            let has_result = !explorer.is_cut_short(&run) || !explorer.failed_tests(&run).is_empty();
+            if has_result || tries == TRIES_MAX {
+                return Ok(run);
+            }
+            tries += 1;
+        }
+    }
+
+    /// Returns `None` if the run needs a new process.
+    async fn repeat(&mut self, attempts: &Attempts) -> Result<Option<SuiteRun>, ChaosError> {
+        if self.repetition() == Repetition::Unchecked {
+            // Only a process's second round is a repetition.
+            let is_faithful = self.check_repetition().await? && self.check_repetition().await?;
+            if is_faithful && self.repetition() == Repetition::Unchecked {
+                self.explorer.borrow_mut().repetition = Repetition::On;
+            }
+        }
+        if self.repetition() != Repetition::On {
+            return Ok(None);
+        }
+        let run = self.execute(attempts, Process::Reused).await?;
+        let has_passed = self.explorer.borrow().failed_tests(&run).is_empty();
+        // State from an earlier round may have caused a failure, unless the same process still passes without faults.
+        let is_trusted = has_passed || (run.can_repeat && self.check_repetition().await?);
+        if !is_trusted {
+            return Ok(None);
+        }
+        self.explorer.borrow_mut().repeated_runs += 1;
+        Ok(Some(run))
+    }
+
+    async fn check_repetition(&mut self) -> Result<bool, ChaosError> {
+        let run = self.execute(&Attempts::new(), Process::Reused).await?;
+        let mut explorer = self.explorer.borrow_mut();
+        let is_faithful = run.can_repeat && explorer.is_like_recording(&run);
+        if !is_faithful {
+            explorer.repetition = Repetition::Abandoned;
+        }
+        Ok(is_faithful)
+    }
+
+    fn repetition(&self) -> Repetition {
+        self.explorer.borrow().repetition
+    }
+
+    async fn execute(&mut self, attempts: &Attempts, process: Process) -> Result<SuiteRun, ChaosError> {
+        let plan = self.explorer.borrow().plan(attempts);
+        let limit = self.explorer.borrow().limit;
+        let run = self.runner.run(&plan, process, limit).await?;
+        self.explorer.borrow_mut().runs += 1;
+        Ok(run)
+    }
+}
+
+/// Divides the attempts of a failed run. Each failed test gets its own run. If none has an attempt, the run is halved.
+fn split(attempts: Attempts, failed_tests: &[String]) -> Vec<Attempts> {
+    let (failed, passed): (Attempts, Attempts) =
+        attempts.into_iter().partition(|(test, _)| failed_tests.contains(test));
+    let size = if failed.is_empty() { passed.len().div_ceil(2) } else { passed.len().max(1) };
+    let mut groups: Vec<Attempts> =
+        Vec::from_iter(passed).chunks(size).map(|part| part.iter().cloned().collect()).collect();
+    groups.extend(failed.into_iter().map(|attempt| Attempts::from([attempt])));
+    groups
+}
