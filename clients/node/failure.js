@@ -8,6 +8,7 @@ const { format, stripVTControlCharacters } = require('node:util');
 const FAILURE_CHARS_MAX = 8000;
 /** Leaves room for the location. */
 const MESSAGE_CHARS_MAX = 7000;
+const STATEMENT_LINES_MAX = 20;
 const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm;
 
 /**
@@ -16,13 +17,31 @@ const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm;
  * @property {string} text
  */
 
+/**
+ * Returns a line with the lines of its statement: the start of a call chain, and the rest of its arguments.
+ * @param {string} file
+ * @param {number} line
+ */
+const statement = (file, line) => {
+  const lines = readFileSync(file, 'utf8').split('\n');
+  let [start, end] = [line - 1, line];
+  for (;;) {
+    const text = lines.slice(start, end).join(' ').replaceAll(/\s+/g, ' ').trim();
+    const depth = text.split('(').length - text.split(')').length;
+    if (end - start === STATEMENT_LINES_MAX) return text;
+    if (start > 0 && (depth < 0 || /^[.)]/.test(text))) start--;
+    else if (depth > 0) end++;
+    else return text;
+  }
+};
+
 /** Returns the frames in the user's code, the deepest first. @param {string} stack */
 const userFrames = (stack) =>
   [...stack.matchAll(FRAME)].flatMap(([, location, line]) => {
     try {
       const file = location.startsWith('file:') ? fileURLToPath(location) : resolve(location);
       if (file.split(sep).includes('node_modules') || dirname(file) === __dirname) return [];
-      return [{ file, line, source: readFileSync(file, 'utf8').split('\n')[Number(line) - 1].trim() }];
+      return [{ file, line, source: statement(file, Number(line)) }];
     } catch {
       // Built-in and generated code has no source file.
       return [];
@@ -41,9 +60,15 @@ exports.describeFailure = (error, testFile) => {
   const { name = 'Error', message = format(error), stack = message, diff = '' } = Object(error);
   const text = stripVTControlCharacters(`${name}: ${message}\n${diff}`).trim().slice(0, MESSAGE_CHARS_MAX);
   const frames = userFrames(String(stack));
-  const frame = frames.find(({ file }) => file === resolve(testFile)) ?? frames.at(0);
+  const inTest = frames.filter(({ file }) => file === resolve(testFile));
+  const frame = inTest.at(0) ?? frames.at(0);
   if (!frame) return { check: String(name), text };
-  return { check: `${name} at ${frame.source}`, text: `${text}\nat ${frame.file}:${frame.line}: ${frame.source}` };
+  // The callers tell two uses of one helper apart.
+  const sources = [...new Set([frame, ...inTest].map(({ source }) => source))].reverse();
+  return {
+    check: `${name} at ${sources.join(' > ')}`,
+    text: `${text}\nat ${frame.file}:${frame.line}: ${frame.source}`,
+  };
 };
 
 /**
@@ -55,5 +80,5 @@ exports.failureFields = (failures) => {
   const texts = new Map(failures.map(({ check, text }) => [check, text]));
   const text = [...texts.values()].join('\n').slice(0, FAILURE_CHARS_MAX);
   // The conversion replaces unpaired surrogates, which the broker rejects.
-  return { failure: Buffer.from(text).toString(), check: [...texts.keys()].sort().join(' and ') };
+  return { failure: Buffer.from(text).toString(), check: [...texts.keys()].sort().join('\n') };
 };

@@ -34,7 +34,7 @@ test.concurrent.for([
   /** @type {string} */
   const output = await new Promise((resolve) => exec(command, (_, out, errors) => resolve(out + errors)));
   const [long, passes, compares] = [...output.matchAll(/^ended: (.*)$/gm)].map(([, body]) => JSON.parse(body));
-  expect(long.check).toContain("Error at assert.fail('x'.repeat(9000));");
+  expect(long.check).toContain("Error at assert.fail( 'x'.repeat(9000) );");
   expect(long.failure).toMatch(/[^x]x{6000,7000}\nat .*define\.js:\d+/);
   expect(passes).toEqual({ outcome: 'passed' });
   expect(compares).toEqual({ outcome: 'failed', check, failure: expect.stringMatching(/a book.*\nat /s) });

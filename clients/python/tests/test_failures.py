@@ -12,8 +12,6 @@ CONFTEST = """
 import json, os, pytest
 from streamkeeper import Streamkeeper
 
-del os.environ["STREAMKEEPER_CHAOS_DIR"]
-
 def report(self, path, body):
     if path.endswith("/end"):
         with open("ends", "a") as ends:
@@ -53,7 +51,11 @@ def test_passes(streamkeeper): pass
 def test_unexplored(streamkeeper): assert False
 def test_setup(broken_setup): pass
 def test_server_stops(own): pass
-def test_fails_twice(broken_teardown): parse("")
+def test_fails_twice(broken_teardown):
+    parse(
+        ""
+    )
+def test_without_a_broker(): assert False
 """
 
 
@@ -70,8 +72,9 @@ def test_a_failure_is_reported_with_its_check(tmp_path: Path) -> None:
         {"outcome": "failed"},
         'StreamkeeperError at streamkeeper.records("missing")',
         'Failed at pytest.fail("lost")',
-        "JSONDecodeError at json.loads(text) and OSError at raise OSError",
+        'JSONDecodeError at parse( "" ) > json.loads(text)\nOSError at raise OSError',
     ]
     assert ends[0]["failure"].startswith(f"AssertionError: assert {list(range(50))} == []")
+    assert (tmp_path / "other-failures").read_text() == "test_it.py::test_without_a_broker\n"
     assert len(ends[1]["failure"]) <= 8000
     assert "test_it.py:22" in ends[1]["failure"]

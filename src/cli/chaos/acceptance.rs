@@ -60,8 +60,13 @@ impl Entry {
     /// The symptoms of a failure that this entry accepts.
     pub(super) fn covered<'a>(&self, cause: &'a Cause) -> Vec<&'a String> {
         let Rule::Accept { symptoms, test, check } = &self.rule else { return Vec::new() };
-        let allows = |pattern: &Option<NamePattern>, name| pattern.as_ref().is_none_or(|it| it.matches(name));
-        if !allows(test, &cause.failed_test) || !allows(check, cause.check.as_deref().unwrap_or_default()) {
+        // A test can fail in several places, and a wildcard must not reach from one into the next.
+        let has_places = |NamePattern(expected): &NamePattern| {
+            let mut places = cause.check.as_deref().unwrap_or_default().split('\n');
+            places.all(|place| expected.split('\n').any(|line| NamePattern(line.to_owned()).matches(place)))
+        };
+        if !test.as_ref().is_none_or(|test| test.matches(&cause.failed_test)) || !check.as_ref().is_none_or(has_places)
+        {
             return Vec::new();
         }
         cause.symptoms.iter().filter(|symptom| symptoms.iter().any(|pattern| pattern.matches(symptom))).collect()
@@ -97,7 +102,7 @@ fn parse_accept(words: &[String]) -> Result<Rule, String> {
     for word in words {
         match word.split_once('=') {
             Some(("test", name)) if test.is_none() => test = Some(NamePattern(name.to_owned())),
-            Some(("check", text)) if check.is_none() => check = Some(NamePattern(text.to_owned())),
+            Some(("check", place)) if check.is_none() => check = Some(NamePattern(place.to_owned())),
             None if is_symptom(word) => symptoms.push(NamePattern(word.clone())),
             _ => return Err(format!("unexpected {}; copy the line from the report, such as: {EXAMPLE}", quoted(word))),
         }
@@ -163,6 +168,13 @@ mod tests {
         ] {
             assert!(!acceptance.accepts(&other), "{other:?}");
         }
+    }
+
+    #[test]
+    fn a_wildcard_does_not_accept_a_second_failure_of_the_test() {
+        let acceptance = Acceptance::parse("accept lost:a check=body*").unwrap();
+        assert!(acceptance.accepts(&cause("a", "body 1", &["lost:a"])));
+        assert!(!acceptance.accepts(&cause("a", "body 1\nteardown", &["lost:a"])));
     }
 
     #[test]

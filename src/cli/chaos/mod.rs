@@ -87,7 +87,7 @@ pub(super) struct ChaosArguments {
     /// Write junit.xml, report.json and the logs of failed runs to this directory.
     #[arg(long, value_name = "DIR")]
     report_dir: Option<PathBuf>,
-    /// Start the command for every run, instead of letting JUnit or pytest repeat the tests.
+    /// Start the command for every run, instead of letting its test framework repeat the tests.
     #[arg(long)]
     isolate: bool,
     /// Internal: supervise one start of the command.
@@ -163,9 +163,9 @@ async fn explore_and_report(arguments: &ChaosArguments) -> Result<ExitCode, Chao
         return Err(ChaosError::Attached);
     }
     let mut suites: Vec<Suite<'_>> = (0..arguments.jobs).map(|_| Suite::new(&arguments.command)).collect();
-    let explored = explore(&mut suites, arguments.options(), &mut signals).await;
+    let result = explore(&mut suites, arguments.options(), &mut signals).await;
     let stopped = futures_util::future::try_join_all(suites.iter_mut().map(Suite::stop)).await;
-    let explorer = explored?;
+    let explorer = result?;
 
     let mut report = Report::new(&explorer, arguments.require_complete);
     let saved = report.save(directory);

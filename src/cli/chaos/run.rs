@@ -92,7 +92,7 @@ impl SuiteRun {
                 TestEvent::Began(language) => log.language = language,
                 TestEvent::Overlapped => log.has_overlapped = true,
                 TestEvent::Request(_) | TestEvent::Truncated { .. } if is_between_tests => {
-                    self.other_request_count += 1
+                    self.other_request_count += 1;
                 }
                 TestEvent::Request(faults) => {
                     log.request_count += usize::from(!faults.is_empty());
@@ -126,12 +126,22 @@ impl SuiteRun {
             // A test has no outcome of its own if its process was ended.
             return self.tests.get(test).map_or(TestOutcome::Skipped, |log| log.outcome.unwrap_or(of_command));
         }
+        if let Some(outcome) = self.tests.get(test).and_then(|log| log.outcome) {
+            return outcome;
+        }
         let explains_exit = |log: &TestLog| match self.exit {
             Exit::Success => false,
             Exit::Failure => matches!(log.outcome, None | Some(TestOutcome::Failed)),
             Exit::TimedOut => log.outcome.is_none(),
         };
         if self.named_tests().any(|(_, log)| explains_exit(log)) { TestOutcome::Skipped } else { of_command }
+    }
+
+    /// Records that these tests failed, one per line. No broker knows them, so they count as the rest of the command.
+    pub(super) fn add_other_failures(&mut self, names: &str) {
+        let log = self.tests.entry(WHOLE_COMMAND.to_owned()).or_default();
+        log.outcome = Some(TestOutcome::Failed);
+        log.error.check = Some(Vec::from_iter(names.lines().collect::<BTreeSet<_>>()).join("\n"));
     }
 
     pub(super) fn named_tests(&self) -> impl Iterator<Item = (&String, &TestLog)> {

@@ -86,7 +86,8 @@ pub(super) struct Search {
     seeds: StepBy<RangeInclusive<u64>>,
     /// The number of attempts that have started, and have no result yet.
     open_count: usize,
-    absences: u32,
+    /// The number of runs in a row without a result for the test.
+    pub(super) absences: u32,
 }
 
 impl Search {

@@ -8,6 +8,8 @@
 //! | `repeat` | This module | While it exists, the session waits after each round instead of ending. |
 //! | `passed-N`, `failed-N` | Fixture | Round N has ended, and its brokers have stopped. |
 //! | `next-N` | This module | The plan for the round after N is in place. |
+//!
+//! A fixture can also name the failed tests that no broker knows, one per line of `other-failures`.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -24,6 +26,7 @@ use super::supervisor::{OUTPUT_FILE, POLL_INTERVAL, Supervisor};
 use crate::server::chaos::exploration::{LOG_PREFIX, PLAN_FILE, RunPlan};
 
 const RUNNER_PREFIX: &str = "runner-";
+const OTHER_FAILURES_FILE: &str = "other-failures";
 const REPEAT_FILE: &str = "repeat";
 /// Only a command that names one of these is repeated. A script may check more after its test framework has ended.
 const FRAMEWORK_PROGRAMS: [&str; 5] = ["pytest", "mvn", "mvnw", "gradle", "gradlew"];
@@ -94,7 +97,14 @@ impl Runner for Suite<'_> {
             Process::New => names_framework && execution.files(RUNNER_PREFIX)?.len() == 1,
             Process::Reused => execution.is_waiting,
         };
-        let run = SuiteRun { exit, can_repeat, output: execution.take_output()?.into(), ..execution.read_logs()? };
+        let mut run = SuiteRun { exit, can_repeat, output: execution.take_output()?.into(), ..execution.read_logs()? };
+        for path in execution.files(OTHER_FAILURES_FILE)? {
+            // A test may expect a failure of a suite that it runs.
+            if exit == Exit::Failure {
+                run.add_other_failures(&String::from_utf8_lossy(&fs::read(&path)?));
+            }
+            fs::remove_file(path)?;
+        }
         if !execution.is_waiting {
             self.execution = None;
         }

@@ -13,7 +13,7 @@ use crate::server::chaos::plan::parse_plan;
 use crate::server::chaos::{Chaos, ChaosIntensity, ChaosKind};
 use crate::types::printable::abbreviated;
 
-/// The length to which a test's name and its failed check are abbreviated.
+/// The length to which a test's name is abbreviated.
 const NAME_BYTES_MAX: usize = 1_000;
 const FAILURE_BYTES_MAX: usize = 32 << 10;
 
@@ -103,7 +103,7 @@ pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
     let EndBody { outcome, failure, check } = call.body.parse()?;
     let error = TestError {
         message: failure.map(|text| abbreviated(&text, FAILURE_BYTES_MAX).into_owned()),
-        check: check.map(|text| abbreviated(&text, NAME_BYTES_MAX).into_owned()),
+        check: check.map(|text| abbreviated(&text, FAILURE_BYTES_MAX).into_owned()),
     };
     let faults = &enabled(call.context)?.faults;
     let running = call.running().ok();

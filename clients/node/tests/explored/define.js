@@ -22,7 +22,10 @@ exports.defineTests = (hooks, test) => {
   registerHooks(hooks, { start: nothing, stop: nothing, explain: async () => '', begin, end }, 60_000);
 
   test('has a long message', async () => {
-    assert.fail('x'.repeat(9000));
+    // prettier-ignore
+    assert.fail(
+      'x'.repeat(9000)
+    );
   });
   test('passes', nothing);
 };

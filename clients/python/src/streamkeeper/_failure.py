@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import linecache
 import traceback
 from pathlib import Path
 from typing import NamedTuple
@@ -9,6 +10,7 @@ from typing import NamedTuple
 FAILURE_CHARS_MAX = 8000
 MESSAGE_CHARS_MAX = 7000
 """Leaves room for the location."""
+STATEMENT_LINES_MAX = 20
 
 
 class Failure(NamedTuple):
@@ -26,8 +28,10 @@ def describe(error: BaseException, test_file: Path) -> Failure:
     frames = frames or [frame for frame in stack if frame.line and not _is_library(Path(frame.filename))]
     if not frames:
         return Failure(kind, message)
-    frame = frames[-1]
-    return Failure(f"{kind} at {frame.line}", f"{message}\nat {frame.filename}:{frame.lineno}: {frame.line}")
+    # The callers tell two uses of one helper apart.
+    statements = [_statement(frame) for frame in frames]
+    place = f"{frames[-1].filename}:{frames[-1].lineno}"
+    return Failure(f"{kind} at {' > '.join(dict.fromkeys(statements))}", f"{message}\nat {place}: {statements[-1]}")
 
 
 def failure_fields(failures: list[Failure]) -> dict[str, str]:
@@ -35,7 +39,17 @@ def failure_fields(failures: list[Failure]) -> dict[str, str]:
     texts = dict(failures)
     # The broker rejects unpaired surrogates.
     text = "\n".join(texts.values()).encode(errors="backslashreplace").decode()
-    return {"failure": text[:FAILURE_CHARS_MAX], "check": " and ".join(sorted(texts))}
+    return {"failure": text[:FAILURE_CHARS_MAX], "check": "\n".join(sorted(texts))}
+
+
+def _statement(frame: traceback.FrameSummary) -> str:
+    """Return the frame's line, and the following ones until its brackets are closed."""
+    text = ""
+    for line in linecache.getlines(frame.filename)[(frame.lineno or 1) - 1 :][:STATEMENT_LINES_MAX]:
+        text = f"{text} {line.strip()}".strip()
+        if sum(map(text.count, "([{")) <= sum(map(text.count, ")]}")) and not text.endswith("\\"):
+            break
+    return text
 
 
 def _is_library(file: Path) -> bool:

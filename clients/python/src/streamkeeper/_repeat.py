@@ -117,7 +117,7 @@ def _is_harmless(event: str, arguments: tuple[Any, ...]) -> bool:
     target = str(arguments[0]) if arguments else ""
     if event == "open" and (isinstance(arguments[0], int) or not arguments[2] & (os.O_WRONLY | os.O_RDWR)):
         return True
-    if "__pycache__" in target or target in (os.devnull, ":memory:"):
+    if (sys.pycache_prefix or "__pycache__") in target or target in (os.devnull, ":memory:"):
         return True
     # Many libraries call these modules at import. They run programs only to inspect the system.
     callers = (frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(sys._getframe()))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
@@ -176,6 +176,10 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         test.fail(call.excinfo.value)
     elif report.failed or report.when == "call":
         test.record(report.outcome)
+    if report.failed and not test.servers and (directory := os.environ.get("STREAMKEEPER_CHAOS_DIR")):
+        # No broker learns of this failure, and another one would account for the exit code.
+        with suppress(FileNotFoundError), Path(directory, "other-failures").open("a", encoding="utf-8") as names:
+            print(item.nodeid, file=names)
     if report.when == "teardown":
         _tests.pop(item, None)
         for server in test.servers:

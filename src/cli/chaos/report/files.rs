@@ -82,10 +82,10 @@ impl<'a> Report<'a> {
             "runs": self.explorer.runs,
             "repeated_runs": self.explorer.repeated_runs,
             "seconds": self.explorer.started.elapsed().as_secs(),
-            "tests": Value::from_iter(self.tests.iter().map(|test| self.test_json(test))),
+            "tests": self.tests.iter().map(|test| self.test_json(test)).collect::<Value>(),
             "untouched_tests": self.untouched_tests(),
             "not_covered": self.omissions(),
-            "stale_entries": Value::from_iter(stale),
+            "stale_entries": stale.collect::<Value>(),
         })
     }
 
@@ -100,7 +100,7 @@ impl<'a> Report<'a> {
             "unreached_faults": coverage.unreached,
             "seeds": coverage.seed_count,
             "seeds_tried": coverage.seeds_tried,
-            "findings": Value::from_iter(search.findings.iter().map(|finding| self.finding_json(finding))),
+            "findings": search.findings.iter().map(|finding| self.finding_json(finding)).collect::<Value>(),
             "failure_without_faults": instability.map(|it| json!({ "output": it.quote, "log": self.log_of(it) })),
         })
     }
@@ -110,7 +110,7 @@ impl<'a> Report<'a> {
         json!({
             "status": finding.standing,
             "cause": failure.cause,
-            "replays": Value::from_iter(finding.fault_lists().map(|faults| self.replay(faults))),
+            "replays": finding.fault_lists().map(|faults| self.replay(faults)).collect::<Value>(),
             "accept": (!failure.injected.is_empty()).then(|| accepting_line(&failure.cause)),
             "observed": failure.observed,
             "output": failure.quote,

@@ -136,7 +136,7 @@ impl<'a> Report<'a> {
             lines.push("Failures that are hidden by those that occur without faults.".to_owned());
         }
         if tests.values().flat_map(|search| &search.findings).any(|finding| finding.standing == Standing::Accepted) {
-            lines.push("What the tests would have checked after an accepted failure.".to_owned());
+            lines.push("What accepted failures hide: later checks, and failures that no fixture reports.".to_owned());
         }
         if *repeated_runs > 0 {
             let count = pluralize(repeated_runs, "run");

@@ -10,6 +10,9 @@ use crate::server::chaos::exploration::Language;
 use crate::server::chaos::plan::{PlannedFault, Replay};
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
+/// A fixture prints this, followed by the reason.
+const REFUSAL_TO_REPEAT: &str = "Streamkeeper: this session cannot be repeated";
+
 impl Report<'_> {
     pub(in crate::cli::chaos) fn text(&self) -> String {
         let mut lines = Vec::new();
@@ -22,7 +25,7 @@ impl Report<'_> {
         let stale = stale.map(|(entry, reason)| format!("Line {} {reason}: {}", entry.line, entry.text));
         lines.extend(section("Stale entries of --accept:", stale.collect()));
 
-        let Explorer { runs, started, stop, repetition, .. } = self.explorer;
+        let Explorer { runs, started, stop, repetition, recording, .. } = self.explorer;
         lines.push(String::new());
         if *repetition == Repetition::Abandoned {
             lines.push(
@@ -30,6 +33,7 @@ impl Report<'_> {
                     .to_owned(),
             );
         }
+        lines.extend(recording.output.lines().find(|line| line.contains(REFUSAL_TO_REPEAT)).map(str::to_owned));
         let mut counts = Vec::new();
         for tests in self.tests.chunk_by(|one, other| one.verdict == other.verdict).rev() {
             counts.extend(tests.first().map(|test| format!("{} {}", tests.len(), verdict_name(test.verdict))));
@@ -53,9 +57,14 @@ impl Report<'_> {
         } else {
             lines.extend(coverage_lines(search, test.verdict));
         }
+        for other in self.tests.iter().filter(|other| other.name != test.name) {
+            if other.search.findings.iter().any(|finding| finding.failure.cause.failed_test == test.name) {
+                lines.push(format!("It failed after a fault in {}.", self.title(other.name)));
+            }
+        }
         for finding in &search.findings {
             if finding.standing == Standing::Accepted {
-                let symptoms = Vec::from_iter(finding.failure.cause.symptoms.iter().cloned()).join(" ");
+                let symptoms = finding.failure.cause.symptoms.iter().cloned().collect::<Vec<_>>().join(" ");
                 lines.push(format!("Accepted: {symptoms} after {}.", fault_lists(finding.fault_lists())));
                 lines.extend(quoted_lines(&finding.failure).take(1));
             } else {
@@ -176,16 +185,16 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         let count = pluralize(faults.len(), "fault");
         lines.push(format!("For {count}, the request did not recur or had nothing to affect: {}.", first_of(&faults)));
     }
-    if search.is_absent() {
+    if search.absences > 0 {
         lines.push(
-            "Later runs gave no result for it: it was skipped, had another name, or another test failed.".to_owned(),
+            "Later runs gave no result for it: it was skipped or expected to fail, had another name, or another test failed.".to_owned(),
         );
     }
     lines.extend(search.gaps().into_iter().map(|gap| match gap {
         Gap::Untried(count) => format!("The search needs at least {}.", pluralize(count, "more run")),
         Gap::Truncated(api) => format!("It has more {} requests than get faults. Make the test smaller.", api.name()),
         Gap::Vanished(api) => format!("Its {} requests did not recur. Make each run do the same.", api.name()),
-        Gap::LaterTests => "After a failure, other tests did not run. Let the command continue after one.".to_owned(),
+        Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
     }));
     lines
 }

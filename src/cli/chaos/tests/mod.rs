@@ -199,7 +199,7 @@ fn any_two_faults_among_many_are_isolated() {
 fn a_failure_that_does_not_recur_is_not_confirmed() {
     let model = Model { failures_left: Some(1).into(), ..one_bug(2, vec![lost_response(1)], false) };
     let explorer = explore(&model, options(), 1).unwrap();
-    assert_eq!(Vec::from_iter(explorer.verdicts()), [Verdict::Undecided]);
+    assert_eq!(explorer.verdicts().collect::<Vec<_>>(), [Verdict::Undecided]);
     let finding = findings(&explorer).next().unwrap();
     assert_eq!((finding.replays, finding.failed_replays, finding.controls), (5, 0, 10));
 }
