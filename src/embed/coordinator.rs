@@ -24,7 +24,7 @@ pub enum CoordinatorError {
     /// The coordinator is shutting down, or a write has failed.
     #[error("the coordinator has stopped: {0}")]
     Ended(String),
-    /// The request was rejected because it would add data and the disk is nearly full. Retry later.
+    /// The request would add data to a nearly full disk, or there was no memory for its response. Retry later.
     #[error("{0}")]
     NoRoom(String),
 }
@@ -188,7 +188,9 @@ impl Coordinator {
         to_input: impl FnOnce(RequestContext<R>) -> runtime::Input,
     ) -> Result<Response, CoordinatorError> {
         let to_error = |error: runtime::Unavailable| match error {
-            runtime::Unavailable::LowDiskSpace(_) => CoordinatorError::NoRoom(error.to_string()),
+            runtime::Unavailable::LowDiskSpace(_) | runtime::Unavailable::NoMemory => {
+                CoordinatorError::NoRoom(error.to_string())
+            }
             _ => CoordinatorError::Ended(error.to_string()),
         };
         let slot = self.runtime.handle().reserve().await.map_err(to_error)?;

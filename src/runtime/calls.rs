@@ -50,7 +50,7 @@ macro_rules! call {
 impl Call<Response> {
     /// An input that carries a Kafka request.
     pub(super) fn request(input: Input) -> Self {
-        call!(input, Reply::Response(response) => response)
+        call!(input, Reply::Response(response) | Reply::ChargedResponse { response, .. } => response)
     }
 }
 

@@ -72,6 +72,9 @@ pub(crate) enum Unavailable {
     /// The request's changes exceed the limit on the size of a decision. The error code depends on the API.
     #[error("the request changes too much at once; split it into smaller requests, or use shorter names")]
     TooLarge(ErrorCode),
+    /// The request was processed, but there is no memory for its response. The client should retry.
+    #[error("too many large responses are waiting to be sent; retry, or raise memory.budget.bytes")]
+    NoMemory,
     /// A bug in the broker: a state machine panicked, or its reply does not belong to the input.
     #[error("internal error; see the broker log")]
     Panicked,
@@ -89,7 +92,7 @@ impl Unavailable {
     /// The error code for a request that reads or writes partition data.
     pub(crate) fn partition_error_code(self) -> ErrorCode {
         match self {
-            Self::Stopping => ErrorCode::NotLeaderOrFollower,
+            Self::Stopping | Self::NoMemory => ErrorCode::NotLeaderOrFollower,
             Self::Failed | Self::LowDiskSpace(_) => ErrorCode::KafkaStorageError,
             Self::TooLarge(error) => error,
             Self::Panicked => ErrorCode::UnknownServerError,
@@ -102,7 +105,7 @@ impl Unavailable {
             Self::Stopping => ErrorCode::NotCoordinator,
             Self::Failed => ErrorCode::CoordinatorNotAvailable,
             // On this code, clients back off and retry without rediscovering the coordinator.
-            Self::LowDiskSpace(_) => ErrorCode::CoordinatorLoadInProgress,
+            Self::LowDiskSpace(_) | Self::NoMemory => ErrorCode::CoordinatorLoadInProgress,
             Self::TooLarge(error) => error,
             Self::Panicked => ErrorCode::UnknownServerError,
         }

@@ -255,7 +255,7 @@ impl LoadedRuntime {
         };
         let to_committer = commit_queue.downgrade();
         let sequencer = sequencer::Sequencer {
-            batcher: batcher.with_clock_tracking(&options.clock).with_disk_monitor(&space),
+            batcher: batcher.with_clock_tracking(&options.clock).with_disk_monitor(&space).with_budget(&memory),
             inbox: inbox_rx,
             committer: commit_queue,
             assignments,

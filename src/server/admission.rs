@@ -72,8 +72,8 @@ pub(super) struct MemoryCost {
 impl MemoryCost {
     pub(super) fn of(api: ApiKey, frame_bytes: usize, decoded_bytes: usize, elements: usize) -> Self {
         let decoded_bytes = decoded_bytes.max(elements.saturating_mul(ELEMENT_BYTES_MIN));
-        // The response to a tiny JoinGroup or SyncGroup request can have megabytes of stored metadata.
-        let is_listing = api.payload() == Payload::Listing || dispatch::is_parked(api);
+        // JoinGroup and SyncGroup responses have stored metadata, and a CreateTopics response has all configs.
+        let is_listing = api.payload() == Payload::Listing || dispatch::is_parked(api) || api == ApiKey::CreateTopics;
         if api == ApiKey::Produce {
             let produce = frame_bytes.saturating_mul(PRODUCE_COPIES);
             let request = decoded_bytes.saturating_mul(PRODUCE_WORKING_FACTOR);
@@ -106,9 +106,6 @@ pub(super) enum ReserveMode {
     /// Reserve only if the memory is free. Earlier requests may hold the missing memory, and waiting would block their
     /// responses.
     Try,
-    /// An earlier request is parked. This request may not reserve memory, since it would hold that memory until the
-    /// parked request completes.
-    AfterParked,
 }
 
 /// Why a request cannot be admitted.
@@ -280,9 +277,6 @@ impl Admission {
         weight: impl FnOnce() -> usize,
         mode: ReserveMode,
     ) -> Result<Reservation, Blocked> {
-        if mode == ReserveMode::AfterParked {
-            return Err(Blocked::ByEarlierRequests);
-        }
         let pool = self.budget.pool(purpose);
         if let Some(reservation) = pool.try_reserve_in(lane, bytes) {
             return Ok(reservation);

@@ -3,6 +3,7 @@
 use tokio::sync::oneshot;
 
 use super::{offsets_topic, remote};
+use crate::memory::Reservation;
 use crate::protocol::Response;
 use crate::protocol::messages::{
     DescribeShareGroupOffsetsRequest, StreamsGroupHeartbeatResponse, TxnOffsetCommitRequest,
@@ -70,6 +71,8 @@ pub(crate) enum Input {
 pub(crate) enum Reply {
     /// A complete Kafka response, ready to send.
     Response(Response),
+    /// A large heartbeat response, which counts against the budget until its caller takes it.
+    ChargedResponse { response: Response, _memory: Box<[Reservation; 2]> },
     /// The result for one partition of a request.
     Partitions(partitions::Reply),
     /// The result of a change to the schema registry.

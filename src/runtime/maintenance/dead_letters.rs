@@ -37,7 +37,9 @@ pub(crate) async fn run(handle: &Handle) {
     loop {
         match write_next(handle, &mut next_warning).await {
             Ok(()) => {}
-            Err(Unavailable::LowDiskSpace(_) | Unavailable::TooLarge(_) | Unavailable::Panicked) => {
+            Err(
+                Unavailable::LowDiskSpace(_) | Unavailable::TooLarge(_) | Unavailable::NoMemory | Unavailable::Panicked,
+            ) => {
                 handle.sleep_until(handle.now().plus_ms(RETRY_MS)).await;
             }
             Err(Unavailable::Stopping | Unavailable::Failed) => return,

@@ -10,7 +10,9 @@ use std::sync::atomic::Ordering;
 
 use tokio::sync::oneshot;
 
+use super::heartbeat_memory::HeartbeatMemory;
 use crate::config::TopicConfig;
+use crate::memory::{Budget, Purpose};
 use crate::metrics::{GroupCounts, Metrics};
 use crate::runtime::checkpoint::CheckpointBatch;
 use crate::runtime::checkpoint::dirty::DirtyState;
@@ -86,6 +88,7 @@ pub(crate) struct Batcher {
     backups: Vec<ViewRequest>,
     journal_usage: JournalUsage,
     space: Option<Arc<DiskMonitor>>,
+    heartbeat_memory: Option<HeartbeatMemory>,
     image_lsn: Lsn,
     access_lsn: Lsn,
     registry_lsn: Lsn,
@@ -114,6 +117,7 @@ impl Batcher {
         Self {
             journal_usage: JournalUsage::new(Arc::clone(&progress)),
             space: None,
+            heartbeat_memory: None,
             backlog: VecDeque::new(),
             batch_bytes: 0,
             progress,
@@ -167,6 +171,11 @@ impl Batcher {
     /// Checks appends against the free disk space, and checkpoints sooner when free space is near the floor.
     pub(crate) fn with_disk_monitor(self, space: &Arc<DiskMonitor>) -> Self {
         Self { space: Some(Arc::clone(space)), ..self }
+    }
+
+    /// Charges large heartbeat responses to the budget.
+    pub(crate) fn with_budget(self, budget: &Budget) -> Self {
+        Self { heartbeat_memory: Some(HeartbeatMemory::new(budget.pool(Purpose::Request))), ..self }
     }
 
     /// Sets whether the disk is nearly full.
@@ -436,8 +445,11 @@ impl Batcher {
         batch.log_updates.extend(step.log_updates);
 
         let durable = Lsn(self.progress.durable_lsn.load(Ordering::Acquire));
-        for reply in step.replies {
+        for mut reply in step.replies {
             let Some(sender) = self.callers.remove(&reply.to) else { continue };
+            if let Some(memory) = &self.heartbeat_memory {
+                reply.outcome = memory.charge(reply.outcome);
+            }
             if reply.required_lsn <= durable {
                 let _ = sender.send(reply.outcome);
             } else {

@@ -4,6 +4,7 @@
 //! batch, and sends that batch to the committer.
 
 pub(super) mod batching;
+mod heartbeat_memory;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;

@@ -340,13 +340,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     fn reserve_mode(&self) -> ReserveMode {
-        if self.in_flight.is_empty() {
-            ReserveMode::Wait
-        } else if self.in_flight.iter().any(|request| dispatch::is_parked(request.api)) {
-            ReserveMode::AfterParked
-        } else {
-            ReserveMode::Try
-        }
+        if self.in_flight.is_empty() { ReserveMode::Wait } else { ReserveMode::Try }
     }
 
     /// Closes the connection because of a malformed request, after responding to the requests before it.
@@ -362,8 +356,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         let Some(newest) = self.in_flight.back() else { return true };
         let is_exclusive = dispatch::is_exclusive(next.api_key) || dispatch::is_exclusive(newest.api.code());
-        // Later requests would keep their memory for as long as its regex takes.
-        let may_be_slow = newest.api == ApiKey::ListTransactions;
+        // Later requests would keep their memory and their responses for as long as a rebalance or a regex takes.
+        let may_be_slow = dispatch::is_parked(newest.api) || newest.api == ApiKey::ListTransactions;
         self.in_flight.len() < IN_FLIGHT_MAX && !is_exclusive && !may_be_slow
     }
 

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Connection, PATIENCE, STALL_TIME};
-use crate::memory::{Pool, Reservation};
+use crate::memory::{Pool, Purpose, Reservation};
 use crate::server::close_reason::CloseReason;
 
 /// A client must read its responses within this time plus their transfer time at [`BYTES_PER_SECOND_MIN`].
@@ -72,7 +72,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let mut is_spooled = false;
         loop {
             let transfer_time = Duration::from_secs((self.output.total_bytes() / BYTES_PER_SECOND_MIN) as u64);
-            let pools = self.held_pools();
+            let mut pools = self.held_pools();
+            if !self.in_flight.is_empty() {
+                // A response that is ready may be charged already.
+                pools.push(self.context.handle().memory().pool(Purpose::Request).clone());
+            }
             let bytes_before = self.output.len();
             tokio::select! {
                 biased;
@@ -111,8 +115,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Moves the output to the spool, followed by the responses that are ready, and those of the requests that hold memory.
     ///
-    /// Those requests complete promptly. A long poll is never in flight together with another request, and a request
-    /// after a parked one reserves no memory.
+    /// Those requests complete promptly. A long poll is never in flight together with another request, and no request
+    /// starts after a parked one.
     async fn spool_responses(&mut self) -> io::Result<()> {
         loop {
             self.output.spool(&self.context.shared.spool).await?;

@@ -139,11 +139,12 @@ async fn parked_joins_and_requests_queued_after_them_hold_no_memory() {
     let mut clients =
         futures_util::future::try_join_all(members.into_iter().map(|(sending, _)| sending)).await.unwrap();
     clients[0].submit(ListGroupsRequest::default(), 0).await.unwrap();
+    clients[1].submit(commit(1), 8).await.unwrap();
     idle().await;
     assert_eq!(used(&fixture), [0; 3]);
     assert!(fixture.inbox.drain().is_empty());
 
-    drop(parked);
+    drop(parked.remove(0));
     let (_, response) = Response::decode(ApiKey::JoinGroup, 5, clients[0].read_frame().await.unwrap()).unwrap();
     assert!(matches!(response, Response::JoinGroup(join) if join.error_code == 16 && &*join.member_id == "m"));
     assert!(matches!(fixture.inbox.next().await[0].input(), Input::Coordinator(coordinator::Input::ListGroups(_))));
