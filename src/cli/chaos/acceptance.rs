@@ -115,7 +115,7 @@ fn parse_accept(words: &[String]) -> Result<Rule, String> {
 
 fn is_symptom(word: &str) -> bool {
     let has_valid_characters = word.chars().all(|char| char.is_ascii_alphanumeric() || "_-.:*".contains(char));
-    word == HANG || (has_valid_characters && word.matches(':').count() == 1)
+    word == HANG || word == "*" || (has_valid_characters && word.matches(':').count() == 1)
 }
 
 /// Splits a line at spaces, up to a word that starts with `#`. A word may end with a JSON string.

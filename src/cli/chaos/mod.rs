@@ -230,12 +230,9 @@ async fn show_progress(explorer: &RefCell<Explorer>) {
 fn progress(explorer: &Explorer) -> String {
     let seconds = explorer.started.elapsed().as_secs();
     let broken = explorer.verdicts().filter(|verdict| *verdict == Verdict::Broken).count();
-    let hint = if broken > 0 { " (Ctrl-C shows why)" } else { "" };
-    format!(
-        "{seconds} s: runs done {}, queued {}, broken tests {broken}{hint}",
-        explorer.runs,
-        explorer.remaining_runs()
-    )
+    let open = explorer.tests.values().map(|search| search.open_count).max().unwrap_or(0);
+    let (runs, queued) = (explorer.runs, explorer.remaining_runs());
+    format!("{seconds} s: runs {runs}, faults queued {queued}, being examined {open}, broken tests {broken}")
 }
 
 /// Progress is not worth an error if stderr is closed.

@@ -85,7 +85,7 @@ pub(super) struct Search {
     queue: VecDeque<Attempt>,
     seeds: StepBy<RangeInclusive<u64>>,
     /// The number of attempts that have started, and have no result yet.
-    open_count: usize,
+    pub(super) open_count: usize,
     /// The number of runs in a row without a result for the test.
     pub(super) absences: u32,
 }

@@ -55,7 +55,9 @@ pub(super) async fn explore(
     explorer.stop = Some(stop);
     for Worker { unexplained, suspect, .. } in workers {
         for finding in suspect.into_iter().chain(unexplained.into_values().map(Finding::new)) {
-            explorer.add(finding);
+            if !explorer.options.acceptance.accepts(&finding.failure.cause) {
+                explorer.add(finding);
+            }
         }
     }
     Ok(())

@@ -88,7 +88,12 @@ impl Report<'_> {
             return lines;
         }
 
-        let verb = if failure.cause.symptoms.contains(HANG) { "hangs" } else { "fails" };
+        let verb = match (failure.cause.symptoms.contains(HANG), *standing == Standing::Confirmed) {
+            (true, true) => "hangs",
+            (true, false) => "hung",
+            (false, true) => "fails",
+            (false, false) => "failed",
+        };
         let origin =
             if *first_fault_count > count { format!(", shrunk from {first_fault_count}") } else { String::new() };
         let faults = pluralize(count, "fault");
@@ -110,6 +115,10 @@ impl Report<'_> {
         }
         if !others.is_empty() {
             lines.push(format!("It failed in the same way with {}.", fault_lists(others.iter().cloned())));
+        }
+        if *failed_replays == 0 {
+            lines.push("The faults may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
+            return lines;
         }
         lines.extend(reproduction(&self.replay(failure.faults()), language));
         if failed_replays < replays {

@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.stream.Stream;
 
 /** Describes a test's exception for the report of {@code streamkeeper chaos}. */
@@ -44,14 +45,31 @@ final class Failure {
         return cut(text.toString(), TEXT_CHARS_MAX);
     }
 
-    /** Returns one line that identifies where the test failed. Users store it, so it has no run-time values. */
+    /**
+     * Identifies where the test failed. Users store it, so it has no run-time values. Each further failure, as of
+     * {@code assertAll} or a teardown, has its own line, so that an accepted one cannot hide it.
+     */
     String check() {
-        String place = chain.stream()
-                .flatMap(this::frames)
+        Throwable thrown = chain.get(0);
+        Throwable located = chain.stream()
+                .filter(error -> frames(error).findAny().isPresent())
                 .findFirst()
+                .orElse(thrown);
+        Set<String> lines = new TreeSet<>();
+        lines.add(thrown.getClass().getSimpleName() + " at " + place(located));
+        for (Throwable other : thrown.getSuppressed()) {
+            lines.add(other.getClass().getSimpleName() + " at " + place(other));
+        }
+        return String.join("\n", lines);
+    }
+
+    /** The callers tell two uses of one helper apart. */
+    private String place(Throwable error) {
+        return frames(error)
                 .map(Failure::source)
+                .distinct()
+                .reduce((inner, caller) -> caller + " > " + inner)
                 .orElse(testClass.getSimpleName());
-        return chain.get(0).getClass().getSimpleName() + " at " + place;
     }
 
     /** Omits generated classes, such as mocks, which have no line numbers. */
@@ -66,7 +84,7 @@ final class Failure {
             try {
                 List<String> lines = Files.readAllLines(Path.of(root, file));
                 if (frame.getLineNumber() <= lines.size()) {
-                    return unwrap(lines.subList(frame.getLineNumber() - 1, lines.size()));
+                    return statement(lines, frame.getLineNumber() - 1);
                 }
             } catch (IOException | InvalidPathException unreadable) {
                 // The source is elsewhere.
@@ -75,10 +93,13 @@ final class Failure {
         return frame.getFileName() + ":" + frame.getLineNumber();
     }
 
-    /** Returns the first line with its wrapped arguments, because {@code assertEquals(} alone identifies nothing. */
-    private static String unwrap(List<String> lines) {
+    /** Returns a line with the start of its call chain and its wrapped arguments. */
+    private static String statement(List<String> lines, int index) {
         String code = "";
-        for (String line : lines) {
+        for (int start = index; start > 0 && lines.get(start).strip().startsWith("."); start--) {
+            code = lines.get(start - 1).strip() + code;
+        }
+        for (String line : lines.subList(index, lines.size())) {
             code += (code.endsWith(",") ? " " : "") + line.strip();
             if (!code.endsWith("(") && !code.endsWith(",")) {
                 break;

@@ -10,6 +10,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInfo;
 
 class FailureTest {
+    private static final String CALLER =
+            "AssertionFailedError at var failure = new Failure(test, assertThrows(AssertionError.class, () -> { > ";
+
     private TestCase test;
 
     @BeforeEach
@@ -18,12 +21,12 @@ class FailureTest {
     }
 
     @Test
-    void theCheckIsTheDeepestSourceLine() {
+    void theCheckIsTheSourceLineWithItsCallers() {
         int bills = 4;
         var failure = new Failure(test, assertThrows(AssertionError.class, () -> {
             assertEquals(3, bills);
         }));
-        assertEquals("AssertionFailedError at assertEquals(3, bills);", failure.check());
+        assertEquals(CALLER + "assertEquals(3, bills);", failure.check());
         assertTrue(failure.text().contains("but was: <4>\n  at streamkeeper.FailureTest."), failure.text());
         assertFalse(failure.text().contains("org.junit"), failure.text());
     }
@@ -35,7 +38,7 @@ class FailureTest {
                     "a book",
                     "a pen");
         }));
-        assertEquals("AssertionFailedError at assertEquals(\"a book\", \"a pen\");", failure.check());
+        assertEquals(CALLER + "assertEquals(\"a book\", \"a pen\");", failure.check());
     }
 
     @Test
@@ -45,6 +48,9 @@ class FailureTest {
         assertEquals("IllegalStateException at Gone.java:7", new Failure(test, error).check());
         error.setStackTrace(new StackTraceElement[0]);
         assertEquals("IllegalStateException at FailureTest", new Failure(test, error).check());
+        error.addSuppressed(new Error());
+        String teardown = "Error at error.addSuppressed(new Error());\n";
+        assertEquals(teardown + "IllegalStateException at FailureTest", new Failure(test, error).check());
     }
 
     @Test
