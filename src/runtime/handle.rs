@@ -15,7 +15,7 @@ use super::backup::Backups;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
 use super::turn::{Turn, Turns};
-use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Status, Unavailable};
+use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Slowness, Status, Unavailable};
 use crate::config::Config;
 use crate::memory::{Budget, Reservation};
 use crate::protocol::Response;
@@ -33,6 +33,15 @@ pub(super) struct Submission {
     /// The request's memory reservations, released when the input has been decided and its changes are written.
     pub(super) memory: Vec<Arc<Reservation>>,
     pub(super) turn: Option<Turn>,
+    /// Records whether processing the input was slow.
+    pub(super) slowness: Option<Slowness>,
+}
+
+impl Submission {
+    /// An input without a caller, which holds and measures nothing.
+    pub(super) fn of(input: Input) -> Self {
+        Self { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None, slowness: None }
+    }
 }
 
 /// Requests an immediate retention or compaction pass.
@@ -89,7 +98,14 @@ impl Handle {
     /// [`Unavailable`] if the runtime has stopped.
     pub(crate) async fn reserve(&self) -> Result<Slot, Unavailable> {
         let permit = self.shared.inbox.clone().reserve_owned().await.map_err(|_| self.stop_reason())?;
-        Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), turn: None, shared: Arc::clone(&self.shared) })
+        Ok(Slot {
+            permit,
+            busy: BusyTime::default(),
+            memory: Vec::new(),
+            turn: None,
+            slowness: None,
+            shared: Arc::clone(&self.shared),
+        })
     }
 
     pub(crate) fn turns(&self) -> &Turns {
@@ -255,6 +271,7 @@ pub(crate) struct Slot {
     busy: BusyTime,
     memory: Vec<Arc<Reservation>>,
     turn: Option<Turn>,
+    slowness: Option<Slowness>,
     shared: Arc<Shared>,
 }
 
@@ -262,6 +279,11 @@ impl Slot {
     /// Adds the time that the engine spends on this request to `busy`.
     pub(crate) fn timed(self, busy: &BusyTime) -> Self {
         Self { busy: busy.clone(), ..self }
+    }
+
+    /// Records whether the request is slow, if it has one input.
+    pub(crate) fn recording(self, slowness: Option<Slowness>) -> Self {
+        Self { slowness, ..self }
     }
 
     /// Passes an expensive request's turn to the sequencer.
@@ -289,7 +311,12 @@ impl Slot {
     /// Submits one input without waiting.
     pub(crate) fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Pending<T> {
         let (submission, pending) = self.shared.submission(&self.busy, build);
-        self.permit.send(vec![Submission { memory: self.memory, turn: self.turn, ..submission }]);
+        self.permit.send(vec![Submission {
+            memory: self.memory,
+            turn: self.turn,
+            slowness: self.slowness,
+            ..submission
+        }]);
         pending
     }
 
@@ -312,11 +339,10 @@ impl Slot {
     /// Submits an input that needs no reply.
     pub(crate) fn submit_detached(self, input: Input) {
         self.permit.send(vec![Submission {
-            input,
-            caller: None,
             busy: self.busy,
             memory: self.memory,
             turn: self.turn,
+            ..Submission::of(input)
         }]);
     }
 }
@@ -363,8 +389,7 @@ impl Shared {
         let (sender, receiver) = oneshot::channel();
         let Call { input, extract } = build(to);
         let pending = Pending { receiver, extract, shared: Arc::clone(self) };
-        let submission =
-            Submission { input, caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new(), turn: None };
+        let submission = Submission { caller: Some((to, sender)), busy: busy.clone(), ..Submission::of(input) };
         (submission, pending)
     }
 }

@@ -68,6 +68,13 @@ impl PendingInput {
         &self.0.input
     }
 
+    /// Reports that the sequencer took this long for the input.
+    pub(crate) fn record_time(&self, elapsed: std::time::Duration) {
+        if let Some(slowness) = &self.0.slowness {
+            slowness.record(elapsed);
+        }
+    }
+
     /// Splits this into the input and the sender for its reply.
     pub(crate) fn into_parts(self) -> (Input, ReplySender) {
         let sender = self.0.caller.map(|(_, sender)| sender);

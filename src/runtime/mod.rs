@@ -48,6 +48,7 @@ mod recovery;
 pub(crate) mod remote;
 mod segment_settings;
 mod sequencer;
+mod slowness;
 mod space_wait;
 mod state_monitor;
 mod successor;
@@ -89,6 +90,7 @@ pub(crate) use recovery::read_only::{
     journal_options,
 };
 pub(crate) use recovery::rewrite::rewrite;
+pub(crate) use slowness::Slowness;
 pub(crate) use turn::{Expense, Turn};
 
 use crate::config::Config;

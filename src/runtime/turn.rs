@@ -1,8 +1,12 @@
-//! Admits expensive requests to the sequencer's queue one at a time.
+//! Limits the number of expensive requests in the sequencer's queue.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// The number of turns for [`Expense::Measured`]. These requests include the regular heartbeats of large groups, which
+/// must not each wait for an expensive request.
+const MEASURED_TURNS: usize = 8;
 
 /// Why a request needs a [`Turn`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,10 +15,12 @@ pub(crate) enum Expense {
     Cpu,
     /// It may also change so much that the next checkpoint takes seconds.
     Bulk,
+    /// Earlier requests of its connection were [slow](super::Slowness).
+    Measured,
 }
 
-/// The right to queue an expensive request. There is only one, which the sequencer releases after it has taken that
-/// request. Other requests therefore never queue behind a series of expensive ones.
+/// The right to queue an expensive request. The sequencer releases it after it has taken that request. Other requests
+/// therefore never queue behind a long series of expensive ones.
 pub(crate) struct Turn {
     _permit: OwnedSemaphorePermit,
     /// The right to queue a bulk request. The sequencer keeps it while the checkpoints are behind. Another bulk request
@@ -23,13 +29,15 @@ pub(crate) struct Turn {
 }
 
 pub(crate) struct Turns {
-    any: Arc<Semaphore>,
+    predicted: Arc<Semaphore>,
+    measured: Arc<Semaphore>,
     bulk: Arc<Semaphore>,
 }
 
 impl Default for Turns {
     fn default() -> Self {
-        Self { any: Arc::new(Semaphore::new(1)), bulk: Arc::new(Semaphore::new(1)) }
+        let semaphore = |permits| Arc::new(Semaphore::new(permits));
+        Self { predicted: semaphore(1), measured: semaphore(MEASURED_TURNS), bulk: semaphore(1) }
     }
 }
 
@@ -37,19 +45,26 @@ impl Turns {
     /// Waits for the turn, in arrival order. The caller must not hold a slot.
     pub(crate) async fn take(&self, expense: Expense) -> Turn {
         let bulk = match expense {
-            Expense::Cpu => None,
+            Expense::Cpu | Expense::Measured => None,
             Expense::Bulk => Some(acquire(&self.bulk).await),
         };
-        Turn { _permit: acquire(&self.any).await, bulk }
+        Turn { _permit: acquire(self.queue(expense)).await, bulk }
     }
 
     /// Takes the turn if it is free.
     pub(crate) fn try_take(&self, expense: Expense) -> Option<Turn> {
         let bulk = match expense {
-            Expense::Cpu => None,
+            Expense::Cpu | Expense::Measured => None,
             Expense::Bulk => Some(Arc::clone(&self.bulk).try_acquire_owned().ok()?),
         };
-        Some(Turn { _permit: Arc::clone(&self.any).try_acquire_owned().ok()?, bulk })
+        Some(Turn { _permit: Arc::clone(self.queue(expense)).try_acquire_owned().ok()?, bulk })
+    }
+
+    const fn queue(&self, expense: Expense) -> &Arc<Semaphore> {
+        match expense {
+            Expense::Cpu | Expense::Bulk => &self.predicted,
+            Expense::Measured => &self.measured,
+        }
     }
 }
 

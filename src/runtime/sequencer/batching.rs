@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::heartbeat_memory::HeartbeatMemory;
 use crate::config::TopicConfig;
@@ -405,6 +406,7 @@ impl Batcher {
         }
 
         let _busy = submission.busy.start();
+        let measurement = submission.slowness.map(|slowness| (slowness, Instant::now()));
         let low_space = self.engine.low_disk_space;
         // An append that would use up the spare space is treated as if the disk were nearly full already.
         let low_space_for_input = low_space.or_else(|| self.low_space_caused_by(&submission.input));
@@ -412,6 +414,9 @@ impl Batcher {
         self.step(submission.input, caller, batch);
         self.engine.set_low_disk_space(low_space);
         batch.memory.extend(submission.memory);
+        if let Some((slowness, started)) = measurement {
+            slowness.record(started.elapsed());
+        }
     }
 
     /// Processes one input and its immediate follow-up inputs.

@@ -84,11 +84,11 @@ impl Sequencer {
                 }
                 () = std::future::ready(()), if has_more => {}
             }
-            let mut turn = requests.iter_mut().find_map(|request| request.last_mut()?.turn.take());
+            let mut turns: Vec<_> = requests.iter_mut().filter_map(|request| request.last_mut()?.turn.take()).collect();
             self.process_batch(&mut requests).await;
-            bulk = bulk.or_else(|| Some((turn.as_mut()?.bulk.take()?, None)));
+            bulk = bulk.or_else(|| Some((turns.iter_mut().find_map(|turn| turn.bulk.take())?, None)));
             bulk.take_if(|(_, lsn)| self.admits_next_bulk(lsn));
-            if turn.is_some() || self.batcher.is_behind() {
+            if !turns.is_empty() || self.batcher.is_behind() {
                 // Tokio may poll the sockets only when this worker yields, even if other workers are idle.
                 tokio::task::yield_now().await;
             }

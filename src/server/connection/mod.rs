@@ -50,7 +50,7 @@ use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
 use crate::protocol::{ApiKey, Request, Response, WireError};
-use crate::runtime::{Expense, Slot, Turn};
+use crate::runtime::{Expense, Slot, Slowness, Turn};
 
 /// The maximum number of in-flight requests per connection.
 const IN_FLIGHT_MAX: usize = 32;
@@ -158,6 +158,7 @@ pub(super) struct Connection<S> {
     in_flight: VecDeque<InFlight>,
     admission: Admission,
     throttle: Throttle,
+    slowness: Slowness,
     /// The next request must wait for earlier requests or for a quota throttle to end, so little more is read.
     is_blocked: bool,
     is_stopping: bool,
@@ -197,6 +198,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             window_bytes: sending::WINDOW_BYTES_MIN,
             admission: Admission::new(memory, stop.clone()),
             throttle: Throttle::default(),
+            slowness: Slowness::default(),
             is_blocked: false,
             is_stopping: false,
             closing: None,
@@ -574,8 +576,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     ) -> Result<Result<Work, Expense>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
+        let predicted = state_cost::expense(&decoded, request.elements);
+        // The append queue limits Produce requests.
+        let slowness = (predicted.is_none() && request.api != ApiKey::Produce).then(|| self.slowness.clone());
+        let measured = slowness.as_ref().is_some_and(Slowness::is_recurring).then_some(Expense::Measured);
         if turn.is_none()
-            && let Some(expense) = state_cost::expense(&decoded, request.elements)
+            && let Some(expense) = predicted.or(measured)
         {
             let Some(free_turn) = self.context.handle().turns().try_take(expense) else { return Ok(Err(expense)) };
             turn = Some(free_turn);
@@ -583,7 +589,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let slot = slot.in_turn(turn).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
         Ok(Ok(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
             Some(rejection) => Work::respond(rejection),
-            None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy)),
+            None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy).recording(slowness)),
         }))
     }
 

@@ -8,7 +8,7 @@ use crate::protocol::message;
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::runtime::handle::Submission;
 use crate::runtime::tests::workload::context;
-use crate::runtime::{BusyTime, Expiry, Input};
+use crate::runtime::{Expiry, Input};
 use crate::state::{ReplyTo, coordinator};
 use crate::types::Lsn;
 
@@ -28,9 +28,7 @@ fn heartbeat(epoch: i32) -> Input {
 fn heartbeat_does_not_save_a_member_that_was_fenced_just_before() {
     let mut node = Storage::empty(0).load(&Arc::new(Config::default()), 0, 0).unwrap().start(0);
     let mut is_member_after = |inputs: Vec<Input>| {
-        let submission =
-            |input| Submission { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None };
-        node.batcher.next_batch(&node.clock, inputs.into_iter().map(submission), Lsn(0));
+        node.batcher.next_batch(&node.clock, inputs.into_iter().map(Submission::of), Lsn(0));
         let coordinator = &node.batcher.engine().coordinator;
         coordinator.hard.has_member(&coordinator.soft, "billing", "anna")
     };

@@ -377,13 +377,7 @@ impl Node {
             deadline,
             outcome,
         });
-        self.inbox.push(Submission {
-            turn: None,
-            memory: Vec::new(),
-            input: (request.make_input)(to),
-            caller: Some((to, sender)),
-            busy: crate::runtime::BusyTime::default(),
-        });
+        self.inbox.push(Submission { caller: Some((to, sender)), ..Submission::of((request.make_input)(to)) });
         self.woken_at.get_or_insert(self.now);
     }
 

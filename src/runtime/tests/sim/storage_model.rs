@@ -18,7 +18,7 @@ use crate::runtime::commit::staged::SyncJob;
 use crate::runtime::engine::Engine;
 use crate::runtime::handle::Submission;
 use crate::runtime::tests::workload::{self, TOPIC, context};
-use crate::runtime::{BusyTime, Failure, Input};
+use crate::runtime::{Failure, Input};
 use crate::state::{ReplyTo, metadata, partitions};
 use crate::storage::disk::sim::Fault;
 use crate::storage::journal::Item;
@@ -132,8 +132,7 @@ impl Model {
         for _ in 0..=self.rng.below(3) {
             let input = self.next_input(node.engine());
             let lsn = node.engine().last_lsn().next();
-            let submission =
-                Submission { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None };
+            let submission = Submission::of(input);
             let mut batch = node.batcher.next_batch(&node.clock, [submission].into_iter(), *node.checkpointed.borrow());
             assert!(!node.batcher.has_backlog(), "the journal has space");
             for item in batch.entries.iter().flat_map(|entry| &entry.items) {

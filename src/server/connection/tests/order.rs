@@ -117,6 +117,30 @@ async fn expensive_requests_are_queued_one_at_a_time_and_connections_take_turns(
 }
 
 #[tokio::test]
+async fn connections_with_slow_requests_take_turns_and_others_overtake_them() {
+    let mut fixture = Fixture::new();
+    let mut clients: Vec<_> = (0..13).map(|_| fixture.connect().0).collect();
+    let mut counts = Vec::new();
+    for _ in 0..3 {
+        for (client, epoch) in clients.iter_mut().zip(1..) {
+            client.send_raw(&frame(heartbeat(epoch), 1)).await.unwrap();
+            settle().await;
+        }
+        let queued = fixture.inbox.drain();
+        counts.push(queued.len());
+        let (fast, slow) = queued.split_last().unwrap();
+        assert_eq!(describe(fast), "heartbeat 13");
+        fast.record_time(Duration::from_micros(10));
+        for input in slow {
+            input.record_time(Duration::from_millis(2));
+        }
+        queued.into_iter().for_each(reply_to_heartbeat);
+        settle().await;
+    }
+    assert_eq!((counts, fixture.inbox.drain().len()), (vec![13, 13, 9], 4));
+}
+
+#[tokio::test]
 async fn order_is_kept_while_the_runtime_queue_is_full() {
     let mut fixture = Fixture::with(Setup { queued_max: 1, ..Setup::default() });
     let (mut client, _) = fixture.connect();
