@@ -219,7 +219,7 @@ impl Explorer {
             if is_cut_short || run.outcome(&test) == TestOutcome::Skipped {
                 self.search(&test).record_absence(attempt);
             } else {
-                self.search(&test).record(&attempt, run.faults(&test).len());
+                self.search(&test).record(&test, &attempt, run);
             }
         }
     }

@@ -49,8 +49,8 @@ impl<R: Runner> Worker<'_, R> {
         let is_cut_short = explorer.is_cut_short(run);
         let search = explorer.search(test);
         search.coverage.lacks_later_tests |= is_cut_short;
+        search.record(test, &attempt, run);
         let mut faults = run.faults(test);
-        search.record(&attempt, faults.len());
         // The failure may have hidden what a seed's other faults do.
         faults.retain(|fault| !culprits.contains(fault));
         search.queue_replay(faults);

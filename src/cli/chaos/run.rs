@@ -54,6 +54,8 @@ pub(super) struct SuiteRun {
     pub(super) spared: BTreeSet<NamePattern>,
     /// Whether the next run can be a repetition. After [`Process::New`], that needs another start.
     pub(super) can_repeat: bool,
+    /// Whether the run comes from [`Process::Reused`].
+    pub(super) is_repeated: bool,
 }
 
 /// What the brokers logged for one test in one run. A test may use several brokers.

@@ -5,7 +5,7 @@ use std::iter::StepBy;
 use std::ops::RangeInclusive;
 
 use super::finding::{Failure, Finding, Standing};
-use super::run::TestLog;
+use super::run::{SuiteRun, TestLog};
 use super::scope::Scope;
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Traffic;
@@ -14,7 +14,7 @@ use crate::server::chaos::plan::PlannedFault;
 
 /// A test is given up after this many runs in a row without a result for it.
 const ABSENCES_MAX: u32 = 10;
-/// The number of runs in which a write may be missing before its fault counts as unreached.
+/// The number of runs in which a request may be missing before its fault counts as unreached.
 const MISSES_MAX: u32 = 3;
 
 /// The faults for one run of the test.
@@ -130,18 +130,24 @@ impl Search {
             return None;
         }
         self.open_count += 1;
-        self.queue.pop_front().or_else(|| self.seeds.next().map(Attempt::Seed))
+        // A last try ends the reused process, so the seeds come before it.
+        let is_seed_due = self.queue.front().is_none_or(Attempt::is_last_try);
+        if is_seed_due && let Some(seed) = self.seeds.next() {
+            return Some(Attempt::Seed(seed));
+        }
+        self.queue.pop_front()
     }
 
-    /// Ends an attempt in which this many faults were injected.
-    pub(super) fn record(&mut self, attempt: &Attempt, injected_count: usize) {
+    /// Ends the attempt that `test` had in `run`.
+    pub(super) fn record(&mut self, test: &str, attempt: &Attempt, run: &SuiteRun) {
+        let injected_count = run.faults(test).len();
         self.open_count -= 1;
         self.absences = 0;
         match *attempt {
             Attempt::Single { fault, .. } if injected_count > 0 => {
                 *self.coverage.injected.entry(fault.api).or_default() += 1;
             }
-            Attempt::Single { fault, misses } if is_write(fault.api) && !attempt.is_last_try() => {
+            Attempt::Single { fault, misses } if deserves_retry(fault.api, run) && !attempt.is_last_try() => {
                 self.queue.push_back(Attempt::Single { fault, misses: misses + 1 });
             }
             Attempt::Single { fault, .. } => self.coverage.unreached.push(fault),
@@ -254,6 +260,12 @@ impl Attempt {
     pub(super) const fn is_last_try(&self) -> bool {
         matches!(self, Self::Single { misses, .. } if *misses + 1 == MISSES_MAX)
     }
+}
+
+/// Whether a fault is tried again after `run` lacked its request. A warm process may end before a heartbeat that a new one
+/// sends. The number of lookups and fetches also varies between new processes.
+fn deserves_retry(api: ApiKey, run: &SuiteRun) -> bool {
+    is_write(api) || (run.is_repeated && !matches!(api, ApiKey::Metadata | ApiKey::FindCoordinator | ApiKey::Fetch))
 }
 
 /// Whether an API's requests change state, and are sent because of what the test does.

@@ -3,8 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::future::try_join_all;
 
 use super::ChaosError;
 use super::explore::{Attempts, Explorer, Repetition, Stop};
@@ -37,17 +36,10 @@ pub(super) async fn explore(
         .iter_mut()
         .map(|runner| Worker { explorer, runner, unexplained: BTreeMap::new(), suspect: None })
         .collect();
-    let work = async {
-        let mut searches: FuturesUnordered<_> = workers.iter_mut().map(Worker::search).collect();
-        while let Some(result) = searches.next().await {
-            result?;
-        }
-        Ok(())
-    };
     let stop = tokio::select! {
         biased;
         () = signal => Stop::Signal,
-        result = work => return result,
+        result = try_join_all(workers.iter_mut().map(Worker::search)) => return result.map(drop),
         () = tokio::time::sleep(time_left) => Stop::Deadline,
     };
 
@@ -135,10 +127,13 @@ impl<R: Runner> Worker<'_, R> {
             return Ok(None);
         }
         let run = self.execute(attempts, Process::Reused).await?;
-        let has_passed = self.explorer.borrow().failed_tests(&run).is_empty();
-        // State from an earlier round may have caused a failure, unless the same process still passes without faults.
-        let is_trusted = has_passed || (run.can_repeat && self.check_repetition().await?);
-        if !is_trusted {
+        if self.has_failed(&run) && !run.can_repeat {
+            // The process hung or exited, so nothing can show that state from an earlier round was the cause.
+            let isolated = self.execute(attempts, Process::New).await?;
+            return Ok(Some(if self.has_failed(&isolated) { isolated } else { run }));
+        }
+        // Such state is the likely cause if the same process now also fails without faults.
+        if self.has_failed(&run) && !self.check_repetition().await? {
             return Ok(None);
         }
         self.explorer.borrow_mut().repeated_runs += 1;
@@ -155,6 +150,10 @@ impl<R: Runner> Worker<'_, R> {
         Ok(is_faithful)
     }
 
+    fn has_failed(&self, run: &SuiteRun) -> bool {
+        !self.explorer.borrow().failed_tests(run).is_empty()
+    }
+
     fn repetition(&self) -> Repetition {
         self.explorer.borrow().repetition
     }
@@ -164,7 +163,7 @@ impl<R: Runner> Worker<'_, R> {
         let limit = self.explorer.borrow().limit;
         let run = self.runner.run(&plan, process, limit).await?;
         self.explorer.borrow_mut().runs += 1;
-        Ok(run)
+        Ok(SuiteRun { is_repeated: process == Process::Reused, ..run })
     }
 }
 

@@ -17,7 +17,7 @@ use crate::server::chaos::ChaosKind;
 use crate::server::chaos::exploration::WHOLE_COMMAND;
 use crate::server::chaos::plan::PlannedFault;
 use crate::types::{Rng, seeds};
-use model::{Bug, Job, Model, Test, faults_at, lost_response};
+use model::{Bug, FENCE, Job, Model, Test, faults_at, lost_response};
 
 fn options() -> Options {
     let scope = Scope { kinds: ChaosKind::ALL.to_vec(), outage: None, seeds: 2, shard: Shard { number: 1, count: 1 } };
@@ -61,6 +61,15 @@ fn generate(rng: &mut Rng) -> Model {
     // No explorer can tell what a fault does to a test that also fails without faults.
     let stable: Vec<usize> = (0..count).filter(|index| tests[*index].failure_period.is_none()).collect();
     for (position, &index) in stable.iter().enumerate() {
+        tests[index].has_heartbeat = tests[index].request_count > 0 && rng.chance(20);
+        if tests[index].has_heartbeat && rng.chance(50) {
+            tests[index].bugs.push(Bug {
+                faults: vec![FENCE],
+                victim: index,
+                topic: format!("t{index}"),
+                hangs: false,
+            });
+        }
         let mut requests = 1..=tests[index].request_count;
         while let Some(request) = requests.next() {
             let faults = match rng.below(12) {
@@ -121,7 +130,7 @@ fn check_budget(model: &Model, runs: u64, jobs: u64) {
         assert!(verdict == Some(Verdict::Incomplete) || is_true(verdict, model, test), "{verdict:?} {test:?}");
         if verdict == Some(Verdict::Passed) {
             let tried = model.tried.borrow().iter().filter(|(name, _)| *name == test.name).count();
-            assert_eq!(tried as u64, test.request_count * 2);
+            assert_eq!(tried as u64, test.request_count * 2 + u64::from(test.has_heartbeat));
         }
     }
     assert!(planted(model).is_empty() || Report::new(&explorer, true).exit_code() != 0);
@@ -180,7 +189,7 @@ fn generated_suites_get_their_planted_verdicts() {
 
 fn one_bug(request_count: u64, faults: Vec<PlannedFault>, hangs: bool) -> Model {
     let bugs = vec![Bug { faults, victim: 0, topic: "orders".to_owned(), hangs }];
-    Model { tests: vec![Test { name: "a".to_owned(), request_count, bugs, failure_period: None }], ..Model::default() }
+    Model { tests: vec![Test { name: "a".to_owned(), request_count, bugs, ..Test::default() }], ..Model::default() }
 }
 
 #[test]
@@ -202,6 +211,14 @@ fn a_failure_that_does_not_recur_is_not_confirmed() {
     assert_eq!(explorer.verdicts().collect::<Vec<_>>(), [Verdict::Undecided]);
     let finding = findings(&explorer).next().unwrap();
     assert_eq!((finding.replays, finding.failed_replays, finding.controls), (5, 0, 10));
+}
+
+#[test]
+fn a_hang_in_a_reused_process_is_no_pass_if_it_does_not_recur() {
+    let model = Model { can_repeat: true, failures_left: Some(1).into(), ..one_bug(4, vec![lost_response(1)], true) };
+    let explorer = explore(&model, options(), 1).unwrap();
+    assert!(explorer.repeated_runs > 0);
+    assert_eq!(explorer.verdicts().collect::<Vec<_>>(), [Verdict::Undecided]);
 }
 
 #[test]

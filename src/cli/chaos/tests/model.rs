@@ -29,6 +29,8 @@ pub(super) struct Test {
     pub(super) name: String,
     pub(super) request_count: u64,
     pub(super) bugs: Vec<Bug>,
+    /// Only a new process is slow enough to send this heartbeat.
+    pub(super) has_heartbeat: bool,
     /// The test fails in each job's every nth new process, whatever the faults.
     pub(super) failure_period: Option<u32>,
 }
@@ -53,6 +55,8 @@ pub(super) struct Job<'a> {
     new_processes: u32,
     round: u32,
 }
+
+pub(super) const FENCE: PlannedFault = PlannedFault { api: ApiKey::Heartbeat, request: 1, fault: ChaosFault::Fence };
 
 pub(super) const fn lost_response(request: u64) -> PlannedFault {
     PlannedFault { api: ApiKey::Produce, request, fault: ChaosFault::LostResponse }
@@ -83,10 +87,13 @@ impl<'a> Job<'a> {
     /// Logs a test's requests and faults, and adds the bugs that they trigger.
     fn send(&self, test: &'a Test, plan: &RunPlan, triggered: &mut Vec<&'a Bug>) -> Vec<TestEvent> {
         let mut events = vec![TestEvent::Began(None)];
+        let has_heartbeat = test.has_heartbeat && self.round <= 1;
         if plan.is_recording {
+            events.extend(has_heartbeat.then(|| TestEvent::Request(vec![FENCE])));
             events.extend((1..=test.request_count).map(|request| TestEvent::Request(faults_at(request).to_vec())));
         }
-        let faults = test.faults(plan);
+        let mut faults = test.faults(plan);
+        faults.retain(|fault| has_heartbeat || *fault != FENCE);
         events.extend(faults.iter().map(|&fault| TestEvent::Injected { fault, description: String::new() }));
         if let [fault] = faults[..] {
             self.model.tried.borrow_mut().insert((test.name.clone(), fault.to_string()));

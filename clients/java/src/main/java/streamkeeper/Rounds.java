@@ -31,7 +31,7 @@ final class Rounds {
 
     Rounds(Path directory, Launcher launcher) {
         this.directory = directory;
-        launcher.registerTestExecutionListeners(tests);
+        launcher.registerTestExecutionListeners(tests, new OtherFailures(directory));
     }
 
     /** Call this after round 1. */
@@ -79,6 +79,7 @@ final class Rounds {
         try (ProjectLoader loader = ProjectLoader.create(libraries)) {
             Thread.currentThread().setContextClassLoader(loader);
             try (LauncherSession session = LauncherFactory.openSession()) {
+                session.getLauncher().registerTestExecutionListeners(new OtherFailures(directory));
                 return tests.runAgain(session.getLauncher());
             } finally {
                 state.reset();

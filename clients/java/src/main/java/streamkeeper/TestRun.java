@@ -1,7 +1,9 @@
 package streamkeeper;
 
+import java.util.Collections;
 import java.util.Map;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.locks.Lock;
 
 /**
@@ -17,6 +19,9 @@ public final class TestRun {
             "org.opentest4j.TestAbortedException",
             "org.junit.internal.AssumptionViolatedException",
             "org.testng.SkipException");
+
+    private static final Set<Throwable> KNOWN_FAILURES =
+            Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
     private final Streamkeeper kafka;
     private final TestCase test;
@@ -88,6 +93,11 @@ public final class TestRun {
         }
     }
 
+    /** Whether a broker was told that a test failed with this. */
+    static boolean isKnownToBroker(Throwable thrown) {
+        return KNOWN_FAILURES.contains(thrown);
+    }
+
     private void announce() {
         if (kafka.isAttached()) {
             return;
@@ -105,6 +115,7 @@ public final class TestRun {
         try {
             if (id != null && kafka.isRunning()) {
                 kafka.request("POST", "/test/v1/tests/" + id + "/end", result(thrown));
+                KNOWN_FAILURES.add(thrown);
             }
         } finally {
             id = null;

@@ -116,6 +116,9 @@ class RoundsTest {
         create("fault");
         assertFalse(passes(2), this::output);
         assertPrinted("nothing in the field", "nothing in the bean", "LeaksBean.bean(RoundsTest.java:");
+        List<String> otherFailures = Files.readAllLines(directory.resolve("other-failures"));
+        assertEquals(1, otherFailures.size(), otherFailures::toString);
+        assertTrue(otherFailures.get(0).contains("staticField"), otherFailures::toString);
         // The broker's failure report has the test's name.
         assertPrinted("LeaksBean#bean:");
         Files.delete(directory.resolve("fault"));
