@@ -52,6 +52,8 @@ pub(super) enum Gap {
     Vanished(ApiKey),
     /// The tests after an accepted failure did not run.
     LaterTests,
+    /// See [`Coverage::has_joint_faults`].
+    JointFaults,
 }
 
 /// What the search has tried.
@@ -70,6 +72,8 @@ pub(super) struct Coverage {
     is_partial: bool,
     /// Whether the suite stopped at a failure.
     pub(super) lacks_later_tests: bool,
+    /// Whether one fault names several requests. All brokers of a test follow one plan, and so do tests with one name.
+    has_joint_faults: bool,
 }
 
 #[derive(Debug)]
@@ -98,9 +102,19 @@ impl Search {
         let last_seed = if recording.request_count == 0 { 0 } else { scope.seeds };
         let seeds = (scope.shard.number.into()..=last_seed).step_by(scope.shard.count.into());
         let (seed_count, _) = seeds.size_hint();
+        // Every client sends Metadata requests, and those are only delayed.
+        let mut faults = recording.applicable.iter().filter(|planned| planned.api != ApiKey::Metadata);
+        let mut names = BTreeSet::new();
+        let has_joint_faults = faults.any(|planned| !names.insert(planned.to_string()));
         Self {
             recording,
-            coverage: Coverage { single_count: singles.len(), seed_count, is_partial, ..Coverage::default() },
+            coverage: Coverage {
+                single_count: singles.len(),
+                seed_count,
+                is_partial,
+                has_joint_faults,
+                ..Coverage::default()
+            },
             findings: Vec::new(),
             instability: None,
             has_passed: false,
@@ -197,7 +211,7 @@ impl Search {
     }
 
     pub(super) fn gaps(&self) -> Vec<Gap> {
-        let Coverage { injected, unreached, lacks_later_tests, .. } = &self.coverage;
+        let Coverage { injected, unreached, lacks_later_tests, has_joint_faults, .. } = &self.coverage;
         let untried = self.remaining().saturating_add(self.open_count);
         let mut gaps = Vec::from_iter((untried > 0).then_some(Gap::Untried(untried)));
 
@@ -214,6 +228,7 @@ impl Search {
         if *lacks_later_tests && !self.has(Standing::Confirmed) {
             gaps.push(Gap::LaterTests);
         }
+        gaps.extend(has_joint_faults.then_some(Gap::JointFaults));
         gaps
     }
 

@@ -132,6 +132,9 @@ impl<'a> Report<'a> {
                 "Each test on its own, because tests share a broker concurrently. Run them in sequence.".to_owned(),
             );
         }
+        if tests.values().filter(|search| search.recording.request_count > 0).count() > 1 {
+            lines.push("Failures that another test's fault in the same run cancels, if tests share data.".to_owned());
+        }
         if tests.values().any(|search| search.instability.is_some()) {
             lines.push("Failures that are hidden by those that occur without faults.".to_owned());
         }

@@ -12,6 +12,8 @@ use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
 /// A fixture prints this, followed by the reason.
 const REFUSAL_TO_REPEAT: &str = "Streamkeeper: this session cannot be repeated";
+const JOINT_FAULTS: &str = "Several brokers, or tests with one name, got each fault together, so a replay needs its \
+    line for each. To try each fault alone, use one broker from a fixture per test, or spare the others' clients.";
 
 impl Report<'_> {
     pub(in crate::cli::chaos) fn text(&self) -> String {
@@ -204,6 +206,7 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         Gap::Truncated(api) => format!("It has more {} requests than get faults. Make the test smaller.", api.name()),
         Gap::Vanished(api) => format!("Its {} requests did not recur. Make each run do the same.", api.name()),
         Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
+        Gap::JointFaults => JOINT_FAULTS.to_owned(),
     }));
     lines
 }

@@ -222,6 +222,16 @@ fn a_hang_in_a_reused_process_is_no_pass_if_it_does_not_recur() {
 }
 
 #[test]
+fn faults_that_only_come_together_leave_the_search_incomplete() {
+    for name in [WHOLE_COMMAND, "twin"] {
+        let tests = [name, name, "other"].map(|name| Test { name: name.into(), request_count: 1, ..Test::default() });
+        let explorer = explore(&Model { tests: tests.into(), ..Model::default() }, options(), 1).unwrap();
+        let verdicts = [name, "other"].map(|name| explorer.tests[name].verdict().unwrap());
+        assert_eq!(verdicts, [Verdict::Incomplete, Verdict::Passed]);
+    }
+}
+
+#[test]
 fn a_hung_first_run_ends_at_the_deadline() {
     let options = Options { time: Duration::from_secs(2), ..options() };
     let error = explore(&one_bug(1, Vec::new(), true), options, 1).err().unwrap();
