@@ -9,6 +9,7 @@ const FAILURE_CHARS_MAX = 8000;
 /** Leaves room for the location. */
 const MESSAGE_CHARS_MAX = 7000;
 const STATEMENT_LINES_MAX = 20;
+const ERRORS_MAX = 100;
 const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm;
 
 /**
@@ -54,7 +55,7 @@ const userFrames = (stack) =>
  * @param {string} testFile
  * @returns {Failure}
  */
-exports.describeFailure = (error, testFile) => {
+const locate = (error, testFile) => {
   // Vitest shortens the values in its message, and has them in full in `diff`. Jest turns an error of
   // node:assert into a message that includes the stack.
   const { name = 'Error', message = format(error), stack = message, diff = '' } = Object(error);
@@ -72,13 +73,35 @@ exports.describeFailure = (error, testFile) => {
 };
 
 /**
+ * Describes an error and those that it wraps. Each has a line in the check.
+ * @param {unknown} error
+ * @param {string} testFile
+ * @returns {Failure}
+ */
+exports.describeFailure = (error, testFile) => {
+  const all = new Set([error]);
+  for (const outer of all) {
+    const { cause, errors } = Object(outer);
+    for (const inner of [cause, errors].flat()) {
+      if (inner?.stack && all.size < ERRORS_MAX) all.add(inner);
+    }
+  }
+  return merge([...all].map((each) => locate(each, testFile)));
+};
+
+/** @param {Failure[]} failures @returns {Failure} */
+const merge = (failures) => {
+  const texts = new Map(failures.map(({ check, text }) => [check, text]));
+  return { check: [...texts.keys()].sort().join('\n'), text: [...texts.values()].join('\n') };
+};
+
+/**
  * Returns the fields for the end of a test. All checks are named, so that an accepted one cannot hide another.
  * @param {Failure[]} failures
  */
 exports.failureFields = (failures) => {
   if (failures.length === 0) return {};
-  const texts = new Map(failures.map(({ check, text }) => [check, text]));
-  const text = [...texts.values()].join('\n').slice(0, FAILURE_CHARS_MAX);
+  const { check, text } = merge(failures);
   // The conversion replaces unpaired surrogates, which the broker rejects.
-  return { failure: Buffer.from(text).toString(), check: [...texts.keys()].sort().join('\n') };
+  return { failure: Buffer.from(text.slice(0, FAILURE_CHARS_MAX)).toString(), check };
 };

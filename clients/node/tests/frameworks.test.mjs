@@ -2,6 +2,7 @@
 
 import { exec } from 'node:child_process';
 import { test } from 'vitest';
+import { describeFailure } from '../failure.js';
 
 const COMMON = [
   ...['billing > outlasts the time limit', 'failed'],
@@ -38,4 +39,10 @@ test.concurrent.for([
   expect(long.failure).toMatch(/[^x]x{6000,7000}\nat .*define\.js:\d+/);
   expect(passes).toEqual({ outcome: 'passed' });
   expect(compares).toEqual({ outcome: 'failed', check, failure: expect.stringMatching(/a book.*\nat /s) });
+});
+
+test('each wrapped error has a line in the check', ({ expect }) => {
+  const error = new AggregateError([new RangeError()], '', { cause: new TypeError() });
+  const lines = describeFailure(error, '.').check.split('\n');
+  expect(lines.map((line) => line.split(' ')[0])).toEqual(['AggregateError', 'RangeError', 'TypeError']);
 });

@@ -55,6 +55,10 @@ def test_fails_twice(broken_teardown):
     parse(
         ""
     )
+def test_wraps(streamkeeper):
+    group = RuntimeError()
+    group.exceptions = (pytest.raises(ValueError, parse, "").value, group)
+    raise group from KeyError()
 def test_without_a_broker(): assert False
 """
 
@@ -73,6 +77,7 @@ def test_a_failure_is_reported_with_its_check(tmp_path: Path) -> None:
         'StreamkeeperError at streamkeeper.records("missing")',
         'Failed at pytest.fail("lost")',
         'JSONDecodeError at parse( "" ) > json.loads(text)\nOSError at raise OSError',
+        "JSONDecodeError at json.loads(text)\nKeyError\nRuntimeError at raise group from KeyError()",
     ]
     assert ends[0]["failure"].startswith(f"AssertionError: assert {list(range(50))} == []")
     assert (tmp_path / "other-failures").read_text() == "test_it.py::test_without_a_broker\n"

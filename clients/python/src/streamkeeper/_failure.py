@@ -11,6 +11,7 @@ FAILURE_CHARS_MAX = 8000
 MESSAGE_CHARS_MAX = 7000
 """Leaves room for the location."""
 STATEMENT_LINES_MAX = 20
+ERRORS_MAX = 100
 
 
 class Failure(NamedTuple):
@@ -20,6 +21,17 @@ class Failure(NamedTuple):
 
 
 def describe(error: BaseException, test_file: Path) -> Failure:
+    """Describe an error and those that it wraps, as from a thread or a task group. Each has a line in the check."""
+    errors = [error]
+    for outer in errors:
+        members = getattr(outer, "exceptions", ())
+        wrapped = [outer.__cause__, *(members if isinstance(members, tuple) else ())]
+        errors += [inner for inner in wrapped if isinstance(inner, BaseException)][: ERRORS_MAX - len(errors)]
+    texts = dict(_locate(each, test_file) for each in errors)
+    return Failure("\n".join(sorted(texts)), "\n".join(texts.values()))
+
+
+def _locate(error: BaseException, test_file: Path) -> Failure:
     """Locate an error in the test's file, or else in the user's other code, such as a fixture in conftest.py."""
     kind = type(error).__name__
     message = "".join(traceback.format_exception_only(type(error), error)).strip()[:MESSAGE_CHARS_MAX]

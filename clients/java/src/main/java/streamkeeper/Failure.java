@@ -47,7 +47,7 @@ final class Failure {
 
     /**
      * Identifies where the test failed. Users store it, so it has no run-time values. Each further failure, as of
-     * {@code assertAll} or a teardown, has its own line, so that an accepted one cannot hide it.
+     * {@code assertAll}, a teardown or another thread, has its own line, so that an accepted one cannot hide it.
      */
     String check() {
         Throwable thrown = chain.get(0);
@@ -57,8 +57,13 @@ final class Failure {
                 .orElse(thrown);
         Set<String> lines = new TreeSet<>();
         lines.add(thrown.getClass().getSimpleName() + " at " + place(located));
-        for (Throwable other : thrown.getSuppressed()) {
-            lines.add(other.getClass().getSimpleName() + " at " + place(other));
+        for (Throwable error : chain) {
+            if (frames(error).findAny().isPresent() && !place(error).equals(place(located))) {
+                lines.add(error.getClass().getSimpleName() + " at " + place(error));
+            }
+            for (Throwable other : error.getSuppressed()) {
+                lines.add(other.getClass().getSimpleName() + " at " + place(other));
+            }
         }
         return String.join("\n", lines);
     }

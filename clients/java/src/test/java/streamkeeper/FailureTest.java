@@ -54,6 +54,14 @@ class FailureTest {
     }
 
     @Test
+    void aCauseAtAnotherPlaceHasItsOwnLine() {
+        var cause = new Error();
+        var error = new Exception(cause);
+        String lines = "Error at var cause = new Error();\nException at var error = new Exception(cause);";
+        assertEquals(lines, new Failure(test, error).check());
+    }
+
+    @Test
     void longMessagesAndCircularCausesAreCut() {
         var error = new IllegalStateException("x".repeat(100_000));
         error.initCause(new IllegalArgumentException("the cause", error));
