@@ -189,6 +189,10 @@ impl Explorer {
             .collect()
     }
 
+    pub(super) fn has_failed(&self, run: &SuiteRun) -> bool {
+        !self.failed_tests(run).is_empty()
+    }
+
     pub(super) fn is_stable(&self, test: &str) -> bool {
         self.tests.get(test).is_none_or(|search| search.instability.is_none())
     }
@@ -209,7 +213,7 @@ impl Explorer {
             log.outcome == recorded.outcome && writes(log).is_superset(&writes(recorded))
         };
         let mut stable = self.recording.tests.iter().filter(|(name, _)| self.is_stable(name));
-        run.broker_count == self.recording.broker_count && self.failed_tests(run).is_empty() && stable.all(is_alike)
+        run.broker_count == self.recording.broker_count && !self.has_failed(run) && stable.all(is_alike)
     }
 
     /// Ends the attempts of a run in which no stable test failed.

@@ -116,7 +116,7 @@ pub(super) enum ChaosError {
          --test-control` of this version, must not come from a cache (give Gradle --rerun), and must pass {DIRECTORY_VARIABLE} on"
     )]
     NoBroker,
-    #[error("no Kafka client sent a request during a test, so there is no place for a fault")]
+    #[error("no Kafka client sent a request during a test, or chaos was paused, so there is no place for a fault")]
     NoRequests,
     #[error(
         "--accept spares every client, so there is no place for a fault; give the tests' clients their own client.id"

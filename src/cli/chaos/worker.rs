@@ -106,7 +106,7 @@ impl<R: Runner> Worker<'_, R> {
             };
             let mut explorer = self.explorer.borrow_mut();
             explorer.observe(&run);
-            let has_result = !explorer.is_cut_short(&run) || !explorer.failed_tests(&run).is_empty();
+            let has_result = !explorer.is_cut_short(&run) || explorer.has_failed(&run);
             if has_result || tries == TRIES_MAX {
                 return Ok(run);
             }
@@ -127,13 +127,14 @@ impl<R: Runner> Worker<'_, R> {
             return Ok(None);
         }
         let run = self.execute(attempts, Process::Reused).await?;
-        if self.has_failed(&run) && !run.can_repeat {
+        let has_failed = self.explorer.borrow().has_failed(&run);
+        if has_failed && !run.can_repeat {
             // The process hung or exited, so nothing can show that state from an earlier round was the cause.
             let isolated = self.execute(attempts, Process::New).await?;
-            return Ok(Some(if self.has_failed(&isolated) { isolated } else { run }));
+            return Ok(Some(if self.explorer.borrow().has_failed(&isolated) { isolated } else { run }));
         }
         // Such state is the likely cause if the same process now also fails without faults.
-        if self.has_failed(&run) && !self.check_repetition().await? {
+        if has_failed && !self.check_repetition().await? {
             return Ok(None);
         }
         self.explorer.borrow_mut().repeated_runs += 1;
@@ -148,10 +149,6 @@ impl<R: Runner> Worker<'_, R> {
             explorer.repetition = Repetition::Abandoned;
         }
         Ok(is_faithful)
-    }
-
-    fn has_failed(&self, run: &SuiteRun) -> bool {
-        !self.explorer.borrow().failed_tests(run).is_empty()
     }
 
     fn repetition(&self) -> Repetition {

@@ -27,7 +27,11 @@ def describe(error: BaseException, test_file: Path) -> Failure:
         members = getattr(outer, "exceptions", ())
         wrapped = [outer.__cause__, *(members if isinstance(members, tuple) else ())]
         errors += [inner for inner in wrapped if isinstance(inner, BaseException)][: ERRORS_MAX - len(errors)]
-    texts = dict(_locate(each, test_file) for each in errors)
+    return _merge([_locate(each, test_file) for each in errors])
+
+
+def _merge(failures: list[Failure]) -> Failure:
+    texts = dict(failures)
     return Failure("\n".join(sorted(texts)), "\n".join(texts.values()))
 
 
@@ -48,10 +52,10 @@ def _locate(error: BaseException, test_file: Path) -> Failure:
 
 def failure_fields(failures: list[Failure]) -> dict[str, str]:
     """Return the fields for the end of a test. All checks are named, so that an accepted one cannot hide another."""
-    texts = dict(failures)
+    check, text = _merge(failures)
     # The broker rejects unpaired surrogates.
-    text = "\n".join(texts.values()).encode(errors="backslashreplace").decode()
-    return {"failure": text[:FAILURE_CHARS_MAX], "check": "\n".join(sorted(texts))}
+    text = text.encode(errors="backslashreplace").decode()
+    return {"failure": text[:FAILURE_CHARS_MAX], "check": check}
 
 
 def _statement(frame: traceback.FrameSummary) -> str:

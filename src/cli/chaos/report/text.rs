@@ -6,7 +6,7 @@ use crate::cli::chaos::explore::{Explorer, Repetition};
 use crate::cli::chaos::finding::{Failure, Finding, HANG, Standing};
 use crate::cli::chaos::search::{Gap, Search, Verdict};
 use crate::http::explain::pluralize;
-use crate::server::chaos::exploration::Language;
+use crate::server::chaos::exploration::{Language, WHOLE_COMMAND};
 use crate::server::chaos::plan::{PlannedFault, Replay};
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
@@ -14,6 +14,8 @@ use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 const REFUSAL_TO_REPEAT: &str = "Streamkeeper: this session cannot be repeated";
 const JOINT_FAULTS: &str = "Several brokers, or tests with one name, got each fault together, so a replay needs its \
     line for each. To try each fault alone, use one broker from a fixture per test, or spare the others' clients.";
+const ONE_TEST: &str =
+    r#"If the command resets the broker or announces tests, first send POST /test/v1/tests {"name":"all"}"#;
 
 impl Report<'_> {
     pub(in crate::cli::chaos) fn text(&self) -> String {
@@ -123,6 +125,7 @@ impl Report<'_> {
             return lines;
         }
         lines.extend(reproduction(&self.replay(failure.faults()), language));
+        lines.extend((failure.test == WHOLE_COMMAND).then(|| ONE_TEST.to_owned()));
         if failed_replays < replays {
             lines.push(
                 "The failure also depends on timing or on other tests, so check a fix with several runs.".to_owned(),
@@ -169,7 +172,10 @@ fn reproduction(faults: &str, language: Option<Language>) -> [String; 2] {
             return [advice.to_owned(), format!("  POST /test/v1/chaos/replay {{\"faults\":\"{faults}\"}}")];
         }
     };
-    ["To reproduce it, add this line before the test starts its clients:".to_owned(), format!("  {line}")]
+    [
+        "To reproduce it, add this line before the test starts its clients or pauses chaos:".to_owned(),
+        format!("  {line}"),
+    ]
 }
 
 fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {

@@ -55,10 +55,11 @@ final class Failure {
                 .filter(error -> frames(error).findAny().isPresent())
                 .findFirst()
                 .orElse(thrown);
+        String mainPlace = place(located);
         Set<String> lines = new TreeSet<>();
-        lines.add(thrown.getClass().getSimpleName() + " at " + place(located));
+        lines.add(thrown.getClass().getSimpleName() + " at " + mainPlace);
         for (Throwable error : chain) {
-            if (frames(error).findAny().isPresent() && !place(error).equals(place(located))) {
+            if (frames(error).findAny().isPresent() && !place(error).equals(mainPlace)) {
                 lines.add(error.getClass().getSimpleName() + " at " + place(error));
             }
             for (Throwable other : error.getSuppressed()) {
