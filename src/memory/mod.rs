@@ -9,12 +9,14 @@
 //!
 //! An operation that needs more than [`Budget::operation_bytes_max`] is rejected, because it could exhaust the process's memory.
 
+mod fair_queue;
 mod json;
 mod limit;
 mod pool;
 mod state;
 mod wait;
 
+pub(crate) use fair_queue::{Flow, WEIGHT_MIN};
 pub(crate) use json::count_json_values;
 pub(crate) use limit::{items_max, process_limit};
 pub(crate) use pool::{Lane, Pool, Reservation, Usage, VirtualTime};

@@ -1,15 +1,11 @@
-//! A pool of bytes whose reservations wait in queues. Kafka's counterpart is `SimpleMemoryPool`.
+//! A pool of bytes whose reservations wait in [fair queues](FairQueue). Kafka's counterpart is `SimpleMemoryPool`.
 //!
 //! Small and large reservations wait in separate queues, and small ones have headroom above the pool's capacity. A small
 //! reservation therefore never waits for a large one.
 //!
-//! Each queue uses fair queuing. Reservations are granted in the order in which they would finish if all waiters were
-//! served at once, so a light one overtakes heavy ones but cannot starve them. Equal weights give arrival order.
-//!
 //! Unlike a semaphore, a pool can be overdrawn: by one reservation that is larger than the pool, and by memory whose size is known
 //! only after it has been allocated. New reservations then wait until the excess is released.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,12 +13,10 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
+use super::fair_queue::{FairQueue, Flow, Place};
+
 /// The largest reservation that counts as small, unless the pool is tiny.
 const SMALL_BYTES_MAX: usize = 128 * 1024;
-
-/// The range of weights. Even a tiny request takes some time, and a huge one must not wait for too many others.
-const WEIGHT_MIN: usize = 64 * 1024;
-const WEIGHT_MAX: usize = 2 * 1024 * 1024;
 
 /// A fixed amount of memory. Clones share it.
 #[derive(Clone, Debug)]
@@ -36,7 +30,7 @@ pub(crate) enum Lane {
     Large,
 }
 
-/// The virtual time of each lane: the weight that a waiter would have been served if it had always been waiting.
+/// The [virtual time](FairQueue::now) of each lane.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct VirtualTime {
     small: u64,
@@ -58,15 +52,10 @@ struct State {
     /// The size of the latest large grant, but at most `large_bytes`. If it exceeds the capacity, the headroom begins
     /// above it.
     last_large_bytes: usize,
-    small_waiters: BTreeMap<Place, Waiter>,
-    large_waiters: BTreeMap<Place, Waiter>,
-    now: VirtualTime,
-    next_ticket: u64,
+    small_waiters: FairQueue<Waiter>,
+    large_waiters: FairQueue<Waiter>,
     waited: Duration,
 }
-
-/// A place in a queue: the virtual time at which the reservation would finish, and its ticket number.
-type Place = (u64, u64);
 
 #[derive(Debug)]
 struct Waiter {
@@ -142,29 +131,40 @@ impl Pool {
         Some(Reservation { pool: self.clone(), lane, bytes })
     }
 
-    /// Reserves `bytes`, waiting in order of arrival. Cancel safe.
+    /// Reserves `bytes`, waiting with the smallest weight. Cancel safe.
     pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
-        if let Some(reservation) = self.try_reserve(bytes) {
+        self.reserve_for(Flow::default(), self.lane_of(bytes), bytes, 0).await
+    }
+
+    /// Reserves `bytes` for a client's request. `weight` is the size of the work in bytes. Cancel safe.
+    pub(crate) async fn reserve_for(&self, flow: Flow, lane: Lane, bytes: usize, weight: usize) -> Reservation {
+        if let Some(reservation) = self.try_reserve_in(lane, bytes) {
             return reservation;
         }
-        self.reserve_as_of(self.lane_of(bytes), bytes, 0, self.now()).await
+        self.wait(flow, lane, bytes, weight, self.now()).await
     }
 
     pub(crate) fn now(&self) -> VirtualTime {
-        self.lock().now
+        let state = self.lock();
+        VirtualTime { small: state.small_waiters.now(), large: state.large_waiters.now() }
     }
 
-    /// Waits for `bytes` as if the reservation had arrived at `since`. `weight` is the size of the work in bytes. Cancel
-    /// safe.
-    pub(crate) async fn reserve_as_of(
-        &self,
-        lane: Lane,
-        bytes: usize,
-        weight: usize,
-        mut since: VirtualTime,
-    ) -> Reservation {
-        let rank = *since.of(lane) + weight.clamp(WEIGHT_MIN, WEIGHT_MAX) as u64;
-        let (ticket, granted) = self.enqueue(lane, bytes, rank);
+    /// Waits for `bytes`, which are also the weight, as if the reservation had arrived at `since`. Cancel safe.
+    pub(crate) async fn reserve_as_of(&self, bytes: usize, since: VirtualTime) -> Reservation {
+        self.wait(Flow::default(), self.lane_of(bytes), bytes, bytes, since).await
+    }
+
+    async fn wait(&self, flow: Flow, lane: Lane, bytes: usize, weight: usize, since: VirtualTime) -> Reservation {
+        let (sender, granted) = oneshot::channel();
+        let ticket = {
+            let waiter = Waiter { bytes, since: Instant::now(), granted: sender };
+            let mut state = self.lock();
+            let place = state.waiters(lane).push(waiter, flow, weight, since.of(lane));
+            // Memory may have been released since `try_reserve` failed, so grant the waiters that fit now.
+            self.grant_waiters(&mut state);
+            Ticket { pool: self, lane, place, bytes }
+        };
+        self.0.contention.notify_waiters();
         // This cannot fail: the sender is dropped without sending only when `ticket` is dropped.
         let _ = granted.await;
         ticket.redeem()
@@ -210,7 +210,7 @@ impl Pool {
             capacity: self.capacity(),
             used: state.used,
             waiting: state.waiting(),
-            waits: state.next_ticket,
+            waits: state.small_waiters.arrivals() + state.large_waiters.arrivals(),
             waited: state.waited,
         }
     }
@@ -230,21 +230,6 @@ impl Pool {
         }
     }
 
-    fn enqueue(&self, lane: Lane, bytes: usize, rank: u64) -> (Ticket<'_>, oneshot::Receiver<()>) {
-        let (granted, receiver) = oneshot::channel();
-        let mut state = self.lock();
-        let place = (rank, state.next_ticket);
-        state.next_ticket += 1;
-        // A waiter that leaves and returns then stays ahead of those that arrived in between.
-        *state.now.of(lane) += 1;
-        state.waiters(lane).insert(place, Waiter { bytes, since: Instant::now(), granted });
-        // Memory may have been released since `try_reserve` failed, so grant the waiters that fit now.
-        self.grant_waiters(&mut state);
-        drop(state);
-        self.0.contention.notify_waiters();
-        (Ticket { pool: self, lane, place, bytes }, receiver)
-    }
-
     /// Releases `bytes` and grants the waiters that fit now.
     fn release_locked(&self, state: &mut State, lane: Lane, bytes: usize) {
         state.remove(lane, bytes);
@@ -254,13 +239,10 @@ impl Pool {
     fn grant_waiters(&self, state: &mut State) {
         // The large lane goes first. Small reservations could otherwise take the space that it has been waiting for.
         for lane in [Lane::Large, Lane::Small] {
-            while let Some(bytes) = state.waiters(lane).values().next().map(|first| first.bytes)
+            while let Some(bytes) = state.waiters(lane).peek().map(|next| next.bytes)
                 && self.admits(state, lane, bytes)
             {
-                let waiter_count = state.waiters(lane).len() as u64;
-                let ((rank, _), waiter) = state.waiters(lane).pop_first().expect("the lane has a first waiter");
-                let now = state.now.of(lane);
-                *now += rank.saturating_sub(*now).div_ceil(waiter_count);
+                let waiter = state.waiters(lane).pop().expect("the lane has a next waiter");
                 state.grant(lane, bytes);
                 state.waited += waiter.since.elapsed();
                 let _ = waiter.granted.send(());
@@ -270,16 +252,16 @@ impl Pool {
 }
 
 impl VirtualTime {
-    fn of(&mut self, lane: Lane) -> &mut u64 {
+    const fn of(self, lane: Lane) -> u64 {
         match lane {
-            Lane::Small => &mut self.small,
-            Lane::Large => &mut self.large,
+            Lane::Small => self.small,
+            Lane::Large => self.large,
         }
     }
 }
 
 impl State {
-    fn waiters(&mut self, lane: Lane) -> &mut BTreeMap<Place, Waiter> {
+    fn waiters(&mut self, lane: Lane) -> &mut FairQueue<Waiter> {
         match lane {
             Lane::Small => &mut self.small_waiters,
             Lane::Large => &mut self.large_waiters,
@@ -323,7 +305,7 @@ impl Ticket<'_> {
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut state = self.pool.lock();
-        let granted_bytes = match state.waiters(self.lane).remove(&self.place) {
+        let granted_bytes = match state.waiters(self.lane).remove(self.place) {
             Some(cancelled) => {
                 state.waited += cancelled.since.elapsed();
                 0
@@ -482,7 +464,7 @@ mod tests {
     fn grants_before(weight: usize, busy: usize) -> usize {
         let pool = Pool::new(100);
         let enqueue = |weight| {
-            let mut waiter = Box::pin(pool.reserve_as_of(Lane::Large, 100, weight, pool.now()));
+            let mut waiter = Box::pin(pool.reserve_for(Flow::default(), Lane::Large, 100, weight));
             assert!((&mut waiter).now_or_never().is_none());
             waiter
         };

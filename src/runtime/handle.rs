@@ -33,7 +33,7 @@ pub(super) struct Submission {
     /// The request's memory reservations, released when the input has been decided and its changes are written.
     pub(super) memory: Vec<Arc<Reservation>>,
     pub(super) turn: Option<Turn>,
-    /// Records whether processing the input was slow.
+    /// Records how long processing the input took.
     pub(super) slowness: Option<Slowness>,
 }
 
@@ -281,7 +281,7 @@ impl Slot {
         Self { busy: busy.clone(), ..self }
     }
 
-    /// Records whether the request is slow, if it has one input.
+    /// Records how long the request takes, if it has one input.
     pub(crate) fn recording(self, slowness: Option<Slowness>) -> Self {
         Self { slowness, ..self }
     }

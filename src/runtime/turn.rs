@@ -1,12 +1,15 @@
-//! Limits the number of expensive requests in the sequencer's queue.
+//! Limits the expensive requests in the sequencer's queue.
 
 use std::sync::Arc;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use super::slowness::SLOW_US;
+use crate::memory::{Flow, Lane, Pool, Reservation, WEIGHT_MIN};
 
-/// The number of turns for [`Expense::Measured`]. These requests include the regular heartbeats of large groups, which
-/// must not each wait for an expensive request.
-const MEASURED_TURNS: usize = 8;
+/// The total time of the requests that have a turn for [`Expense::Measured`]. These include the regular heartbeats of
+/// large groups, which must not each wait for an expensive request.
+const MEASURED_US_MAX: usize = 8_000;
+/// A pool counts bytes. At this rate, a request that is barely slow has the smallest weight.
+const WEIGHT_PER_US: usize = WEIGHT_MIN / SLOW_US;
 
 /// Why a request needs a [`Turn`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,59 +18,71 @@ pub(crate) enum Expense {
     Cpu,
     /// It may also change so much that the next checkpoint takes seconds.
     Bulk,
-    /// Earlier requests of its connection were [slow](super::Slowness).
-    Measured,
+    /// It is likely to be [slow](super::Slowness).
+    Measured { time_us: usize },
 }
 
-/// The right to queue an expensive request. The sequencer releases it after it has taken that request. Other requests
-/// therefore never queue behind a long series of expensive ones.
+/// The right to queue an expensive request. The sequencer releases it after it has processed that request. Other requests
+/// therefore never queue behind a long series of expensive ones. Clones share the turn.
+#[derive(Clone)]
 pub(crate) struct Turn {
-    _permit: OwnedSemaphorePermit,
+    permit: Arc<Reservation>,
+    is_measured: bool,
     /// The right to queue a bulk request. The sequencer keeps it while the checkpoints are behind. Another bulk request
     /// would then reach the limit on changes, at which all requests wait.
-    pub(super) bulk: Option<OwnedSemaphorePermit>,
+    pub(super) bulk: Option<Arc<Reservation>>,
+}
+
+impl Turn {
+    fn new(expense: Expense, permit: Reservation, bulk: Option<Reservation>) -> Self {
+        let is_measured = matches!(expense, Expense::Measured { .. });
+        Self { permit: Arc::new(permit), is_measured, bulk: bulk.map(Arc::new) }
+    }
+
+    /// The permit to keep until the request's changes are written, which can take longer than deciding them. The single
+    /// turn of the other requests is not kept, because each join would then need its own fsync.
+    pub(super) fn until_written(self) -> Option<Arc<Reservation>> {
+        self.is_measured.then_some(self.permit)
+    }
 }
 
 pub(crate) struct Turns {
-    predicted: Arc<Semaphore>,
-    measured: Arc<Semaphore>,
-    bulk: Arc<Semaphore>,
+    predicted: Pool,
+    measured: Pool,
+    bulk: Pool,
 }
 
 impl Default for Turns {
     fn default() -> Self {
-        let semaphore = |permits| Arc::new(Semaphore::new(permits));
-        Self { predicted: semaphore(1), measured: semaphore(MEASURED_TURNS), bulk: semaphore(1) }
+        Self { predicted: Pool::new(1), measured: Pool::new(MEASURED_US_MAX * WEIGHT_PER_US), bulk: Pool::new(1) }
     }
 }
 
 impl Turns {
-    /// Waits for the turn, in arrival order. The caller must not hold a slot.
-    pub(crate) async fn take(&self, expense: Expense) -> Turn {
+    /// Waits for the turn. The caller must not hold a slot.
+    pub(crate) async fn take(&self, expense: Expense, flow: Flow) -> Turn {
         let bulk = match expense {
-            Expense::Cpu | Expense::Measured => None,
-            Expense::Bulk => Some(acquire(&self.bulk).await),
+            Expense::Cpu | Expense::Measured { .. } => None,
+            Expense::Bulk => Some(self.bulk.reserve_for(flow, Lane::Large, 1, 1).await),
         };
-        Turn { _permit: acquire(self.queue(expense)).await, bulk }
+        let (pool, weight) = self.pool_and_weight(expense);
+        Turn::new(expense, pool.reserve_for(flow, Lane::Large, weight, weight).await, bulk)
     }
 
     /// Takes the turn if it is free.
     pub(crate) fn try_take(&self, expense: Expense) -> Option<Turn> {
         let bulk = match expense {
-            Expense::Cpu | Expense::Measured => None,
-            Expense::Bulk => Some(Arc::clone(&self.bulk).try_acquire_owned().ok()?),
+            Expense::Cpu | Expense::Measured { .. } => None,
+            Expense::Bulk => Some(self.bulk.try_reserve_in(Lane::Large, 1)?),
         };
-        Some(Turn { _permit: Arc::clone(self.queue(expense)).try_acquire_owned().ok()?, bulk })
+        let (pool, weight) = self.pool_and_weight(expense);
+        Some(Turn::new(expense, pool.try_reserve_in(Lane::Large, weight)?, bulk))
     }
 
-    const fn queue(&self, expense: Expense) -> &Arc<Semaphore> {
+    const fn pool_and_weight(&self, expense: Expense) -> (&Pool, usize) {
         match expense {
-            Expense::Cpu | Expense::Bulk => &self.predicted,
-            Expense::Measured => &self.measured,
+            Expense::Cpu | Expense::Bulk => (&self.predicted, 1),
+            Expense::Measured { time_us } => (&self.measured, time_us.saturating_mul(WEIGHT_PER_US)),
         }
     }
-}
-
-async fn acquire(semaphore: &Arc<Semaphore>) -> OwnedSemaphorePermit {
-    Arc::clone(semaphore).acquire_owned().await.expect("the semaphore is never closed")
 }

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::dispatch;
 use super::frames::FramePrefix;
-use crate::memory::{Budget, Lane, Purpose, Reservation};
+use crate::memory::{Budget, Flow, Lane, Purpose, Reservation};
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
 
@@ -49,7 +49,7 @@ const LISTING_BYTES: usize = 4 * 1024 * 1024;
 /// In each [`PROGRESS_TIME`], a partial frame must complete or grow by this many bytes.
 const PROGRESS_BYTES: usize = 512 * 1024;
 const PROGRESS_TIME: Duration = Duration::from_secs(30);
-/// The produce pool is full whenever the disk is the limit, and all producers should then wait equally long.
+/// The produce pool is full whenever the disk is the limit, and a request's size should then not change its wait.
 const PRODUCE_WEIGHT: usize = 0;
 /// How long a transfer may hold memory of a crowded pool before it counts as slow.
 pub(super) const PATIENCE: Duration = Duration::from_millis(100);
@@ -212,6 +212,7 @@ impl Admission {
     /// that of a request other than Produce, if it is known.
     pub(super) async fn reserve_frame(
         &mut self,
+        flow: Flow,
         frame: &FramePrefix,
         is_complete: bool,
         cost: Option<MemoryCost>,
@@ -227,7 +228,7 @@ impl Admission {
         let lane = if is_complete { self.budget.pool(purpose).lane_of(bytes) } else { Lane::Large };
         let weight = || if frame.is_produce() { PRODUCE_WEIGHT } else { bytes };
         let asked_at = Instant::now();
-        self.whole = Some(self.reserve(purpose, lane, bytes, weight, ReserveMode::Wait).await?);
+        self.whole = Some(self.reserve(flow, purpose, lane, bytes, weight, ReserveMode::Wait).await?);
         self.turn_ends = (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN);
         self.release_partial();
         Ok(())
@@ -236,6 +237,7 @@ impl Admission {
     /// Reserves the memory for a fully received request. `listing_bytes` is called only if the request has to wait.
     pub(super) async fn admit(
         &mut self,
+        flow: Flow,
         cost: MemoryCost,
         listing_bytes: impl FnOnce() -> usize,
         mode: ReserveMode,
@@ -246,7 +248,7 @@ impl Admission {
             let lane = self.budget.pool(Purpose::Produce).lane_of(cost.produce);
             produce = match request.take() {
                 Some(whole) => Some(whole),
-                None => Some(self.reserve(Purpose::Produce, lane, cost.produce, || PRODUCE_WEIGHT, mode).await?),
+                None => Some(self.reserve(flow, Purpose::Produce, lane, cost.produce, || PRODUCE_WEIGHT, mode).await?),
             };
         }
 
@@ -261,7 +263,8 @@ impl Admission {
         } else {
             // A listing's lane depends on its request, so that Metadata does not queue behind large requests.
             let weight = || cost.request.saturating_add(listing_bytes());
-            request = Some(self.reserve(Purpose::Request, pool.lane_of(cost.request), bytes, weight, mode).await?);
+            request =
+                Some(self.reserve(flow, Purpose::Request, pool.lane_of(cost.request), bytes, weight, mode).await?);
         }
         self.unreserved_bytes += unreserved_bytes;
         self.release_partial();
@@ -271,6 +274,7 @@ impl Admission {
     /// A request that has to wait is queued by its `weight`.
     async fn reserve(
         &self,
+        flow: Flow,
         purpose: Purpose,
         lane: Lane,
         bytes: usize,
@@ -284,10 +288,7 @@ impl Admission {
         if mode == ReserveMode::Try {
             return Err(Blocked::ByEarlierRequests);
         }
-        self.stop
-            .run_until_cancelled(pool.reserve_as_of(lane, bytes, weight(), pool.now()))
-            .await
-            .ok_or(Blocked::Stopping)
+        self.stop.run_until_cancelled(pool.reserve_for(flow, lane, bytes, weight())).await.ok_or(Blocked::Stopping)
     }
 
     /// Drops the connection's reference to a request's memory.

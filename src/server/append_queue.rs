@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::memory::{Pool, Reservation};
+use crate::memory::{Flow, Pool, Reservation};
 use crate::protocol::ApiKey;
 
 const BATCHES_MAX: usize = 8_192;
@@ -22,10 +22,11 @@ impl Default for AppendQueue {
 
 impl AppendQueue {
     /// Waits for room for a request with this many list elements. The runtime holds the result until it has written them.
-    pub(super) async fn enter(&self, api: ApiKey, elements: usize) -> Option<Arc<Reservation>> {
-        if api != ApiKey::Produce || elements <= NARROW_ELEMENTS_MAX {
+    pub(super) async fn enter(&self, flow: Flow, elements: usize) -> Option<Arc<Reservation>> {
+        if flow.api_key != ApiKey::Produce.code() || elements <= NARROW_ELEMENTS_MAX {
             return None;
         }
-        Some(Arc::new(self.0.reserve(elements.min(BATCHES_MAX) * BATCH_WEIGHT).await))
+        let size = elements.min(BATCHES_MAX) * BATCH_WEIGHT;
+        Some(Arc::new(self.0.reserve_for(flow, self.0.lane_of(size), size, 0).await))
     }
 }

@@ -1,5 +1,6 @@
 //! The server state and client identity available to request handlers.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
@@ -73,6 +74,15 @@ impl Context {
             stop,
             interrupt: None,
         }
+    }
+
+    /// Identifies the client across its connections.
+    pub(super) fn client_hash(&self) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((
+            &self.client_host,
+            self.principal.as_str(),
+            &self.client_id,
+        ))
     }
 
     /// Logs why this client was rejected.

@@ -57,7 +57,7 @@ pub(super) async fn reserve(
     if reservation.is_none() {
         let bytes = min_bytes.min(max_bytes);
         let since = context.waiting_since.record(pool, bytes);
-        reservation = wait_for(context, deadline, pool.reserve_as_of(pool.lane_of(bytes), bytes, bytes, since)).await;
+        reservation = wait_for(context, deadline, pool.reserve_as_of(bytes, since)).await;
     }
     reservation.inspect(|granted| context.waiting_since.end(granted.bytes()))
 }

@@ -29,7 +29,7 @@ use crate::runtime::gauges::group_counts;
 use crate::runtime::handle::Submission;
 use crate::runtime::progress::Progress;
 use crate::runtime::state_monitor::StateMonitor;
-use crate::runtime::{Clock, Input, assignments};
+use crate::runtime::{Clock, Input, Turn, assignments};
 use crate::state::ReplyTo;
 use crate::state::coordinator::{self, AssignmentTask, TimerKey};
 use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs};
@@ -411,9 +411,13 @@ impl Batcher {
         // An append that would use up the spare space is treated as if the disk were nearly full already.
         let low_space_for_input = low_space.or_else(|| self.low_space_caused_by(&submission.input));
         self.engine.set_low_disk_space(low_space_for_input);
+        let earlier_entries = batch.entries.len();
         self.step(submission.input, caller, batch);
         self.engine.set_low_disk_space(low_space);
         batch.memory.extend(submission.memory);
+        if batch.entries.len() > earlier_entries {
+            batch.memory.extend(submission.turn.and_then(Turn::until_written));
+        }
         if let Some((slowness, started)) = measurement {
             slowness.record(started.elapsed());
         }

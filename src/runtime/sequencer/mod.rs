@@ -84,7 +84,7 @@ impl Sequencer {
                 }
                 () = std::future::ready(()), if has_more => {}
             }
-            let mut turns: Vec<_> = requests.iter_mut().filter_map(|request| request.last_mut()?.turn.take()).collect();
+            let mut turns: Vec<_> = requests.iter().filter_map(|request| request.last()?.turn.clone()).collect();
             self.process_batch(&mut requests).await;
             bulk = bulk.or_else(|| Some((turns.iter_mut().find_map(|turn| turn.bulk.take())?, None)));
             bulk.take_if(|(_, lsn)| self.admits_next_bulk(lsn));

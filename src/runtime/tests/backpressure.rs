@@ -1,8 +1,11 @@
-//! Who waits while a checkpoint is slow.
+//! Who waits while a checkpoint or a write is slow.
+
+use futures_util::future::poll_immediate;
 
 use super::harness::Harness;
 use super::transactions::submit;
 use super::workload::context;
+use crate::memory::Flow;
 use crate::protocol::messages::create_topics_request::CreatableTopic;
 use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use crate::protocol::messages::{CreateTopicsRequest, OffsetCommitRequest};
@@ -11,6 +14,12 @@ use crate::runtime::{Clock, Durability, Expense, Handle, Input, Turn};
 use crate::state::{coordinator, metadata};
 
 const PARTITIONS: i32 = 100;
+
+async fn create_topic(handle: &Handle) {
+    let topic = message!(CreatableTopic { name: "wide".into(), num_partitions: PARTITIONS, replication_factor: 1 });
+    let request = message!(CreateTopicsRequest { topics: vec![topic] });
+    submit(handle, |to| Input::Metadata(metadata::Input::CreateTopics(context(to, 7, request)))).await;
+}
 
 async fn commit(handle: &Handle, group: &str, turn: Option<Turn>) {
     let partitions = (0..PARTITIONS).map(|index| message!(OffsetCommitRequestPartition { partition_index: index }));
@@ -34,9 +43,7 @@ async fn only_bulk_requests_wait_for_the_checkpoint_of_a_large_one() {
     let runtime = harness.start(&harness.disk()).unwrap();
     let handle = runtime.handle();
     let turns = handle.turns();
-    let topic = message!(CreatableTopic { name: "wide".into(), num_partitions: PARTITIONS, replication_factor: 1 });
-    let request = message!(CreateTopicsRequest { topics: vec![topic] });
-    submit(handle, |to| Input::Metadata(metadata::Input::CreateTopics(context(to, 7, request)))).await;
+    create_topic(handle).await;
 
     let pause = harness.pause_checkpoints();
     for group in ["small", &"g".repeat(30_000)] {
@@ -47,6 +54,30 @@ async fn only_bulk_requests_wait_for_the_checkpoint_of_a_large_one() {
     assert!(turns.try_take(Expense::Cpu).is_some());
 
     drop(pause);
-    turns.take(Expense::Bulk).await;
+    turns.take(Expense::Bulk, Flow::default()).await;
+    runtime.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn measured_turn_lasts_until_its_changes_are_written() {
+    let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &[]);
+    let runtime = harness.start(&harness.disk()).unwrap();
+    let handle = runtime.handle();
+    let turns = handle.turns();
+    create_topic(handle).await;
+    let measured = Expense::Measured { time_us: 8_000 };
+
+    let pause = handle.pause().await.unwrap();
+    let mut first = Box::pin(commit(handle, "first", turns.try_take(measured)));
+    let mut second = Box::pin(commit(handle, "second", turns.try_take(Expense::Cpu)));
+    assert_eq!((poll_immediate(&mut first).await, poll_immediate(&mut second).await), (None, None));
+    // This turn is free once the sequencer has decided both commits.
+    turns.take(Expense::Cpu, Flow::default()).await;
+    assert!(turns.try_take(measured).is_none());
+
+    drop(pause);
+    first.await;
+    second.await;
+    assert!(turns.try_take(measured).is_some());
     runtime.stop().await.unwrap();
 }

@@ -45,7 +45,7 @@ use super::registry::Registration;
 use super::throttle::Throttle;
 use super::work::{Outcome, Work};
 use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
-use crate::memory::{Pool, Purpose};
+use crate::memory::{Flow, Pool, Purpose};
 use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
@@ -151,6 +151,7 @@ pub(super) struct Connection<S> {
     observed: Option<ObservedConnection>,
     stream: S,
     context: Context,
+    client_hash: u64,
     /// `None` on a listener without SASL.
     sasl: Option<SaslSession>,
     frames: FrameBuffer,
@@ -189,6 +190,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Self {
             observed: ObservedConnection::open(shared),
             stream,
+            client_hash: context.client_hash(),
             context,
             sasl,
             frames: FrameBuffer::new(frame_bytes_max),
@@ -275,7 +277,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         let Some(Received { api, header, body, elements, cost, .. }) = &self.received else { return Ok(false) };
         let listing_bytes = || state_cost::listing_bytes(&self.context, *api, header.version, body, *elements);
-        let memory = self.admission.admit(*cost, listing_bytes, self.reserve_mode()).await?;
+        let memory = self.admission.admit(self.flow(api.code()), *cost, listing_bytes, self.reserve_mode()).await?;
         let received = self.received.take().expect("the admitted request is still stored");
         let started = self.start(received, memory).await;
         if let Err(error) = started {
@@ -322,6 +324,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let has_new_client_id = self.context.set_client_id(header.client_id.as_ref());
         if has_new_client_id {
             self.registration.set_client_id(&self.context.client_id);
+            self.client_hash = self.context.client_hash();
         }
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
 
@@ -339,6 +342,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Err(CloseReason::OutOfMemory { api, max: bytes_max });
         }
         Ok(Received { api, header, body, frame_bytes: frame.len(), elements, cost })
+    }
+
+    const fn flow(&self, api_key: i16) -> Flow {
+        Flow { client: self.client_hash, api_key }
     }
 
     fn reserve_mode(&self) -> ReserveMode {
@@ -507,11 +514,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if !dispatch::needs_slot(request.api) {
             return self.start_directly(request, decode).await;
         }
+        let flow = self.flow(request.api.code());
+        let estimate_us = self.slowness.estimate_us(request.elements);
         let (mut slow_turn, mut turn) = (None, None);
         loop {
             // Slow work is validated one request at a time, and must not keep the room of others meanwhile.
             let queued_count = if slow_turn.is_some() { 0 } else { request.elements };
-            let room = self.context.shared.append_queue.enter(request.api, queued_count).await;
+            let room = self.context.shared.append_queue.enter(flow, queued_count).await;
             // Reserve the slot before decoding, so that the runtime's queue size bounds the number of decoded requests.
             let slot = match self.context.handle().reserve().await {
                 Ok(slot) => slot.holding(room),
@@ -525,10 +534,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 offload::leave_worker().await;
             }
             self.context.may_be_slow = slow_turn.is_some();
-            let work = match self.submit(request, &decode, slot, turn.take())? {
+            let work = match self.submit(request, &decode, slot, estimate_us, turn.take())? {
                 Ok(work) => work,
                 Err(expense) => {
-                    turn = Some(self.context.handle().turns().take(expense).await);
+                    turn = Some(self.context.handle().turns().take(expense, flow).await);
                     continue;
                 }
             };
@@ -572,6 +581,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         request: &Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError>,
         slot: Slot,
+        estimate_us: Option<usize>,
         mut turn: Option<Turn>,
     ) -> Result<Result<Work, Expense>, WireError> {
         let _busy = self.throttle.busy.start();
@@ -579,7 +589,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let predicted = state_cost::expense(&decoded, request.elements);
         // The append queue limits Produce requests.
         let slowness = (predicted.is_none() && request.api != ApiKey::Produce).then(|| self.slowness.clone());
-        let measured = slowness.as_ref().is_some_and(Slowness::is_recurring).then_some(Expense::Measured);
+        let measured = slowness.as_ref().and(estimate_us).map(|time_us| Expense::Measured { time_us });
         if turn.is_none()
             && let Some(expense) = predicted.or(measured)
         {

@@ -72,6 +72,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     async fn reserve_unless_spool_drains(&mut self, prefix: &FramePrefix) -> Result<bool, Blocked> {
         let is_complete = self.frames.missing_bytes(prefix) == 0;
         let cost = if is_complete { self.cost_of_spooled(prefix).await } else { None };
+        let flow = self.flow(prefix.api_key);
         let (frames, spool) = (&self.frames, &self.context.shared.spool);
         let fits_in_spool = || frames.fits_in(spool, frames.missing_bytes(prefix));
         let spool_drains = async {
@@ -81,7 +82,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         };
         tokio::select! {
             biased;
-            reserved = self.admission.reserve_frame(prefix, is_complete, cost) => reserved.map(|()| true),
+            reserved = self.admission.reserve_frame(flow, prefix, is_complete, cost) => reserved.map(|()| true),
             () = spool_drains, if !is_complete && !fits_in_spool() => Ok(false),
         }
     }

@@ -117,6 +117,22 @@ async fn expensive_requests_are_queued_one_at_a_time_and_connections_take_turns(
 }
 
 #[tokio::test]
+async fn expensive_request_overtakes_the_many_connections_of_another_client() {
+    let mut fixture = Fixture::new();
+    let mut clients: Vec<_> = (0..6).map(|_| fixture.connect().0).collect();
+    for (client, epoch) in clients.iter_mut().zip(1..) {
+        let mut request = heartbeat(epoch);
+        request.topology.get_or_insert_default();
+        client.set_client_id(Some(if epoch == 6 { "healthy" } else { "busy" }));
+        client.submit(request, 1).await.unwrap();
+        settle().await;
+    }
+    for epoch in [1, 2, 6, 3, 4, 5] {
+        assert_eq!(describe(&fixture.inbox.next().await[0]), format!("heartbeat {epoch}"));
+    }
+}
+
+#[tokio::test]
 async fn connections_with_slow_requests_take_turns_and_others_overtake_them() {
     let mut fixture = Fixture::new();
     let mut clients: Vec<_> = (0..13).map(|_| fixture.connect().0).collect();
@@ -132,7 +148,7 @@ async fn connections_with_slow_requests_take_turns_and_others_overtake_them() {
         assert_eq!(describe(fast), "heartbeat 13");
         fast.record_time(Duration::from_micros(10));
         for input in slow {
-            input.record_time(Duration::from_millis(2));
+            input.record_time(Duration::from_millis(1));
         }
         queued.into_iter().for_each(reply_to_heartbeat);
         settle().await;
