@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_with_one_client_id_wait_at_most_twice_as_long() {
+    fn connections_with_one_client_id_wait_about_twice_as_long() {
         assert!((200..=500).contains(&turns_before(100, 1, &(1..=200).collect::<Vec<_>>(), 1)));
         assert!(turns_before(100, 1, &[1, 2], 32) <= 6, "heavy waiters overtake by weight, not by count");
     }

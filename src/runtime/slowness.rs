@@ -1,6 +1,8 @@
 //! Estimates how long a connection's next request will hold the sequencer, from its size and from the earlier requests.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,35 +12,43 @@ pub(super) const SLOW_US: usize = 500;
 
 /// The recent requests of a connection. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Slowness(Arc<Mutex<History>>);
+pub(crate) struct Slowness(Arc<History>);
 
 #[derive(Debug, Default)]
 struct History {
     /// The times of the last requests, newest first.
-    times_us: [u16; 16],
+    times_us: Mutex<[u16; 16]>,
+    /// Whether any of these is slow. While none is, fast requests skip the lock.
+    has_slow: AtomicBool,
     /// The list elements of the last request, or half of the previous value if that is more. A small request can finish
     /// the work of a large one, as `EndTxn` does.
-    elements: usize,
+    elements: AtomicUsize,
 }
 
 impl Slowness {
     pub(super) fn record(&self, elapsed: Duration) {
-        let times_us = &mut self.0.lock().times_us;
-        times_us.rotate_right(1);
-        times_us[0] = u16::try_from(elapsed.as_micros()).unwrap_or(u16::MAX);
+        let is_slow = |time_us: u16| usize::from(time_us) > SLOW_US;
+        let time_us = u16::try_from(elapsed.as_micros()).unwrap_or(u16::MAX);
+        if is_slow(time_us) || self.0.has_slow.load(Relaxed) {
+            let mut times_us = self.0.times_us.lock();
+            times_us.rotate_right(1);
+            times_us[0] = time_us;
+            self.0.has_slow.store(times_us.iter().copied().any(is_slow), Relaxed);
+        }
     }
 
     /// Notes a request with this many list elements. Returns its estimated microseconds if it is likely to be slow.
     pub(crate) fn estimate_us(&self, elements: usize) -> Option<usize> {
-        let mut history = self.0.lock();
-        history.elements = elements.max(history.elements / 2);
-        // The longest time proves nothing, because the sequencer's thread may have been preempted.
-        let (mut longest, mut second) = (0, 0);
-        for time in history.times_us {
-            second = time.min(longest).max(second);
-            longest = time.max(longest);
+        let mut time_us = elements.max(self.0.elements.load(Relaxed) / 2);
+        self.0.elements.store(time_us, Relaxed);
+        if self.0.has_slow.load(Relaxed) {
+            let mut times_us = *self.0.times_us.lock();
+            times_us.sort_unstable();
+            // The longest time proves nothing, because the sequencer's thread may have been preempted.
+            let [.., second_longest, _] = times_us;
+            time_us = time_us.max(second_longest.into());
         }
-        Some(history.elements.max(second.into())).filter(|time_us| *time_us > SLOW_US)
+        (time_us > SLOW_US).then_some(time_us)
     }
 }
 

@@ -73,6 +73,10 @@ impl<K: Ord + Clone> Evictable<K> {
         Some(key)
     }
 
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,

@@ -2,7 +2,7 @@
 //! epoch of its next request. Closing a session releases the member's acquired records.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::acknowledge::{AcknowledgeError, Acknowledgement, Acknowledger};
 use super::{Reply, SharePartitions, Soft};
@@ -28,7 +28,7 @@ pub(crate) struct SessionId {
 }
 
 /// Uniquely identifies a client connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ConnectionId(pub(crate) u64);
 
 #[derive(Debug)]
@@ -42,6 +42,34 @@ pub(super) struct Session {
     /// The session's partitions. The value is `true` if the topic existed when the partition was added.
     partitions: BTreeMap<TopicPartition, bool>,
     pub(super) parked: Option<ParkedFetch>,
+}
+
+/// The sessions of each connection, oldest first. A consumer needs one, so a connection with more is the first to lose any.
+#[derive(Debug, Default)]
+pub(super) struct SessionOwners(BTreeMap<ConnectionId, VecDeque<SessionId>>);
+
+impl SessionOwners {
+    fn count(&self, connection: ConnectionId) -> usize {
+        self.0.get(&connection).map_or(0, VecDeque::len)
+    }
+
+    /// The oldest session of the connection with the most, if it has more than `fair_count`.
+    fn surplus(&self, fair_count: usize) -> Option<SessionId> {
+        self.0.values().filter(|ids| ids.len() > fair_count).max_by_key(|ids| ids.len())?.front().cloned()
+    }
+
+    fn remove(&mut self, connection: ConnectionId, id: &SessionId) {
+        let Some(ids) = self.0.get_mut(&connection) else { return };
+        if let Some(index) = ids.iter().position(|other| other == id) {
+            ids.remove(index);
+        }
+        if ids.len() < ids.capacity() / 4 {
+            ids.shrink_to_fit();
+        }
+        if ids.is_empty() {
+            self.0.remove(&connection);
+        }
+    }
 }
 
 /// A fetch parked until records are released or the start offset advances. The fetch handler itself watches the logs
@@ -84,7 +112,7 @@ pub(crate) struct SessionUpdate {
 impl SharePartitions {
     pub(super) fn begin(&self, soft: &mut Soft, env: &Env, to: ReplyTo, request: ShareRequest) -> Decision<Self> {
         let id = &request.session;
-        let session = match soft.advance_session(&request, env.config.group_share_max_share_sessions) {
+        let session = match soft.advance_session(&request, env) {
             Ok(session) => session,
             Err(error) => return Decision::reply(to, Reply::Begun(Err(error)), Lsn(0)),
         };
@@ -138,7 +166,10 @@ impl SharePartitions {
             soft.close_session(id, env.now);
         }
         // The member of an evicted session gets `SHARE_SESSION_NOT_FOUND`, and opens another one.
-        while let Some(evicted) = soft.session_sizes.pop_excess(env.limits.soft_bytes) {
+        while soft.session_sizes.bytes() > env.limits.soft_bytes
+            && let Some(evicted) =
+                soft.session_owners.surplus(1).or_else(|| soft.session_sizes.pop_excess(env.limits.soft_bytes))
+        {
             soft.close_session(&evicted, env.now);
         }
         decision.replies.push((to, Reply::Begun(Ok(update))));
@@ -174,7 +205,7 @@ impl Session {
 
 impl Soft {
     /// Opens or looks up the request's session, validates the epoch and increments it.
-    fn advance_session(&mut self, request: &ShareRequest, sessions_max: i32) -> Result<&mut Session, ErrorCode> {
+    fn advance_session(&mut self, request: &ShareRequest, env: &Env) -> Result<&mut Session, ErrorCode> {
         let ShareRequest { session: id, epoch, connection, .. } = request;
         if *epoch == OPEN_EPOCH {
             if !request.acknowledgements.is_empty() {
@@ -182,8 +213,9 @@ impl Soft {
             }
             // A member that replaces its session keeps its acquired records.
             self.remove_session(id);
-            if self.sessions.len() >= usize::try_from(sessions_max).unwrap_or(0) {
-                return Err(ErrorCode::ShareSessionLimitReached);
+            if self.sessions.len() >= usize::try_from(env.config.group_share_max_share_sessions).unwrap_or(0) {
+                let surplus = self.session_owners.surplus(self.session_owners.count(*connection) + 1);
+                self.close_session(&surplus.ok_or(ErrorCode::ShareSessionLimitReached)?, env.now);
             }
             let session = Session {
                 epoch: *epoch,
@@ -193,6 +225,7 @@ impl Soft {
                 parked: None,
             };
             self.sessions.insert(id.clone(), session);
+            self.session_owners.0.entry(*connection).or_default().push_back(id.clone());
         }
 
         let session = self.sessions.get_mut(id).ok_or(ErrorCode::ShareSessionNotFound)?;
@@ -207,6 +240,7 @@ impl Soft {
     fn remove_session(&mut self, id: &SessionId) {
         let Some(session) = self.sessions.remove(id) else { return };
         self.session_sizes.remove(id);
+        self.session_owners.remove(session.connection, id);
         if let Some(parked) = session.parked {
             self.woken.push(parked.to);
         }
@@ -222,9 +256,7 @@ impl Soft {
     }
 
     pub(super) fn disconnect(&mut self, connection: ConnectionId, now: TimestampMs) {
-        let closed = self.sessions.iter().filter(|(_, session)| session.connection == connection);
-        let closed_ids: Vec<SessionId> = closed.map(|(id, _)| id.clone()).collect();
-        for id in closed_ids {
+        for id in self.session_owners.0.remove(&connection).unwrap_or_default() {
             self.close_session(&id, now);
         }
     }

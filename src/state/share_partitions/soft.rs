@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::dead_letters;
 use super::locks::Locks;
-use super::sessions::{Session, SessionId};
+use super::sessions::{Session, SessionId, SessionOwners};
 use super::window::{SharePartitionValue, StateRange};
 use super::{Record, Reply, partitions_of};
 use crate::state::{Evictable, ReplyTo, Timers};
@@ -15,6 +15,7 @@ use crate::types::{GroupId, TimestampMs, TopicPartition};
 pub(crate) struct Soft {
     pub(super) sessions: BTreeMap<SessionId, Session>,
     pub(super) session_sizes: Evictable<SessionId>,
+    pub(super) session_owners: SessionOwners,
     /// The acquisition locks of each group. Partitions without locks have no entry.
     pub(super) locks: BTreeMap<GroupId, BTreeMap<TopicPartition, Locks>>,
     /// The number of locks in all share partitions.

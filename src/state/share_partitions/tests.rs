@@ -82,7 +82,8 @@ impl Queue {
             authorizer: crate::types::Authorizer::default(),
             session: session_id(member),
             epoch,
-            connection: ConnectionId(member.into()),
+            // The members with digits for names share a connection.
+            connection: ConnectionId(if member.is_ascii_digit() { 0 } else { member.into() }),
             is_fetch: true,
             added: vec![P0],
             forgotten: Vec::new(),
@@ -223,6 +224,27 @@ fn sessions_validate_epochs_and_release_records_on_close() {
     queue.input(Input::Disconnected(ConnectionId('b'.into())));
     assert_eq!(queue.fetch('c', 100), "5..10 x2");
     assert_eq!(queue.required_lsn, queue.hard.lsn, "a delivery count is durable before it is returned");
+}
+
+#[test]
+fn connection_with_many_sessions_makes_way_at_the_count_limit() {
+    let mut queue = Queue::new(1, 5, &[]);
+    assert_eq!(queue.fetch('1', 5), "0..5 x1");
+    let opened = ['2', '3', '4', 'a', '4', 'b', 'c'].map(|member| queue.begin(member, 0, &[]).is_ok());
+    assert_eq!(opened, [true, true, false, true, false, true, false]);
+    assert!(queue.soft.sessions.keys().eq(&['3', 'a', 'b'].map(session_id)));
+    assert_eq!(queue.fetch('a', 5), "0..5 x2");
+}
+
+#[test]
+fn connection_with_many_sessions_makes_way_at_the_memory_limit() {
+    let mut queue = Queue::new(1, 5, &[]);
+    queue.begin('a', 0, &[]).unwrap();
+    queue.env.limits.soft_bytes = 2 * queue.soft.session_sizes.bytes();
+    for member in '1'..='5' {
+        queue.begin(member, 0, &[]).unwrap();
+    }
+    assert!(queue.soft.sessions.keys().eq(&['5', 'a'].map(session_id)));
 }
 
 #[test]
