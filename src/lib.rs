@@ -84,9 +84,10 @@ mod storage;
 mod tools;
 
 pub use config::{Config, NewTopic};
-pub use embed::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState, FaultError};
 pub use embed::{
-    ControlError, Coordinator, CoordinatorError, Fault, Faults, Fixture, FixtureError, GroupGoal, GroupMember,
-    GroupOffset, GroupWait, NewSchema, Record, Server, ServerBuilder, ServerFailed, StartError, WaitError,
+    Application, ControlError, Coordinator, CoordinatorError, Fault, Faults, Fixture, FixtureError, GroupGoal,
+    GroupMember, GroupOffset, GroupWait, NewApplication, NewSchema, Record, Server, ServerBuilder, ServerFailed,
+    StartError, WaitError,
 };
+pub use embed::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState, FaultError};
 pub use runtime::{Clock, Loaded, OpenError};

@@ -27,6 +27,11 @@ export class Streamkeeper {
   stop(): Promise<void>;
   /** Deletes all topics, groups and offsets, resets the clock, and re-creates the initial topics. */
   reset(): Promise<void>;
+  /**
+   * Runs an application as a process, which `streamkeeper chaos` can stop, kill and restart. In its arguments and its
+   * environment, `bootstrap` is replaced with an address of its own.
+   */
+  run(command: string[], options?: ApplicationOptions): Promise<Application>;
 
   /** Creates a topic, such as 'orders', 'orders:6' or 'orders:6:cleanup.policy=compact', and returns its name. */
   createTopic(topic: string): Promise<string>;
@@ -105,6 +110,29 @@ export class Streamkeeper {
 
 /** Marks JSON text as structured data, which `produce` encodes with a registered schema. */
 export function json(text: string, options?: JsonOptions): Json;
+
+export interface ApplicationOptions {
+  /** Variables to add to the inherited ones. */
+  env?: Record<string, string>;
+  /** The working directory. */
+  cwd?: string;
+  /** Starts the application again if it exits with an error. */
+  restartOnFailure?: boolean;
+}
+
+/** `stop`, `kill` and `start` fail if the application has exited with an error that `waitForExit` has not returned. */
+export interface Application {
+  /** Sends SIGTERM, waits for the exit, and returns the exit code. */
+  stop(): Promise<number>;
+  /** Sends SIGKILL, and waits for the exit. */
+  kill(): Promise<void>;
+  /** Starts the application again. */
+  start(): Promise<void>;
+  /** Waits until the application exits by itself, by default for 30 s, and returns the exit code. */
+  waitForExit(timeoutMs?: number): Promise<number>;
+  /** Kills the application for good. `register` does this after the test, unless it has `reset: false`. */
+  close(): Promise<void>;
+}
 
 export interface Options {
   /**

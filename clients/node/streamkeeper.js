@@ -7,6 +7,7 @@ const https = require('node:https');
 const { createInterface } = require('node:readline');
 const { text } = require('node:stream/consumers');
 const { setTimeout: sleep } = require('node:timers/promises');
+const { runApplication } = require('./application.js');
 const { findBinary } = require('./binary.js');
 const { registerHooks } = require('./frameworks.js');
 const { Json, toJsonText } = require('./json.js');
@@ -23,6 +24,7 @@ const OPTIONS = ['topics', 'settings', 'listen', 'binary', 'url', 'chaos', 'sche
 const IS_WINDOWS = process.platform === 'win32';
 
 /**
+ * @import { Application, ApplicationOptions } from './index'
  * @import { ChaosReport, CoordinatorFault, Fault, GroupOffset, GroupState, GroupWait, Hooks } from './index'
  * @import { JsonOptions, Member, Options, RegisterOptions, SchemaOptions, Streamkeeper as Declared } from './index'
  * @import { Test } from './running.js'
@@ -69,13 +71,15 @@ class Streamkeeper {
   #isStarted = false;
   /** The names that the current test has used. */
   #used = noNames();
+  /** @type {Application[]} */
+  #applications = [];
   /** The waits in progress, each with the latest reason why it is not over. @type {Set<{ reason: string }>} */
   #waits = new Set();
   /** The failed tests whose report has been printed. @type {WeakSet<Test>} */
   #explained = new WeakSet();
   #tests = new RunningTests({
     reset: async () => (this.isShared ? undefined : this.reset()),
-    cleanUp: async () => (this.#isStarted ? this.#deleteUniqueTopics() : undefined),
+    cleanUp: async () => (this.#isStarted ? this.#cleanUp() : undefined),
     report: async (path, body) => (this.#url || !this.#isStarted ? {} : this.#request('POST', path, body, true)),
   });
 
@@ -172,8 +176,9 @@ class Streamkeeper {
     process.stderr.write(this.#takeUnfinishedWaits());
     if (this.#url && this.#isStarted) {
       if (this.#chaos !== undefined && !this.isShared) await this.pauseChaos();
-      await this.#deleteUniqueTopics();
+      await this.#cleanUp();
     }
+    await this.#closeApplications();
     this.#isStarted = false;
     const child = this.#process;
     this.#process = undefined;
@@ -193,6 +198,15 @@ class Streamkeeper {
     process.stderr.write(this.#takeUnfinishedWaits());
     await this.#request('POST', '/test/v1/reset');
     await this.#prepare();
+  }
+
+  /** @param {string[]} command @param {ApplicationOptions} options */
+  async run(command, options = {}) {
+    if (!this.#process) throw new Error("run needs a broker that the fixture has started; pass url: ''");
+    const broker = { binary: this.#process.spawnfile, http: this.http, token: String(this.#token ?? '') };
+    const application = await runApplication({ ...broker, request: this.#request.bind(this) }, command, options);
+    this.#applications.push(application);
+    return application;
   }
 
   /** @param {number} ms */
@@ -417,7 +431,12 @@ class Streamkeeper {
     return diagnostic;
   }
 
-  async #deleteUniqueTopics() {
+  async #closeApplications() {
+    await Promise.all(this.#applications.splice(0).map((application) => application.close()));
+  }
+
+  async #cleanUp() {
+    await this.#closeApplications();
     const { uniqueTopics } = this.#used;
     this.#used = noNames();
     for (const topic of uniqueTopics) await this.#request('DELETE', `/test/v1/topics/${topic}`);

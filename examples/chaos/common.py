@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable
 from contextlib import closing
 
-from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
 parser = argparse.ArgumentParser()
 parser.add_argument("bootstrap", help="the broker's HOST:PORT")
@@ -26,6 +26,16 @@ stopping = threading.Event()
 
 def new_producer(settings: dict[str, str | bool]) -> Producer:
     return Producer({**CONNECTION, **settings})
+
+
+def send(producer: Producer, value: str | bytes | None) -> None:
+    """Writes a record to `output`, and raises an error unless the broker has acknowledged it."""
+    errors: list[KafkaError | None] = []
+    producer.produce("output", value, on_delivery=lambda error, _: errors.append(error))
+    while not errors:
+        producer.flush()
+    if errors[0] is not None:
+        raise KafkaException(errors[0])
 
 
 def poll(consumer: Consumer) -> Message | None:

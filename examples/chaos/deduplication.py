@@ -1,27 +1,24 @@
-"""Charges each order in `input` once, by writing it to `output`.
+"""Charges each order in `input` once, by adding it to the database `charges.db`.
 
-The bug does not remember the orders that it has charged. After a failed commit, the consumer receives an order again.
+The bug does not look for an earlier charge. After a failed commit, the consumer receives an order again.
 """
+
+import sqlite3
 
 from confluent_kafka import Consumer
 
-from common import new_producer, options, poll, position_after, stopping, supervise
+from common import options, poll, position_after, stopping, supervise
 
-# A real application keeps these ids in its database, in one transaction with the charge.
-charged: set[bytes | None] = set()
+database = sqlite3.connect("charges.db", isolation_level=None)
+database.execute(f"CREATE TABLE IF NOT EXISTS charges (order_id {'' if options.bug else 'UNIQUE'})")
 
 
 def charge(consumer: Consumer) -> None:
-    producer = new_producer({"enable.idempotence": True})
     consumer.subscribe(["input"])
     while not stopping.is_set():
         if (message := poll(consumer)) is None:
             continue
-        order = message.value()
-        if options.bug or order not in charged:
-            producer.produce("output", order)
-            producer.flush()
-            charged.add(order)
+        database.execute("INSERT OR IGNORE INTO charges VALUES (?)", (int(message.value() or 0),))
         consumer.commit(offsets=[position_after(message)], asynchronous=False)
 
 

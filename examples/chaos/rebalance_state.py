@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 
-from common import new_producer, options, poll, position_after, stopping, supervise
+from common import new_producer, options, poll, position_after, send, stopping, supervise
 
 
 def add_up(consumer: Consumer) -> None:
@@ -32,8 +32,7 @@ def add_up(consumer: Consumer) -> None:
                     raise KafkaException(committed.error)
                 totals[partition] = int(committed.metadata or 0)
             totals[partition] += int(message.value() or 0)
-            producer.produce("output", str(totals[partition]))
-            producer.flush()
+            send(producer, str(totals[partition]))
             uncommitted[partition] = position_after(message, metadata=str(totals[partition]))
         if uncommitted:
             with suppress(KafkaException):  # The next iteration tries again.

@@ -1,15 +1,16 @@
 """Tests each example with three records. With `BUG=1`, the tests run the versions with a bug, and still pass.
 
-This command finds the bugs:
+This command finds the bug of one example:
 
-    BUG=1 streamkeeper chaos --outage 5s -- pytest test_examples.py
+    BUG=1 streamkeeper chaos --jobs 4 -- pytest test_examples.py::test_buffered_output
 
 The Kafka Streams example needs `kafka-streams` and its dependencies in `CLASSPATH`.
 """
 
 import os
-import subprocess
+import sqlite3
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,12 @@ from streamkeeper import Streamkeeper
 
 DIRECTORY = Path(__file__).parent
 BUG = ["--bug"] if os.environ.get("BUG") == "1" else []
+
+
+@pytest.fixture(autouse=True)
+def empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """An application's files survive its restarts, but not its test."""
+    monkeypatch.chdir(tmp_path)
 
 
 def python(example: str) -> list[str]:
@@ -32,17 +39,16 @@ def process(broker: Streamkeeper, command: list[str]) -> list[int]:
     broker.create_topic("input")
     broker.create_topic("output")
     broker.produce("input", "1", "2", "3")
-    with subprocess.Popen([*command, broker.bootstrap]) as application:
-        try:
-            broker.wait_for_group("example", "caught-up", timeout=60)
-        finally:
-            # The application completes its current record before it exits.
-            application.terminate()
+    application = broker.run([*command, broker.bootstrap])
+    broker.wait_for_group("example", "caught-up", timeout=60)
+    # The application completes its current record before it exits.
+    application.stop()
     return output_of(broker)
 
 
 def test_idempotence(streamkeeper: Streamkeeper) -> None:
-    subprocess.run([*python("idempotence.py"), "--records=3", streamkeeper.bootstrap], check=True)
+    streamkeeper.create_topic("output")
+    assert streamkeeper.run([*python("idempotence.py"), "--records=3", streamkeeper.bootstrap]).wait_for_exit(60) == 0
     assert output_of(streamkeeper) == [1, 2, 3]
 
 
@@ -51,7 +57,22 @@ def test_commit_order(streamkeeper: Streamkeeper) -> None:
 
 
 def test_deduplication(streamkeeper: Streamkeeper) -> None:
-    assert process(streamkeeper, python("deduplication.py")) == [1, 2, 3]
+    process(streamkeeper, python("deduplication.py"))
+    with closing(sqlite3.connect("charges.db")) as database:
+        assert sorted(order for (order,) in database.execute("SELECT order_id FROM charges")) == [1, 2, 3]
+
+
+def test_revoked_batch(streamkeeper: Streamkeeper) -> None:
+    assert set(process(streamkeeper, python("revoked_batch.py"))) == {1, 2, 3}
+
+
+def test_buffered_output(streamkeeper: Streamkeeper) -> None:
+    process(streamkeeper, python("buffered_output.py"))
+    assert set(Path("output.txt").read_text().split()) == {"1", "2", "3"}
+
+
+def test_forgotten_state(streamkeeper: Streamkeeper) -> None:
+    assert set(process(streamkeeper, python("forgotten_state.py"))) == {1, 3, 6}
 
 
 def test_rebalance_state(streamkeeper: Streamkeeper) -> None:
@@ -68,5 +89,5 @@ def test_transaction_scope(streamkeeper: Streamkeeper) -> None:
 
 @pytest.mark.skipif("CLASSPATH" not in os.environ, reason="CLASSPATH must have kafka-streams")
 def test_running_total(streamkeeper: Streamkeeper) -> None:
-    java = ["java", "-XX:TieredStopAtLevel=1", str(DIRECTORY / "RunningTotal.java"), *BUG]
+    java = ["java", "-XX:TieredStopAtLevel=1", "-Djava.io.tmpdir=.", str(DIRECTORY / "RunningTotal.java"), *BUG]
     assert process(streamkeeper, java) == [1, 3, 6]

@@ -19,6 +19,7 @@ mod offline;
 mod serve;
 mod signals;
 mod small_memory;
+mod supervise;
 mod top;
 mod torture;
 
@@ -63,6 +64,8 @@ enum Command {
     Offline(offline::OfflineCommand),
     /// Run a test suite with each fault at each request, and find the fewest faults that break it.
     Chaos(chaos::ChaosArguments),
+    /// Run a test's application so that `chaos` can stop, kill and restart it. The fixtures call this.
+    Supervise(supervise::SuperviseArguments),
     /// Crash a broker repeatedly and verify that it loses no acknowledged data.
     Torture(torture::TortureArguments),
     /// Print the completion script for a shell.
@@ -111,6 +114,7 @@ fn run() -> ExitCode {
             Ok(code) => return code,
             Err(error) => Err(error.to_string()),
         },
+        Command::Supervise(arguments) => supervise::run(&arguments).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
         Command::Completions(arguments) => {
             completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())

@@ -1,8 +1,8 @@
 //! The task that executes the crashes of chaos mode.
 //!
 //! A crash stands for the loss of one broker in a cluster. The other brokers would still accept connections and serve
-//! metadata, so a crash refuses no connection and waits until no client is discovering the cluster. It also waits for
-//! the rebalances of classic groups, because an interrupted join can stall a group for a session timeout.
+//! metadata, so a crash waits until no client is discovering the cluster. It also waits for the rebalances of classic
+//! groups, because an interrupted join can stall a group for a session timeout.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::host::Host;
 use crate::http::explain::group_ids;
 use crate::server::Faults;
+use crate::server::chaos::Downtime;
 
 /// The time between checks whether a crash can begin. The first check waits too, because the request that triggered the
 /// crash often coincides with another client's start, such as that of a producer for the first record.
@@ -33,7 +34,7 @@ pub(super) async fn run(host: Weak<Host>, faults: Arc<Faults>, stop: Cancellatio
 }
 
 /// Waits until a crash is due and can begin, and returns its downtime. A pause of chaos mode ends the postponement.
-async fn next_crash(host: &Weak<Host>, faults: &Faults) -> Duration {
+async fn next_crash(host: &Weak<Host>, faults: &Faults) -> Downtime {
     let downtime = faults.chaos.next_crash().await;
     let postponement = async {
         while faults.chaos.is_active() {

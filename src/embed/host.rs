@@ -24,7 +24,7 @@ use crate::metrics::Metrics;
 use crate::protocol::messages::InitProducerIdRequest;
 use crate::protocol::{Response, message};
 use crate::runtime::{Clock, Handle, Input, Options, PredecessorState, Runtime, random_seed};
-use crate::server::chaos::Chaos;
+use crate::server::chaos::{Chaos, Downtime};
 use crate::server::spool::Spool;
 use crate::server::{self, ConnectionRegistry, Faults, KafkaListener, Running, ServerState};
 use crate::state::coordinator::Assignors;
@@ -213,7 +213,8 @@ impl Host {
             // Ignore a write failure. The lost data was never acknowledged, and the new runtime may succeed.
             let (dir, _) = instance.shut_down(mode).await;
             if !downtime.is_zero() {
-                let rejecting = self.stop.run_until_cancelled(server::reject_connections(listeners));
+                let rejecting =
+                    self.stop.run_until_cancelled(server::reject_connections(listeners, &self.faults().applications));
                 let _ = tokio::time::timeout(downtime, rejecting).await;
             }
             Ok((dir, None))
@@ -221,13 +222,18 @@ impl Host {
         .await
     }
 
-    /// Crashes the runtime and starts a new one on the same data after `downtime`. Clients that connect in between
-    /// wait, as they would for a cluster to elect new leaders.
-    pub(super) async fn fail_over(&self, downtime: Duration) -> Result<(), StartError> {
+    /// Crashes the runtime and starts a new one on the same data after `downtime`.
+    pub(super) async fn fail_over(&self, downtime: Downtime) -> Result<(), StartError> {
         tracing::info!("crashing and restarting the server");
-        self.replace_runtime(Shutdown::Crash, async |instance, _, _| {
+        self.replace_runtime(Shutdown::Crash, async |instance, listeners, _| {
             let (dir, _) = instance.shut_down(Shutdown::Crash).await;
-            self.stop.run_until_cancelled(tokio::time::sleep(downtime)).await;
+            if downtime.refuses {
+                let refusing = server::refuse_connections(listeners, &self.faults().applications, downtime.length);
+                let reopened = self.stop.run_until_cancelled(refusing).await.transpose();
+                reopened.map_err(|error| StartError::Internal(format!("cannot listen again: {error}")))?;
+            } else {
+                self.stop.run_until_cancelled(tokio::time::sleep(downtime.length)).await;
+            }
             Ok((dir, None))
         })
         .await

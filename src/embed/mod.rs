@@ -22,7 +22,9 @@ mod users;
 use std::path::PathBuf;
 
 pub use coordinator::{Coordinator, CoordinatorError};
-pub use fixture::{Fixture, FixtureError, NewSchema};
+#[cfg(feature = "cli")]
+pub(crate) use fixture::Connection;
+pub use fixture::{Application, Fixture, FixtureError, NewApplication, NewSchema};
 pub use server::{Server, ServerBuilder};
 
 pub use crate::http::control::fixtures::{GroupOffset, Record};

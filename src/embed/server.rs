@@ -441,7 +441,7 @@ impl ServerBuilder {
             }
             addresses.push(advertised_address.to_string());
             listeners.push(KafkaListener {
-                socket,
+                socket: socket.into(),
                 security: Arc::new(security),
                 endpoint: Arc::new(Endpoint {
                     host: advertised_address.host.as_str().into(),

@@ -1,4 +1,4 @@
 //! TCP connections and listeners.
 
 pub(crate) use super::listen::listen;
-pub(crate) use super::sockets::connect;
+pub(crate) use super::sockets::{bind, connect};

@@ -1,7 +1,7 @@
 //! The subscriptions and assignments that consumers in classic groups exchange through the coordinator. Kafka's
 //! counterpart is `ConsumerProtocol`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use kafka_wire::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, KafkaMessage};
@@ -104,6 +104,24 @@ pub fn assignment_for(subscription: &[u8], partitions: &BTreeMap<&str, Vec<i32>>
     // No user data.
     bytes.extend((-1_i32).to_be_bytes());
     bytes
+}
+
+/// Removes these partition numbers from every topic of an assignment. Returns `None` if it is malformed.
+pub(crate) fn without_partitions(assignment: &Bytes, numbers: &BTreeSet<i32>) -> Option<Vec<u8>> {
+    let decoded: ConsumerProtocolAssignment = decode(assignment, VERSION_MAX)?;
+    let mut kept: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for topic in &decoded.assigned_partitions {
+        for number in topic.partitions.iter().filter(|number| !numbers.contains(number)) {
+            kept.entry(&topic.topic).or_default().push(*number);
+        }
+    }
+    let mut bytes = assignment_for(assignment, &kept);
+    if let Some(user_data) = &decoded.user_data {
+        bytes.truncate(bytes.len() - size_of::<i32>());
+        write_count(&mut bytes, user_data.len());
+        bytes.extend_from_slice(user_data);
+    }
+    Some(bytes)
 }
 
 fn write_partitions(bytes: &mut Vec<u8>, partitions: &BTreeMap<&str, Vec<i32>>) {

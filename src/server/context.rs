@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::faults::applications::Caller;
 use super::fetch_memory::WaitingSince;
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
@@ -43,6 +44,10 @@ pub(super) struct Context {
     pub(super) fetcher: Arc<Fetcher>,
     /// The connection's place in the queue for fetch memory.
     pub(super) waiting_since: Arc<WaitingSince>,
+    /// Set on the listener of an application that a test runs.
+    pub(super) caller: Option<Caller>,
+    /// Whether the client is known to recover from refused connections. Set only under test control.
+    pub(super) tolerates_refusal: bool,
     /// Cancelled when the server stops.
     pub(super) stop: CancellationToken,
     /// A child of `stop`, for a long poll that may have to end early.
@@ -71,6 +76,8 @@ impl Context {
             last_lookup: Arc::default(),
             fetcher: Arc::default(),
             waiting_since: Arc::default(),
+            caller: None,
+            tolerates_refusal: false,
             stop,
             interrupt: None,
         }

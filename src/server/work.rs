@@ -103,6 +103,10 @@ impl<T: Into<Response> + 'static> Work<T> {
 }
 
 impl Work {
+    pub(super) async fn outcome(mut self) -> Outcome {
+        std::future::poll_fn(|context| self.poll_outcome(context)).await
+    }
+
     /// Polls for the outcome, which is returned only once.
     pub(super) fn poll_outcome(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
         match self {

@@ -59,15 +59,15 @@ impl Examples {
     }
 }
 
-/// Checks that at most two faults are found, and that their line breaks only the version with the bug.
-fn assert_bug_is_found(test: &'static str, budget: &str, consequence: &str) {
+/// Checks that one fault is found, and that its line breaks only the version with the bug.
+fn assert_bug_is_found(test: &'static str, budget: &[&str], consequence: &str) {
     let examples = Examples::copy(test);
-    let (code, report) = examples.run(&[BINARY, "chaos", budget, "--outage=5s", "--"], "1");
+    let (code, report) = examples.run(&[&[BINARY, "chaos"], budget, &["--"]].concat(), "1");
     assert_eq!(code, Some(1), "{report}");
     assert!(report.contains(consequence), "{report}");
     let line = report.lines().map(str::trim).find(|line| line.starts_with("streamkeeper.replay_chaos("));
     let line = line.unwrap_or_else(|| panic!("{report}"));
-    assert!(line.matches('#').count() <= 2, "{report}");
+    assert_eq!(line.matches('#').count(), 1, "{report}");
     println!("{test}: {line}, {}", report.lines().last().unwrap_or_default());
 
     examples.add_first_line(line);
@@ -79,24 +79,45 @@ fn assert_bug_is_found(test: &'static str, budget: &str, consequence: &str) {
 
 #[test]
 fn a_producer_without_idempotence_is_found() {
-    assert_bug_is_found("test_idempotence", "--runs=5", "Stored twice");
+    assert_bug_is_found("test_idempotence", &["--kinds=lost_response", "--runs=1"], "Stored twice");
+}
+
+#[test]
+fn a_commit_before_the_output_is_safe_is_found() {
+    assert_bug_is_found("test_buffered_output", &["--kinds=kill_app", "--runs=2"], "kill_app_after_write");
 }
 
 macro_rules! bugs {
     ($($test:ident: $consequence:literal,)+) => {
-        $(#[test]
-        #[ignore = "takes minutes; `.ci/run release` runs it"]
-        fn $test() {
-            assert_bug_is_found(stringify!($test), "--time=3m", $consequence);
+        $(mod $test {
+            use super::*;
+
+            #[test]
+            #[ignore = "takes minutes; `.ci/run release` runs it"]
+            fn bug_is_found() {
+                assert_bug_is_found(stringify!($test), &["--runs=20", "--jobs=2"], $consequence);
+            }
+
+            #[test]
+            #[ignore = "takes minutes; `.ci/run release` runs it"]
+            fn fixed_version_passes() {
+                let chaos = [BINARY, "chaos", "--require-complete", "--time=120m", "--jobs=4", "--"];
+                let (code, report) = Examples::copy(stringify!($test)).run(&chaos, "0");
+                assert_eq!(code, Some(0), "{report}");
+            }
         })+
     };
 }
 
 bugs! {
-    test_commit_order: "abort",
+    test_buffered_output: "Resumed after",
+    test_commit_order: "OffsetCommit#1:kill_app_after_write",
     test_deduplication: "Delivered twice",
+    test_forgotten_state: "Resumed after",
+    test_idempotence: "Stored twice",
     test_rebalance_state: "Delivered twice",
-    test_send_result: "outage",
+    test_revoked_batch: "revoke_after",
+    test_send_result: "Never retried",
     test_transaction_scope: "Delivered twice",
     test_running_total: "Delivered twice",
 }

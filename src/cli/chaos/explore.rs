@@ -85,7 +85,8 @@ impl Explorer {
     pub(super) async fn record(runner: &mut impl Runner, options: Options) -> Result<Self, ChaosError> {
         let started = Instant::now();
         let time_left = || Limit::Total(options.deadline().saturating_sub(started.elapsed()));
-        let mut plan = RunPlan { is_recording: true, spared: options.acceptance.spared(), ..RunPlan::default() };
+        let mut plan =
+            RunPlan { is_recording: true, spared: options.acceptance.spared(), ..options.scope.blank_plan() };
         let mut run = runner.run(&plan, Process::New, time_left()).await?;
         let duration = started.elapsed();
         plan.is_one_test = run.exit != Exit::TimedOut && run.tests.values().any(|log| log.has_overlapped);
@@ -163,6 +164,7 @@ impl Explorer {
             is_one_test: self.has_overlap,
             trials: attempts.iter().map(|(name, attempt)| (name.clone(), attempt.trial(scope))).collect(),
             spared: acceptance.spared(),
+            ..scope.blank_plan()
         }
     }
 

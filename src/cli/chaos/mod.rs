@@ -65,7 +65,10 @@ pub(super) struct ChaosArguments {
         long,
         value_name = "LIST",
         value_delimiter = ',',
-        help = "The kinds of faults: error, delay, lost_response, disconnect, crash, fence, abort [default: all]"
+        value_parser = ChaosKind::parse_explored,
+        help = "The kinds of faults: error, delay, lost_response, disconnect, crash, fence, abort, revoke, stop_app, \
+            kill_app, coordinator_outage, refuse, final_error. Naming final_error extends it to the producers inside the \
+            test [default: all]"
     )]
     kinds: Vec<ChaosKind>,
     /// Also fail all Produce requests for this long. Set it above the producer's delivery timeout, to find ignored send
@@ -206,9 +209,8 @@ async fn explore(
 
 impl ChaosArguments {
     fn options(&self) -> Options {
-        let kinds = if self.kinds.is_empty() { ChaosKind::ALL } else { &self.kinds };
         Options {
-            scope: Scope { kinds: kinds.to_vec(), outage: self.outage, seeds: self.seeds, shard: self.shard },
+            scope: Scope { kinds: self.kinds.clone(), outage: self.outage, seeds: self.seeds, shard: self.shard },
             time: self.time,
             runs: self.runs,
             isolates: self.isolate,

@@ -66,6 +66,9 @@ pub(super) struct TestLog {
     /// The faults that apply to the recorded requests.
     pub(super) applicable: Vec<PlannedFault>,
     pub(super) request_count: usize,
+    /// The number of applications that the test has started, and of those with a request that can get a fault.
+    pub(super) application_count: usize,
+    pub(super) active_application_count: usize,
     /// The APIs with requests that were not recorded, each with the number that were.
     pub(super) truncated: BTreeMap<String, u64>,
     pub(super) injected: Vec<Injected>,
@@ -96,6 +99,10 @@ impl SuiteRun {
                 TestEvent::Request(_) | TestEvent::Truncated { .. } if is_between_tests => {
                     self.other_request_count += 1;
                 }
+                TestEvent::Delivery(_) | TestEvent::ApplicationStarted if is_between_tests => {}
+                TestEvent::Delivery(faults) => log.applicable.extend(faults),
+                TestEvent::ApplicationStarted => log.application_count += 1,
+                TestEvent::ApplicationActive => log.active_application_count += 1,
                 TestEvent::Request(faults) => {
                     log.request_count += usize::from(!faults.is_empty());
                     log.applicable.extend(faults);

@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use crate::protocol::ApiKey;
 use crate::server::chaos::ChaosKind;
+use crate::server::chaos::exploration::RunPlan;
 use crate::server::chaos::plan::{ChaosFault, PlannedFault};
 use crate::types::Rng;
 
 #[derive(Clone, Debug)]
 pub(super) struct Scope {
+    /// The kinds that the user has named. Empty for all.
     pub(super) kinds: Vec<ChaosKind>,
     pub(super) outage: Option<Duration>,
     pub(super) seeds: u64,
@@ -26,6 +28,24 @@ pub(super) struct Shard {
 }
 
 impl Scope {
+    pub(super) fn includes(&self, kind: ChaosKind) -> bool {
+        self.kinds.is_empty() || self.kinds.contains(&kind)
+    }
+
+    pub(super) fn seeded_kinds(&self) -> Vec<ChaosKind> {
+        ChaosKind::ALL.iter().copied().filter(|kind| self.includes(*kind)).collect()
+    }
+
+    /// Whether `final_error` also hits clients inside the test. By default it does not, because a correct one fails the test.
+    pub(super) fn fails_any_producer(&self) -> bool {
+        self.kinds.contains(&ChaosKind::FinalError)
+    }
+
+    /// What the plans of all runs have in common.
+    pub(super) fn blank_plan(&self) -> RunPlan {
+        RunPlan { records_unseeded: true, fails_any_producer: self.fails_any_producer(), ..RunPlan::default() }
+    }
+
     /// The single faults to try in all shards, in their order.
     pub(super) fn singles(&self, recorded: &[PlannedFault]) -> Vec<PlannedFault> {
         let mut singles: Vec<PlannedFault> = recorded.iter().filter_map(|planned| self.admit(*planned)).collect();
@@ -39,7 +59,7 @@ impl Scope {
     fn admit(&self, planned: PlannedFault) -> Option<PlannedFault> {
         match planned.fault {
             ChaosFault::Outage(_) => Some(PlannedFault { fault: ChaosFault::Outage(self.outage?), ..planned }),
-            fault if self.kinds.contains(&fault.kind()) => Some(planned),
+            fault if self.includes(fault.kind()) => Some(planned),
             _ => None,
         }
     }
@@ -72,7 +92,10 @@ impl fmt::Display for Shard {
 
 /// Orders the faults, so that those which most often lose or duplicate records come first.
 fn rank(planned: &PlannedFault) -> u8 {
-    use ChaosFault::{Abort, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, LostResponse, Outage};
+    use ChaosFault::{
+        Abort, CoordinatorOutage, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, FinalError, KillApp,
+        KillAppAfterWrite, LostResponse, Outage, Refuse, Revoke, StopApp,
+    };
 
     let is_commit = matches!(
         planned.api,
@@ -80,13 +103,14 @@ fn rank(planned: &PlannedFault) -> u8 {
     );
     let is_produce = planned.api == ApiKey::Produce;
     match planned.fault {
-        Outage(_) | Abort => 0,
+        Outage(_) | Abort | FinalError | Revoke(_) => 0,
+        StopApp | KillApp | KillAppAfterWrite if is_produce || is_commit => 0,
         LostResponse if is_produce => 0,
         Fence if is_commit => 0,
-        Fence => 1,
+        Fence | CoordinatorOutage(_) => 1,
         Error(_) | ErrorAfterWrite(_) | LostResponse if is_produce || is_commit => 1,
         Disconnect | Crash(_) if is_produce || is_commit => 2,
-        Error(_) | ErrorAfterWrite(_) | LostResponse => 3,
+        Error(_) | ErrorAfterWrite(_) | LostResponse | StopApp | KillApp | KillAppAfterWrite | Refuse(_) => 3,
         Disconnect | Crash(_) => 4,
         Delay(_) => 5,
     }

@@ -54,6 +54,8 @@ pub(super) enum Gap {
     LaterTests,
     /// See [`Coverage::has_joint_faults`].
     JointFaults,
+    /// An application sent no request to its own listener.
+    IdleApplication,
 }
 
 /// What the search has tried.
@@ -99,7 +101,7 @@ impl Search {
         let mut singles = scope.singles(&recording.applicable);
         let is_partial = scope.shard.count > 1 && !singles.is_empty();
         singles.retain(|planned| scope.shard.contains(planned));
-        let last_seed = if recording.request_count == 0 { 0 } else { scope.seeds };
+        let last_seed = if recording.request_count == 0 || scope.seeded_kinds().is_empty() { 0 } else { scope.seeds };
         let seeds = (scope.shard.number.into()..=last_seed).step_by(scope.shard.count.into());
         let (seed_count, _) = seeds.size_hint();
         // Every client sends Metadata requests, and those are only delayed.
@@ -228,6 +230,9 @@ impl Search {
         if *lacks_later_tests && !self.has(Standing::Confirmed) {
             gaps.push(Gap::LaterTests);
         }
+        if self.recording.active_application_count < self.recording.application_count {
+            gaps.push(Gap::IdleApplication);
+        }
         gaps.extend(has_joint_faults.then_some(Gap::JointFaults));
         gaps
     }
@@ -266,7 +271,7 @@ impl Attempt {
     pub(super) fn trial(&self, scope: &Scope) -> Trial {
         match self {
             Self::Single { fault, .. } => Trial::Faults(vec![*fault]),
-            Self::Seed(seed) => Trial::Seed { seed: *seed, kinds: scope.kinds.clone() },
+            Self::Seed(seed) => Trial::Seed { seed: *seed, kinds: scope.seeded_kinds() },
             Self::Replay(faults) => Trial::Faults(faults.clone()),
         }
     }

@@ -58,6 +58,7 @@ pub(in crate::http) fn start(call: &Call<'_>) -> HttpResult {
     if kinds.is_empty() {
         return Err(HttpError::bad_request("kinds is empty; omit it to inject all kinds"));
     }
+    kinds.iter().try_for_each(|kind| kind.check_seeded()).map_err(HttpError::bad_request)?;
     let options = Chaos::new(seed).intensity(intensity.unwrap_or_default()).kinds(kinds);
     enabled(call.context)?.faults.chaos.start(options);
     report(call)
@@ -65,7 +66,9 @@ pub(in crate::http) fn start(call: &Call<'_>) -> HttpResult {
 
 pub(in crate::http) async fn pause(call: &Call<'_>) -> HttpResult {
     let NoFields {} = call.body.parse()?;
-    enabled(call.context)?.faults.chaos.pause().await;
+    let faults = &enabled(call.context)?.faults;
+    faults.chaos.set_paused(true);
+    faults.settle().await;
     report(call)
 }
 
@@ -110,7 +113,6 @@ pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
     if !faults.end_test(id, outcome, error, running.as_ref().map(|running| &running.handle)) {
         return Err(HttpError::not_found(format!("test {id} does not exist")));
     }
-    // The test's last request may have triggered a crash.
-    faults.chaos.recovered().await;
+    faults.settle().await;
     Ok(done())
 }

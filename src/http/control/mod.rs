@@ -4,6 +4,7 @@
 //! sent as a [`CommandRequest`] to the task that owns the runtime, which executes them one at a time.
 
 pub(super) mod actions;
+pub(super) mod applications;
 pub(super) mod chaos;
 pub(super) mod commands;
 pub(super) mod expire;
@@ -45,8 +46,8 @@ pub(crate) struct Control {
 pub(super) enum ControlRule {
     /// The whole broker.
     Exclusive,
-    /// Like `Exclusive`, and its handler pauses chaos mode, which makes a postponed crash happen at once.
-    PausesChaos,
+    /// Like `Exclusive`, but it does not wait for a postponed crash, because that crash may be waiting for it.
+    Immediate,
     /// Only the member or transaction that it names, or nothing. No restart can interrupt it.
     Shared,
     /// Only the topics or groups that it names. No restart can interrupt it.
@@ -58,12 +59,12 @@ pub(super) enum ControlRule {
 impl ControlRule {
     /// Whether the route affects the whole broker.
     pub(super) fn is_exclusive(self) -> bool {
-        matches!(self, Self::Exclusive | Self::PausesChaos)
+        matches!(self, Self::Exclusive | Self::Immediate)
     }
 
     /// Whether the route first waits until chaos mode has no crash due or in progress.
     fn waits_for_chaos(self) -> bool {
-        self != Self::PausesChaos
+        self != Self::Immediate
     }
 
     /// Whether a query is an error if the route takes none. The `Shared` routes were released without this check.
@@ -101,9 +102,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
 
     let bytes_max = match rule {
         ControlRule::Records => RECORDS_BYTES_MAX,
-        ControlRule::Exclusive | ControlRule::PausesChaos | ControlRule::Shared | ControlRule::Fixture => {
-            JSON_BYTES_MAX
-        }
+        ControlRule::Exclusive | ControlRule::Immediate | ControlRule::Shared | ControlRule::Fixture => JSON_BYTES_MAX,
     };
     call.body = JsonBody::receive(body, bytes_max, call.running().ok()).await?;
     if rule.waits_for_chaos() {

@@ -9,15 +9,16 @@ use futures_util::FutureExt;
 use super::openapi;
 use super::route::{Access, Response, Route, bytes, error, json, text};
 use crate::http::call::Handler::{Async, Plain};
-use crate::http::control::{self, ControlRule, actions, chaos, commands, expire, faults, fixtures};
+use crate::http::control::{self, ControlRule, actions, applications, chaos, commands, expire, faults, fixtures};
 use crate::http::parameters::{GROUP, TOPIC};
 use crate::http::responses::ok;
 use crate::http::ui::{self, UiRule, cached, files, listing, records, subjects};
 use crate::http::waits::routes as waits;
 use crate::http::{backup, status};
+use crate::server::applications::Ending;
 
 const EXCLUSIVE: Access = Access::TestControl(ControlRule::Exclusive);
-const PAUSES_CHAOS: Access = Access::TestControl(ControlRule::PausesChaos);
+const IMMEDIATE: Access = Access::TestControl(ControlRule::Immediate);
 const SHARED: Access = Access::TestControl(ControlRule::Shared);
 const FIXTURE: Access = Access::TestControl(ControlRule::Fixture);
 const FIXTURE_RECORDS: Access = Access::TestControl(ControlRule::Records);
@@ -32,6 +33,9 @@ const NO_GROUP: Response = error(404, "The group does not exist.");
 const NO_TOPIC: Response = error(404, "The topic does not exist.");
 const NO_SNAPSHOT: Response = error(404, "The snapshot does not exist.");
 const NO_FAULT: Response = error(404, "The fault does not exist.");
+const NO_APPLICATION: Response = error(404, "The application does not exist.");
+const EXITED: Response = json(200, "ApplicationExit", "The application has exited.");
+const HAD_FAILED: Response = error(409, "The application had failed before, or its supervisor does not respond.");
 const NO_SESSION: Response = error(410, "The session has ended.");
 const UNREADABLE: Response = error(503, "The data cannot be read.");
 const NOT_SERVING: Response = text(503, "The broker is loading or has failed.");
@@ -106,7 +110,7 @@ pub(super) static ROUTES: &[Route] = &[
         )
         .body("ClockRequest")
         .responses(&[json(200, "Clock", "Everything that became due has happened.")]),
-    Route::post("/test/v1/reset", PAUSES_CHAOS, Async(|call| commands::reset(call).boxed()))
+    Route::post("/test/v1/reset", IMMEDIATE, Async(|call| commands::reset(call).boxed()))
         .summary("reset", "Deletes all data, also in a `--data-dir`.")
         .description(
             "Also closes all connections, undoes clock advances, removes all faults, and re-creates the topics of \
@@ -280,7 +284,7 @@ pub(super) static ROUTES: &[Route] = &[
         .description("`pauseChaos` stops it. A reset returns to the `--chaos` flags, or turns chaos off.")
         .body("ChaosRequest")
         .responses(&[CHAOS_REPORT]),
-    Route::post("/test/v1/chaos/pause", PAUSES_CHAOS, Async(|call| chaos::pause(call).boxed()))
+    Route::post("/test/v1/chaos/pause", IMMEDIATE, Async(|call| chaos::pause(call).boxed()))
         .summary("pauseChaos", "Pauses the schedule of chaos mode.")
         .description("Does nothing if chaos is off.")
         .body("Empty")
@@ -306,6 +310,63 @@ pub(super) static ROUTES: &[Route] = &[
         .parameters(&[&chaos::TEST_ID])
         .body("TestEndRequest")
         .responses(&[DONE, error(404, "The test does not exist.")]),
+    // Test control: applications.
+    Route::post(
+        "/test/v1/applications/{id}/stop",
+        EXCLUSIVE,
+        Async(|call| applications::end(call, Ending::Stop).boxed()),
+    )
+    .summary("stopApplication", "Stops an application with SIGTERM, and waits for its exit.")
+    .description("It gets SIGKILL after 30 s. Its members and open transactions then expire at once.")
+    .parameters(&[&applications::ID])
+    .body("Empty")
+    .responses(&[EXITED, NO_APPLICATION, HAD_FAILED]),
+    Route::post(
+        "/test/v1/applications/{id}/kill",
+        EXCLUSIVE,
+        Async(|call| applications::end(call, Ending::Kill).boxed()),
+    )
+    .summary("killApplication", "Kills an application, and waits for its exit.")
+    .parameters(&[&applications::ID])
+    .body("Empty")
+    .responses(&[EXITED, NO_APPLICATION, HAD_FAILED]),
+    Route::post("/test/v1/applications/{id}/start", EXCLUSIVE, Async(|call| applications::start(call).boxed()))
+        .summary("startApplication", "Lets the supervisor start an application again.")
+        .parameters(&[&applications::ID])
+        .body("Empty")
+        .responses(&[DONE, NO_APPLICATION, error(409, "The application is running, or has failed.")]),
+    Route::get("/test/v1/applications/{id}/wait", EXCLUSIVE, Async(|call| applications::wait(call).boxed()))
+        .summary("waitForApplication", "Waits until an application has exited and is not restarted.")
+        .parameters(&[&applications::ID, &waits::TIMEOUT])
+        .responses(&[
+            EXITED,
+            NO_APPLICATION,
+            WAIT_TIMED_OUT,
+            error(409, "A process is left."),
+            error(503, "48 waits are in progress already."),
+        ]),
+    Route::post("/test/v1/applications", IMMEDIATE, Async(|call| applications::open(call).boxed()))
+        .summary("openApplication", "For `streamkeeper supervise`: opens a listener for an application.")
+        .body("ApplicationRequest")
+        .responses(&[
+            json(200, "Application", "The listener is open."),
+            error(409, "16 applications are open already."),
+        ]),
+    Route::post("/test/v1/applications/{id}/orders", IMMEDIATE, Async(|call| applications::next_order(call).boxed()))
+        .summary("getApplicationOrder", "For `streamkeeper supervise`: waits up to a minute for the next order.")
+        .description("The body is the order that the supervisor has executed.")
+        .parameters(&[&applications::ID])
+        .body("ApplicationOrder")
+        .responses(&[json(200, "ApplicationOrder", "The current order."), NO_APPLICATION]),
+    Route::post("/test/v1/applications/{id}/events", IMMEDIATE, Async(|call| applications::add_events(call).boxed()))
+        .summary("addApplicationEvents", "For `streamkeeper supervise`: reports output or an exit.")
+        .parameters(&[&applications::ID])
+        .body("ApplicationEventsRequest")
+        .responses(&[DONE, NO_APPLICATION]),
+    Route::delete("/test/v1/applications/{id}", IMMEDIATE, Async(|call| applications::close(call).boxed()))
+        .summary("closeApplication", "For `streamkeeper supervise`: closes an application's listener.")
+        .parameters(&[&applications::ID])
+        .responses(&[DONE, NO_APPLICATION]),
     // Backups.
     Route::post(crate::backup::ROUTE, Access::Backup, Async(|call| backup::begin(call).boxed()))
         .summary("beginBackup", "Begins a session.")

@@ -109,7 +109,12 @@ impl Waiter {
         polled.unwrap_or(Err(WaitError::Stopping))
     }
 
-    /// Checks the condition until it is met or the timeout expires.
+    fn is_recovering(&self, condition: &WaitCondition) -> bool {
+        let group = if let WaitCondition::Group { group, .. } = condition { Some(group.as_str()) } else { None };
+        self.faults.as_ref().is_some_and(|faults| faults.is_recovering(group))
+    }
+
+    /// Checks the condition until it is met or the timeout expires. That starts again after a fault that stops all progress.
     async fn poll(&mut self, condition: &WaitCondition) -> Result<WaitOutcome, WaitError> {
         let mut counter = RecordCounter::default();
         let mut consuming = ConsumingCheck::new(Arc::clone(&self.connections));
@@ -120,13 +125,19 @@ impl Waiter {
         loop {
             let running = self.state.borrow_and_update().running().cloned();
             let started = Instant::now();
+            let failure = self.faults.as_ref().and_then(|faults| faults.applications.failure());
             let mut changes = None;
             if let Some(running) = &running {
                 // Subscribe before the check, so that a change during the check is not missed.
                 let mut receiver = running.handle.changes();
                 receiver.mark_unchanged();
                 changes = Some(receiver);
+                let was_recovering = self.is_recovering(condition);
                 match check(running, condition, &mut counter, &mut consuming, &mut inputs).await {
+                    Ok(CheckResult::Met(_)) if was_recovering || self.is_recovering(condition) => {
+                        tokio::time::sleep(PAUSE_MIN.max(started.elapsed() * PAUSE_FACTOR)).await;
+                        continue;
+                    }
                     Ok(CheckResult::Met(outcome)) => return Ok(outcome),
                     Ok(CheckResult::NotMet(unmet_reason)) => reason = unmet_reason,
                     // Keep waiting: the runtime may be restarting.
@@ -134,9 +145,11 @@ impl Waiter {
                 }
             }
 
-            // No application can make progress during an injected outage, so the timeout starts again after it.
-            let outage_end = self.faults.as_ref().and_then(|faults| faults.chaos.outage_end());
-            let deadline = began.max(outage_end.unwrap_or(began)) + self.timeout;
+            if let Some(failure) = failure {
+                return Err(WaitError::TimeIsOver(format!("{failure}, and {reason}")));
+            }
+            let standstill_end = self.faults.as_ref().and_then(|faults| faults.standstill_end());
+            let deadline = began.max(standstill_end.unwrap_or(began)) + self.timeout;
             let checked_at = Instant::now();
             if checked_at >= deadline {
                 if let Some(running) = &running {

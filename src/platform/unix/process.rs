@@ -42,6 +42,11 @@ pub(crate) fn into_blocking(stdout: ChildStdout) -> io::Result<std::fs::File> {
     Ok(stdout.into_owned_fd()?.into())
 }
 
+/// Makes this process the leader of a new process group, unless it leads a session.
+pub(crate) fn leave_process_group() {
+    let _ = rustix::process::setpgid(None, None);
+}
+
 /// The signal that ended a process.
 pub(crate) fn exit_signal(status: ExitStatus) -> Option<i32> {
     status.signal()

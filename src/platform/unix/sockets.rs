@@ -20,7 +20,7 @@ pub(in crate::platform) async fn resolve(address: impl ToSocketAddrs) -> io::Res
 }
 
 /// Binds a socket without listening. `::` includes IPv4. The connections of a closed listener do not block its port.
-pub(in crate::platform) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
+pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // Leave `SO_REUSEADDR` off for an ephemeral port. With the option, macOS may choose a port that another program
     // holds on an overlapping address.

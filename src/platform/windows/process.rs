@@ -44,6 +44,9 @@ pub(crate) fn into_blocking(stdout: ChildStdout) -> io::Result<std::fs::File> {
     Ok(stdout.into_owned_handle()?.into())
 }
 
+/// Does nothing, because a running process cannot change its group.
+pub(crate) fn leave_process_group() {}
+
 pub(crate) fn exit_signal(_status: ExitStatus) -> Option<i32> {
     None
 }

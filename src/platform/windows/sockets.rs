@@ -23,7 +23,7 @@ pub(in crate::platform) async fn resolve(address: impl ToSocketAddrs) -> io::Res
     Ok(addresses)
 }
 
-pub(in crate::platform) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
+pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     if address.ip() == Ipv6Addr::UNSPECIFIED {
         // Accept IPv4 too. Unlike other systems, Windows turns `IPV6_V6ONLY` on by default.

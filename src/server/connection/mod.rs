@@ -14,6 +14,7 @@
 //! The connection estimates the [`cost`] of each step of a request in advance. Long steps run on a blocking thread
 //! ([`offload`]).
 
+mod faults;
 mod output;
 mod receiving;
 mod sending;
@@ -25,6 +26,7 @@ use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -37,7 +39,8 @@ use super::admission::{
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
-use super::faults::{Handling, Hit, InjectedFault, ObservedConnection, ObservedRequest};
+use super::faults::applications::Caller;
+use super::faults::{ObservedConnection, ObservedRequest};
 use super::frames::{FrameBuffer, FramePrefix};
 use super::handlers::api_versions;
 use super::offload::{self, LONG_COST};
@@ -215,8 +218,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Serves the connection until it closes.
     pub(super) async fn run(mut self) -> CloseReason {
         let disconnect = self.registration.disconnect.clone();
+        let caller = self.context.caller.clone();
         let reason = tokio::select! {
             biased;
+            Some(()) = OptionFuture::from(caller.as_ref().map(Caller::cut_off)) => {
+                OptionFuture::from(caller.as_ref().map(|caller| caller.discard(&mut self.stream))).await;
+                CloseReason::Closed
+            }
             closed = self.serve() => closed,
             () = disconnect.cancelled() => CloseReason::ClosedByTest,
         };
@@ -463,47 +471,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
 
         let decode = || Request::decode(api, version, body.clone());
-        if let Some(connection) = &self.observed {
-            request.observed = Some(connection.begin(&self.context, api, decode)?);
-        }
-        let faults = &self.context.shared.faults;
-        if faults.has_any(api) {
-            let decoded = decode()?;
-            let hit = faults.intercept(&self.context, decoded).await;
-            if let Some(hit) = &hit
-                && let Some(observed) = &mut request.observed
-            {
-                observed.hit(hit);
-            }
-            if let Some(Hit { injected: Some(fault), .. }) = hit {
-                return self.begin_with_fault(request, fault).await;
-            }
+        if self.observed.is_some() || self.context.shared.faults.has_any(api) {
+            return Box::pin(self.begin_under_test(request, decode)).await;
         }
         self.begin_without_faults(request, decode).await
-    }
-
-    async fn begin_with_fault(&mut self, request: &mut Starting<'_>, fault: InjectedFault) -> Result<Work, WireError> {
-        let InjectedFault { handling, rest, response } = fault;
-        let rest = match rest {
-            Some(rest) => Some(self.begin_without_faults(request, || Ok(rest.clone())).await?),
-            None => None,
-        };
-        let work = match handling {
-            Handling::Process(selected) => {
-                let work = self.begin_without_faults(request, || Ok(selected.clone())).await?;
-                match &mut request.observed {
-                    Some(observed) => observed.watch(work),
-                    None => work,
-                }
-            }
-            Handling::Respond(response) => Work::respond(response),
-            Handling::Close(reason) => {
-                // A real connection that loses a request also loses all later ones, so start no further requests.
-                self.closing = Some(CloseReason::Rejected(reason));
-                Work::Done(Outcome::Close(reason))
-            }
-        };
-        Ok(response.apply(work, rest))
     }
 
     async fn begin_without_faults(

@@ -1,10 +1,11 @@
 //! Applies a fault to one request and its response.
 
-use std::future::poll_fn;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
+use super::applications::PendingKill;
 use super::fault::{Fault, FaultEffect};
 use super::selector::Split;
 use crate::protocol::errors::{Injection, error_names, injection, top_level_error};
@@ -26,6 +27,7 @@ pub(in crate::server) struct InjectedFault {
 pub(in crate::server) enum Handling {
     Process(Request),
     Respond(Response),
+    Discard,
     /// Close the connection for this reason.
     Close(&'static str),
 }
@@ -44,6 +46,10 @@ enum Change {
     Replace(Response),
     /// Close the connection instead of responding.
     Lose,
+    /// Respond once this has completed.
+    Hold(BoxFuture<'static, ()>),
+    /// Never respond, and keep the connection open.
+    Withhold(Option<PendingKill>),
 }
 
 /// The result of applying a fault to a request that it matches.
@@ -69,6 +75,17 @@ impl InjectedFault {
         };
         let response = ResponseFault::after(fault.delay, change);
         Some(Applied { injected: Self { handling, rest: None, response }, is_hit: true })
+    }
+
+    /// A request whose response waits for `release`.
+    pub(super) fn held(request: &Request, release: BoxFuture<'static, ()>) -> Self {
+        let response = ResponseFault::after(Duration::ZERO, Change::Hold(release));
+        Self { handling: Handling::Process(request.clone()), rest: None, response }
+    }
+
+    /// A request that gets no response. The kill happens once the request has been handled.
+    pub(in crate::server) fn unanswered(handling: Handling, kill: Option<PendingKill>) -> Self {
+        Self { handling, rest: None, response: ResponseFault::after(Duration::ZERO, Change::Withhold(kill)) }
     }
 
     /// Applies `fault` to a whole request.
@@ -121,20 +138,25 @@ impl ResponseFault {
 
     /// Applies the error, delay or loss to the outcome of `work`. If the request was split, merges the result with the
     /// outcome of `rest`, the unaffected part.
-    pub(in crate::server) fn apply(self, mut work: Work, rest: Option<Work>) -> Work {
+    pub(in crate::server) fn apply(self, work: Work, rest: Option<Work>) -> Work {
         Work::running(async move {
-            let mut outcome = poll_fn(|context| work.poll_outcome(context)).await;
+            let mut outcome = work.outcome().await;
             match (self.change, outcome.response_mut()) {
                 (Change::Lose, _) => outcome = Outcome::Close("injected fault: lost response"),
                 (Change::Amend(amend, error), Some(response)) => amend(response, error),
                 (Change::Replace(failed), Some(response)) if error_names(response).next().is_none() => {
                     *response = failed;
                 }
+                (Change::Hold(release), _) => release.await,
+                (Change::Withhold(kill), _) => {
+                    drop(kill);
+                    std::future::pending::<()>().await;
+                }
                 _ => {}
             }
 
-            if let Some(mut rest) = rest {
-                let mut combined = poll_fn(|context| rest.poll_outcome(context)).await;
+            if let Some(rest) = rest {
+                let mut combined = rest.outcome().await;
                 if let Outcome::Response(failed) | Outcome::LargeResponse(failed, _) = outcome {
                     if let Some(response) = combined.response_mut() {
                         merge(response, failed);

@@ -1,10 +1,13 @@
 //! Fault injection for tests: makes the next requests of an API fail, or delays or drops their responses.
 
+pub(crate) mod applications;
 pub(crate) mod chaos;
 mod coordinator;
 mod fault;
 mod injected;
+mod membership;
 mod observer;
+mod revocation;
 mod selector;
 
 use std::collections::VecDeque;
@@ -13,7 +16,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
+use applications::Applications;
 use chaos::exploration::{Language, Observation, TestError, TestOutcome};
 use chaos::{ChaosControl, Triggered};
 pub(crate) use coordinator::CoordinatorState;
@@ -24,16 +29,20 @@ pub(super) use injected::{Handling, InjectedFault};
 pub(crate) use observer::ReportScope;
 use observer::{FaultId, Observer};
 pub(super) use observer::{ObservedConnection, ObservedRequest};
+use revocation::Revocations;
 pub(crate) use selector::Selector;
 
 use super::blocking::in_place;
 use super::context::Context;
+use super::work::Work;
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Handle;
 use crate::types::printable::quoted;
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.
 const FAULTS_MAX: usize = 1_000;
+/// The lines of an application's output in a finding of `streamkeeper chaos`.
+const FINDING_LINES_MAX: usize = 15;
 
 /// The reason a fault was rejected, or a wait for a fault failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,6 +73,8 @@ pub struct Faults {
     /// Decides on the requests that no pending fault affects.
     pub(crate) chaos: ChaosControl,
     pub(crate) observer: Observer,
+    pub(crate) applications: Applications,
+    revocations: Revocations,
 }
 
 /// A fault that has hit a request.
@@ -195,6 +206,36 @@ impl Faults {
         Some(Hit { id: self.observer.record_chaos(event.as_ref(), context, &request), injected })
     }
 
+    /// Lets the faults that span several requests see one that is being processed, and change its response.
+    pub(super) fn follow(&self, context: &Context, request: &Request, mut work: Work) -> Work {
+        if let Request::InitProducerId(request) = request
+            && let Some(id) = &request.transactional_id
+        {
+            self.applications.all_open().iter().for_each(|application| application.disown(id));
+        }
+        if let Some(caller) = &context.caller {
+            work = caller.follow(request, work, context.handle());
+        }
+        self.revocations.follow(context, request, work)
+    }
+
+    /// Whether an application is restarting, or `group` lacks revoked partitions. Its state then proves nothing.
+    pub(crate) fn is_recovering(&self, group: Option<&str>) -> bool {
+        let revocation_end = group.and_then(|group| self.revocations.end(Some(group)));
+        self.applications.restart_end().max(revocation_end).is_some_and(|end| Instant::now() < end)
+    }
+
+    /// The end of the last fault during which an application can make no progress.
+    pub(crate) fn standstill_end(&self) -> Option<Instant> {
+        self.chaos.outage_end().max(self.applications.restart_end()).max(self.revocations.end(None))
+    }
+
+    /// Waits until no fault of the last requests can disturb what follows.
+    pub(crate) async fn settle(&self) {
+        self.chaos.recovered().await;
+        self.revocations.settle().await;
+    }
+
     /// Lists the faults since the test began, each with its consequences. The text is empty if there is nothing to
     /// report. `scope` limits the consequences to those of one test.
     pub(crate) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> String {
@@ -206,6 +247,7 @@ impl Faults {
         let begun = self.chaos.begin_test(name, language);
         if begun.is_new_run {
             self.observer.clear();
+            self.applications.forget_closed();
         }
         begun.id
     }
@@ -224,7 +266,9 @@ impl Faults {
     fn report_for_exploration(&self, handle: Option<&Handle>) -> Observation {
         match handle {
             Some(handle) if self.chaos.is_exploring() && self.observer.has_faults() => {
-                in_place(true, || self.observer.report(handle, None))
+                let mut observed = in_place(true, || self.observer.report(handle, None));
+                observed.text.push_str(&self.applications.output(FINDING_LINES_MAX));
+                observed
             }
             _ => Observation::default(),
         }

@@ -1,8 +1,10 @@
 //! Accepts connections, enforces the connection limits, and closes connections on shutdown. Kafka's counterpart is the
 //! `Acceptor` of `SocketServer`.
 
+mod socket;
+
 use std::future::poll_fn;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -10,7 +12,6 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -18,9 +19,11 @@ use tokio_util::sync::CancellationToken;
 use super::authentication::{self, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;
+use super::faults::applications::{Applications, Caller};
 use super::limits::{ConnectionPermit, IpOverrides, fit_default_to_memory, limit_reached};
 use super::{Endpoint, Shared, throttle};
 use crate::config::IP_OVERRIDES;
+pub(crate) use socket::ListenSocket;
 
 /// How long in-flight requests may take to finish on shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,7 +39,7 @@ const PER_IP_LIMIT: &str = "max.connections.per.ip";
 
 /// A listener for Kafka clients.
 pub(crate) struct KafkaListener {
-    pub(crate) socket: TcpListener,
+    pub(crate) socket: ListenSocket,
     /// The address advertised to clients of this listener.
     pub(crate) endpoint: Arc<Endpoint>,
     /// The listener's TLS and SASL configuration.
@@ -89,14 +92,27 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
 }
 
 /// Accepts and immediately closes connections for as long as it is polled, so that the broker appears to be down.
-pub(crate) async fn reject_connections(listeners: &[KafkaListener]) {
+pub(crate) async fn reject_connections(listeners: &[KafkaListener], applications: &Applications) {
     let mut first_index = 0;
     loop {
-        let has_failed = accept_next(listeners, &mut first_index).await.is_err();
+        let has_failed = accept_next(listeners, applications, &mut first_index).await.is_err();
         if has_failed {
             tokio::time::sleep(ACCEPT_PAUSE).await;
         }
     }
+}
+
+/// Stops listening for this long, so that the system refuses connections.
+pub(crate) async fn refuse_connections(
+    listeners: &[KafkaListener],
+    applications: &Applications,
+    downtime: Duration,
+) -> std::io::Result<()> {
+    let others = applications.sockets();
+    let sockets: Vec<&ListenSocket> =
+        listeners.iter().map(|listener| &listener.socket).chain(others.iter().map(Arc::as_ref)).collect();
+    let refusals: Vec<_> = sockets.iter().map(|socket| socket.refuse_during(tokio::time::sleep(downtime))).collect();
+    futures_util::future::try_join_all(refusals).await.map(drop)
 }
 
 /// An accepted connection, with the settings of its listener.
@@ -104,10 +120,15 @@ struct AcceptedConnection {
     client: NewClient,
     security: Arc<ListenerSecurity>,
     endpoint: Arc<Endpoint>,
+    caller: Option<Caller>,
 }
 
 /// Accepts the next connection. Polls the listeners round-robin, starting at `first_index`.
-async fn accept_next(listeners: &[KafkaListener], first_index: &mut usize) -> std::io::Result<AcceptedConnection> {
+async fn accept_next(
+    listeners: &[KafkaListener],
+    applications: &Applications,
+    first_index: &mut usize,
+) -> std::io::Result<AcceptedConnection> {
     poll_fn(|context| {
         for listener in listeners.iter().cycle().skip(*first_index).take(listeners.len()) {
             let Poll::Ready(accepted) = listener.socket.poll_accept(context) else { continue };
@@ -117,9 +138,15 @@ async fn accept_next(listeners: &[KafkaListener], first_index: &mut usize) -> st
                 client: NewClient { stream, ip: peer.ip().to_canonical(), took_last_slot: false },
                 security: Arc::clone(&listener.security),
                 endpoint: Arc::clone(&listener.endpoint),
+                caller: None,
             }));
         }
-        Poll::Pending
+        applications.poll_accept(context).map_ok(|(stream, caller)| AcceptedConnection {
+            client: NewClient { stream, ip: Ipv4Addr::LOCALHOST.into(), took_last_slot: false },
+            security: listeners.first().map(|listener| Arc::clone(&listener.security)).unwrap_or_default(),
+            endpoint: caller.endpoint(),
+            caller: Some(caller),
+        })
     })
     .await
 }
@@ -144,7 +171,7 @@ impl Acceptor {
         if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
             tokio::time::sleep(wait).await;
         }
-        match accept_next(listeners, &mut self.next_listener).await {
+        match accept_next(listeners, &shared.faults.applications, &mut self.next_listener).await {
             Ok(mut connection) => {
                 throttle::pace_accepts(shared, rate, 1);
                 // The count does not include this connection yet.
@@ -231,7 +258,8 @@ async fn serve_connection(
     shared: Arc<Shared>,
     stop: CancellationToken,
 ) {
-    let AcceptedConnection { client, security, endpoint } = connection;
+    let AcceptedConnection { client, security, endpoint, caller } = connection;
+    let _open = caller.as_ref().map(Caller::connect);
     let ip = client.ip;
     let is_allowed = throttle::throttle_ip(&shared, ip).await;
     if !is_allowed {
@@ -242,7 +270,7 @@ async fn serve_connection(
     let _ = client.stream.set_nodelay(true);
     let gauge = ConnectionGauge::new(Arc::clone(&shared));
 
-    let mut context = Context::new(Arc::clone(&shared), endpoint, host(ip), stop);
+    let mut context = Context { caller, ..Context::new(Arc::clone(&shared), endpoint, host(ip), stop) };
     let authenticating = shared.auth.offload.run(async move {
         let result = authentication::authenticate(client, &security, &mut context).await;
         (result, context)

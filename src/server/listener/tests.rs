@@ -21,11 +21,11 @@ async fn serve_with(setup: Setup) -> (TestServer, crate::runtime::mock::Inbox) {
 }
 
 async fn serve_fixture(fixture: Fixture) -> (TestServer, crate::runtime::mock::Inbox) {
-    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
     let shared = fixture.shared;
     let stop = fixture.stop;
-    let listeners = Arc::new([KafkaListener { socket, endpoint: endpoint(), security: Arc::default() }]);
+    let listeners = Arc::new([KafkaListener { socket: socket.into(), endpoint: endpoint(), security: Arc::default() }]);
     let task = tokio::spawn(serve(listeners, Arc::clone(&shared), stop.clone()));
     (TestServer { address, stop, task, shared }, fixture.inbox)
 }

@@ -2,6 +2,8 @@
 
 mod admin;
 mod admin_with_mocks;
+#[cfg(unix)]
+mod applications;
 mod assignors;
 mod chaos;
 mod control;

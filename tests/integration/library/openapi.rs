@@ -256,6 +256,7 @@ async fn every_operation_responds_as_described() {
     back_up(&mut api);
     inject_faults(&mut api).await;
     run_chaos(&mut api).await;
+    supervise(&mut api);
     control_the_broker(&mut api);
 
     let described: BTreeSet<_> =
@@ -394,7 +395,10 @@ async fn run_chaos(api: &mut Api) {
     api.post("/test/v1/chaos/resume", &json!({}));
 
     let all_kinds = api.post("/test/v1/chaos", &json!({ "seed": u64::MAX }))["kinds"].take();
-    assert_eq!(all_kinds, api.document["components"]["schemas"]["ChaosKind"]["enum"]);
+    let described = api.document["components"]["schemas"]["ChaosKind"]["enum"].clone();
+    for unseeded in elements(&described).strip_prefix(elements(&all_kinds)).expect("the seeded kinds come first") {
+        api.expect(400, "POST /test/v1/chaos", &json!({ "seed": 1, "kinds": [unseeded] }));
+    }
     api.post("/test/v1/chaos/pause", &json!({}));
 
     let id = api.post("/test/v1/tests", &json!({ "name": "bills", "language": "rust" }))["id"].take();
@@ -402,6 +406,22 @@ async fn run_chaos(api: &mut Api) {
     api.expect(400, "POST /test/v1/chaos/replay", &json!({ "faults": "Produce" }));
     api.post(&format!("/test/v1/tests/{id}/end"), &json!({ "outcome": "passed" }));
     api.expect(404, "POST /test/v1/tests/999/end", &json!({ "outcome": "passed" }));
+}
+
+fn supervise(api: &mut Api) {
+    let id = api.post("/test/v1/applications", &json!({ "name": "billing" }))["id"].take();
+    let path = format!("/test/v1/applications/{id}");
+    api.expect(408, &format!("GET {path}/wait?timeout_ms=0"), &Value::Null);
+    api.expect(409, &format!("POST {path}/start"), &json!({}));
+    api.post(&format!("{path}/events"), &json!({ "output": ["done"], "exit_code": 0 }));
+    api.get(&format!("{path}/wait"));
+    // This acknowledges the second start in advance.
+    api.post(&format!("{path}/orders"), &json!({ "process": 2 }));
+    for operation in ["stop", "kill", "start"] {
+        api.post(&format!("{path}/{operation}"), &json!({}));
+    }
+    api.delete(&path);
+    api.expect(404, &format!("POST {path}/stop"), &json!({}));
 }
 
 fn control_the_broker(api: &mut Api) {

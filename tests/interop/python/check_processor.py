@@ -24,9 +24,9 @@ class CheckError(Exception):
 
 
 class Test:
-    def __init__(self, http_address: str, application: subprocess.Popen[bytes]) -> None:
+    def __init__(self, http_address: str, application_id: int) -> None:
         self.http_address = http_address
-        self.application = application
+        self.application_id = application_id
 
     def call(self, path: str, body: object = None) -> tuple[int, bytes]:
         connection = HTTPConnection(self.http_address)
@@ -62,8 +62,9 @@ class Test:
             time.sleep(0.2)
 
     def check_application(self) -> None:
-        if self.application.poll() is not None:
-            raise CheckError(f"the application exited with {self.application.returncode}")
+        status, body = self.call(f"/test/v1/applications/{self.application_id}/wait?timeout_ms=0")
+        if status != 408:
+            raise CheckError(f"the application has ended: {body.decode()}")
 
     def output(self) -> list[str]:
         _, body = self.call("/test/v1/topics/output/records")
@@ -92,15 +93,15 @@ def main(streamkeeper: str, record_count: str, *command: str) -> None:
         serve += ["--chaos", seed]
     with subprocess.Popen(serve, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as broker:
         ready = json.loads(broker.stdout.readline())
-        application = subprocess.Popen([*command, ready["bootstrap"]], stdout=sys.stderr)
-        test = Test(ready["http"], application)
+        supervise = [streamkeeper, "supervise", "--http", ready["http"], "--", *command, ready["bootstrap"]]
+        supervisor = subprocess.Popen(supervise, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        test = Test(ready["http"], json.loads(supervisor.stdout.readline())["id"])
         try:
             test.run(int(record_count))
         except CheckError as error:
-            sys.exit(str(error))
+            sys.exit(json.loads(test.call("/test/v1/report", {})[1])["text"] + str(error))
         finally:
-            application.kill()
-            application.wait()
+            supervisor.communicate()
             faults = test.faults()
             print(len(faults), "faults:", *faults)
 

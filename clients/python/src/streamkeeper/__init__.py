@@ -10,17 +10,18 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import IO, Any, Literal
 from urllib.parse import quote, urlsplit
 
+from streamkeeper._application import Application
 from streamkeeper._json import Json, to_json_text
 from streamkeeper._model import GroupOffset, Member, Record, StreamkeeperError, record_from_json, record_to_json
 from streamkeeper._tests import TestReporter, Users
 
-__all__ = ["GroupOffset", "Json", "Member", "Record", "Streamkeeper", "StreamkeeperError"]
+__all__ = ["Application", "GroupOffset", "Json", "Member", "Record", "Streamkeeper", "StreamkeeperError"]
 
 STOP_SECONDS = 10
 FREE_PORT = "127.0.0.1:0"
@@ -82,6 +83,7 @@ class Streamkeeper:
         self._used_groups: set[str] = set()
         self._used_topics: set[str] = set()
         self._unique_topics: list[str] = []
+        self._applications: list[Application] = []
         self._arguments = ["--ephemeral", "--dev", "--test-control", "--until-stdin-ends", "--http=127.0.0.1:0"]
         self._arguments += [f"--listen={listen}", *(f"--topic={topic}" for topic in self._topics)]
         self._arguments += [f"--override={key}={value}" for key, value in (settings or {}).items()]
@@ -123,6 +125,7 @@ class Streamkeeper:
 
     def _launch(self) -> None:
         binary = _find_binary(self._binary)
+        self._binary_path = str(Path(binary).absolute())  # A test may change the working directory.
         process = subprocess.Popen(
             [binary, "serve", *self._arguments],
             stdin=subprocess.PIPE,  # The server exits when this pipe closes, even if `stop` is never called.
@@ -151,6 +154,7 @@ class Streamkeeper:
     def stop(self) -> None:
         """Stop the server and delete its data. An attached broker keeps running, without this test's unique topics."""
         self._reporter.stop()
+        self._close_applications()
         if self._url and self._is_started:
             if self._chaos is not None and not self.is_shared:
                 self.pause_chaos()
@@ -173,6 +177,36 @@ class Streamkeeper:
         self._reject_if_concurrent("reset")
         self._request("POST", "/test/v1/reset")
         self._prepare()
+
+    def run(
+        self,
+        command: Sequence[str | os.PathLike[str]],
+        *,
+        env: Mapping[str, str] | None = None,
+        cwd: str | os.PathLike[str] | None = None,
+        restart_on_failure: bool = False,
+    ) -> Application:
+        """Run an application as a process, which `streamkeeper chaos` can stop, kill and restart.
+
+        In its arguments and its environment, `bootstrap` is replaced with an address of its own.
+
+        Args:
+            command: The program and its arguments.
+            env: Variables to add to the inherited ones.
+            cwd: The working directory.
+            restart_on_failure: Start the application again if it exits with an error.
+        """
+        if isinstance(command, str):
+            raise TypeError('pass the command as a list, such as ["python", "app.py"]')
+        if self._process is None:
+            raise StreamkeeperError('run needs a broker that the fixture has started; pass url="" to Streamkeeper')
+        supervise = [self._binary_path, "supervise", f"--http={self.http}"]
+        supervise += [f"--dir={os.fspath(cwd)}"] if cwd else []
+        supervise += ["--restart-on-failure"] if restart_on_failure else []
+        variables = {**os.environ, **(env or {}), "STREAMKEEPER_HTTP_TOKEN": str(self._token or "")}
+        application = Application([*supervise, "--", *map(os.fspath, command)], variables, self._request)
+        self._applications.append(application)
+        return application
 
     def create_topic(self, topic: str) -> str:
         """Create a topic, such as "orders", "orders:6" or "orders:6:cleanup.policy=compact", and return its name."""
@@ -256,7 +290,8 @@ class Streamkeeper:
             time.sleep(self._keep_seconds)
 
     def clean_up(self) -> None:
-        """End a test: delete its unique topics. The pytest fixture calls this."""
+        """End a test: kill its applications and delete its unique topics. The pytest fixture calls this."""
+        self._close_applications()
         while self._unique_topics:
             self._request("DELETE", f"/test/v1/topics/{self._unique_topics.pop()}")
         self._used_groups.clear()
@@ -404,6 +439,10 @@ class Streamkeeper:
     def chaos_report(self) -> dict[str, Any]:
         """Return the chaos seed and the faults that were injected, as described in docs/test-control.md."""
         return self._request("GET", "/test/v1/chaos")
+
+    def _close_applications(self) -> None:
+        while self._applications:
+            self._applications.pop().close()
 
     def _attach(self) -> None:
         if self._own_broker_options:

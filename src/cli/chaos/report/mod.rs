@@ -12,6 +12,7 @@ use super::NO_VERDICT;
 use super::acceptance::{Entry, Rule};
 use super::explore::{Explorer, Stop};
 use super::finding::{Failure, Standing};
+use super::run::TestLog;
 use super::search::{Search, Verdict};
 use crate::http::explain::pluralize;
 use crate::server::chaos::ChaosKind;
@@ -168,15 +169,22 @@ impl<'a> Report<'a> {
             let limits: Vec<String> = truncated.iter().map(|(api, limit)| format!("{limit} {api}")).collect();
             lines.push(format!("Single faults beyond a test's first requests of these APIs: {}.", limits.join(", ")));
         }
-        let omitted_kinds = ChaosKind::ALL.iter().filter(|kind| !scope.kinds.contains(kind));
-        let omitted_kinds: Vec<&str> = omitted_kinds.map(|kind| kind.name()).collect();
+        let omitted_kinds = ChaosKind::explored().into_iter().filter(|kind| !scope.includes(*kind));
+        let omitted_kinds: Vec<&str> = omitted_kinds.map(ChaosKind::name).collect();
         if !omitted_kinds.is_empty() {
             lines.push(format!("The kinds that --kinds omits: {}.", omitted_kinds.join(", ")));
         }
-        if scope.outage.is_none() && recording.tests.values().any(|log| has_outage(&log.applicable)) {
-            lines.push("Sends that fail for good. Set --outage above the producer's delivery timeout.".to_owned());
+        let has = |log: &TestLog, kind| log.applicable.iter().any(|planned| planned.fault.kind() == kind);
+        let lacks_final_error = |log| !scope.includes(ChaosKind::FinalError) || !has(log, ChaosKind::FinalError);
+        if scope.outage.is_none()
+            && recording.tests.values().any(|log| has_outage(&log.applicable) && lacks_final_error(log))
+        {
+            lines.push("Sends that fail for good. Name final_error in --kinds, or set --outage.".to_owned());
         }
-        lines.push("Combinations of faults other than those of the seeds, and restarts of the application.".to_owned());
+        if recording.tests.values().any(|log| log.request_count > 0 && !has(log, ChaosKind::KillApp)) {
+            lines.push("Restarts of an application that the fixture does not run as a process.".to_owned());
+        }
+        lines.push("Combinations of faults other than those of the seeds.".to_owned());
         lines
     }
 }

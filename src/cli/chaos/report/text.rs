@@ -1,19 +1,27 @@
 //! The report for the terminal.
 
-use super::{Report, TestReport, first_of, has_outage, verdict_name};
+use std::collections::BTreeSet;
+
+use super::{Report, TestReport, first_of, verdict_name};
 use crate::cli::chaos::acceptance::accepting_line;
 use crate::cli::chaos::explore::{Explorer, Repetition};
 use crate::cli::chaos::finding::{Failure, Finding, HANG, Standing};
 use crate::cli::chaos::search::{Gap, Search, Verdict};
 use crate::http::explain::pluralize;
 use crate::server::chaos::exploration::{Language, WHOLE_COMMAND};
-use crate::server::chaos::plan::{PlannedFault, Replay};
+use crate::server::chaos::plan::{ChaosFault, PlannedFault, Replay};
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
 /// A fixture prints this, followed by the reason.
 const REFUSAL_TO_REPEAT: &str = "Streamkeeper: this session cannot be repeated";
 const JOINT_FAULTS: &str = "Several brokers, or tests with one name, got each fault together, so a replay needs its \
     line for each. To try each fault alone, use one broker from a fixture per test, or spare the others' clients.";
+const IDLE_APPLICATION: &str = "An application was never restarted, because it sent nothing to its own address, or was \
+    spared or paused. Pass the fixture's bootstrap address unchanged in an argument or a variable.";
+/// How librdkafka and its bindings spell this error.
+const ALL_BROKERS_DOWN: [&str; 4] =
+    ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
+const HIDDEN_BY_CLUSTER: &str = "A client reported that all brokers are down. If that is why the test failed, a second broker would have hidden it.";
 const ONE_TEST: &str =
     r#"If the command resets the broker or announces tests, first send POST /test/v1/tests {"name":"all"}"#;
 
@@ -131,9 +139,9 @@ impl Report<'_> {
                 "The failure also depends on timing or on other tests, so check a fix with several runs.".to_owned(),
             );
         }
-        if has_outage(&failure.faults()) {
-            lines.push("If one of the test's own timeouts expired, raise it above the outage.".to_owned());
-        }
+        let caveats: BTreeSet<&str> =
+            failure.faults().iter().filter_map(|planned| caveat(planned.fault, failure)).collect();
+        lines.extend(caveats.into_iter().map(str::to_owned));
         lines.push("If this failure is expected, add this line to the file for --accept:".to_owned());
         lines.push(format!("  {}", accepting_line(&failure.cause)));
         lines
@@ -144,6 +152,21 @@ impl Report<'_> {
         lines.extend(quoted_lines(failure));
         lines.extend(self.log_of(failure).map(|path| format!("The run's log: {path}")));
         lines
+    }
+}
+
+/// Says how a failure after this fault may be no bug in the application.
+fn caveat(fault: ChaosFault, failure: &Failure) -> Option<&'static str> {
+    let mentions = |word: &&str| failure.quote.iter().chain([&failure.observed]).any(|text| text.contains(word));
+    match fault {
+        ChaosFault::Outage(_) => Some("If one of the test's own timeouts expired, raise it above the outage."),
+        ChaosFault::Revoke(_) => {
+            Some("If one of the test's own timeouts expired, allow three more heartbeat intervals.")
+        }
+        ChaosFault::Crash(_) | ChaosFault::Refuse(_) | ChaosFault::Disconnect | ChaosFault::LostResponse => {
+            ALL_BROKERS_DOWN.iter().any(mentions).then_some(HIDDEN_BY_CLUSTER)
+        }
+        _ => None,
     }
 }
 
@@ -212,6 +235,7 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         Gap::Truncated(api) => format!("It has more {} requests than get faults. Make the test smaller.", api.name()),
         Gap::Vanished(api) => format!("Its {} requests did not recur. Make each run do the same.", api.name()),
         Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
+        Gap::IdleApplication => IDLE_APPLICATION.to_owned(),
         Gap::JointFaults => JOINT_FAULTS.to_owned(),
     }));
     lines

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::Downtime;
 use super::options::ChaosKind;
 use super::plan::ChaosFault;
 use crate::protocol::apis::{Traffic, WorkloadRequest};
@@ -41,8 +42,13 @@ pub(super) struct Action {
 pub(super) enum Effect {
     /// Apply this fault to the request.
     Inject(Fault),
-    /// Crash while the request is processed, and stay down for this long.
-    Crash(Duration),
+    /// Crash while the request is processed.
+    Crash(Downtime),
+    /// Signal the sender's application before it gets the response.
+    StopApp,
+    KillApp {
+        is_processed: bool,
+    },
     /// Expire this timer, then process the request.
     Expire(Expiry),
 }
@@ -55,6 +61,7 @@ pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
         ChaosKind::LostResponse | ChaosKind::Fence => 80,
         ChaosKind::Disconnect => 20,
         ChaosKind::Crash => 12,
+        _ => 0,
     };
     // Periodic requests get fewer faults. Even idle clients send them, so at the full chance they would use up the rate
     // limits before a test's writes arrive.
@@ -89,7 +96,7 @@ pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<Ch
         ChaosKind::Crash => DOWNTIMES_MS.map(Duration::from_millis).map(ChaosFault::Crash).to_vec(),
         ChaosKind::Fence if exposure.member.is_some() => vec![ChaosFault::Fence],
         ChaosKind::Abort if exposure.ending_transaction.is_some() => vec![ChaosFault::Abort],
-        ChaosKind::LostResponse | ChaosKind::Fence | ChaosKind::Abort => Vec::new(),
+        _ => Vec::new(),
     };
     faults.retain(|&fault| !stalls_kafkajs(fault, request.api(), version));
     faults
@@ -171,9 +178,10 @@ pub(super) fn action(fault: ChaosFault, request: &Request, version: i16) -> Opti
         ChaosFault::Disconnect => {
             (Effect::Inject(blank.disconnect()), "closed the connection before the request was processed".to_owned())
         }
-        ChaosFault::Crash(downtime) => {
-            (Effect::Crash(downtime), format!("crashed the broker, with {} ms of downtime", downtime.as_millis()))
-        }
+        ChaosFault::Crash(downtime) => (
+            Effect::Crash(Downtime { length: downtime, refuses: false }),
+            format!("crashed the broker, with {} ms of downtime", downtime.as_millis()),
+        ),
         ChaosFault::Fence => {
             let Member { group, member } = Exposure::of_request(request, version)?.member?;
             let detail = format!("fenced member {} of group {}", quoted(member), quoted(group));
@@ -184,6 +192,7 @@ pub(super) fn action(fault: ChaosFault, request: &Request, version: i16) -> Opti
             let detail = format!("aborted the transaction of {}", quoted(id));
             (Effect::Expire(Expiry::Transaction(TransactionalId::from(id))), detail)
         }
+        _ => return None,
     };
     Some(Action { fault, effect, detail })
 }

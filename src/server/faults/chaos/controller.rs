@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::catalog;
 use super::exploration::{
     Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max,
 };
 use super::options::{Chaos, ChaosIntensity};
-use super::plan::{PlannedFault, Replay};
+use super::plan::{ChaosFault, PlannedFault, Replay, RevokeTime};
 use super::report::ChaosState;
 use super::run::Run;
-use crate::protocol::Request;
+use super::{catalog, deployment};
+use crate::protocol::{ApiKey, Request};
+use crate::server::context::Context;
 
 /// The maximum number of tests that can run at once. A further test displaces the oldest.
 const TESTS_MAX: usize = 1_000;
@@ -131,11 +132,14 @@ impl Controller {
         true
     }
 
-    /// Whether a client's requests get no faults.
-    pub(super) fn spares(&mut self, client_id: &str) -> bool {
+    /// Whether a client's requests get no faults. That includes an application that the test is stopping.
+    pub(super) fn spares(&mut self, context: &Context) -> bool {
+        if context.caller.as_ref().is_some_and(|caller| caller.application.is_stopping()) {
+            return true;
+        }
         let explored = self.exploration.iter().flat_map(|exploration| &exploration.plan.spared);
         let mut patterns = explored.chain(self.run.iter().flat_map(|run| &run.spared));
-        let Some(pattern) = patterns.find(|pattern| pattern.matches(client_id)) else { return false };
+        let Some(pattern) = patterns.find(|pattern| pattern.matches(&context.client_id)) else { return false };
         if self.is_recording() {
             self.log(TestEvent::Spared(pattern.clone()));
         }
@@ -143,17 +147,48 @@ impl Controller {
     }
 
     /// Logs the faults that apply to a request, if `streamkeeper chaos` is recording.
-    pub(super) fn record(&mut self, request: &Request, version: i16, number: u64) {
+    pub(super) fn record(&mut self, request: &Request, context: &Context, number: u64) {
         if !self.is_recording() {
             return;
+        }
+        let is_new = |run: &mut Run| context.caller.is_some() && run.active_applications.insert(context.endpoint.port);
+        if self.run.as_mut().is_some_and(is_new) {
+            self.record_unseeded(TestEvent::ApplicationActive);
         }
         let api = request.api();
         let limit = recorded_max(api);
         if number <= limit {
-            let faults = catalog::explored_faults(request, version).into_iter();
+            let faults = catalog::explored_faults(request, context.version)
+                .into_iter()
+                .chain(self.unseeded_faults(request, context, number));
             self.log(TestEvent::Request(faults.map(|fault| PlannedFault { api, request: number, fault }).collect()));
         } else if number == limit + 1 {
             self.log(TestEvent::Truncated { api: api.name().to_owned(), limit });
+        }
+    }
+
+    fn unseeded_faults(&self, request: &Request, context: &Context, number: u64) -> Vec<ChaosFault> {
+        let (Some(Exploration { plan, .. }), Some(run)) = (&self.exploration, &self.run) else { return Vec::new() };
+        let may_fail = plan.fails_any_producer || context.caller.is_some();
+        let mut faults = deployment::explored_faults(request, number, context, run.may_refuse);
+        faults.retain(|fault| plan.records_unseeded && (may_fail || *fault != ChaosFault::FinalError));
+        faults
+    }
+
+    /// Like [`Self::record`], for a fetch that returns records to a member.
+    pub(super) fn record_delivery(&mut self, number: u64) {
+        if number <= recorded_max(ApiKey::Fetch) {
+            let revoke = |time| PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
+            self.record_unseeded(TestEvent::Delivery(
+                [RevokeTime::BeforeFetch, RevokeTime::AfterFetch].map(revoke).to_vec(),
+            ));
+        }
+    }
+
+    pub(super) fn record_unseeded(&mut self, event: TestEvent) {
+        if self.is_recording() && self.exploration.as_ref().is_some_and(|exploration| exploration.plan.records_unseeded)
+        {
+            self.log(event);
         }
     }
 

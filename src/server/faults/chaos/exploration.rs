@@ -37,6 +37,12 @@ pub(crate) struct RunPlan {
     /// The ids of the clients whose requests are not counted, and get no faults.
     #[serde(default)]
     pub(crate) spared: Vec<NamePattern>,
+    /// Record the faults in [`ChaosKind::UNSEEDED`] too. An older command cannot read them.
+    #[serde(default)]
+    pub(crate) records_unseeded: bool,
+    /// Record `final_error` also for the clients that nothing would restart.
+    #[serde(default)]
+    pub(crate) fails_any_producer: bool,
 }
 
 /// The faults for one run of one test.
@@ -120,6 +126,12 @@ pub(crate) enum TestEvent {
     Overlapped,
     /// A request arrived to which these faults apply.
     Request(Vec<PlannedFault>),
+    /// A fetch returned records to a member, so that these faults apply.
+    Delivery(Vec<PlannedFault>),
+    /// The test has started an application.
+    ApplicationStarted,
+    /// An application has sent its first request that can get a fault.
+    ApplicationActive,
     /// The API with this name had more requests than the limit of those that are recorded.
     Truncated {
         api: String,

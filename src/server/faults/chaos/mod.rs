@@ -5,6 +5,7 @@
 
 mod catalog;
 mod controller;
+mod deployment;
 pub(crate) mod exploration;
 mod options;
 pub(crate) mod pattern;
@@ -14,6 +15,7 @@ mod retries;
 mod run;
 mod schedule;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -24,17 +26,19 @@ use tokio::time::Instant;
 
 use catalog::{Action, Effect};
 use controller::{BegunTest, Controller};
+pub(in crate::server) use deployment::tolerates_refusal;
 use exploration::{DIRECTORY_VARIABLE, Exploration, Language, Observation, TestError, TestEvent, TestOutcome};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
-use plan::{ChaosFault, PlannedFault, Replay};
+use plan::{ChaosFault, PlannedFault, Replay, RevokeTime};
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 
 use super::fault::Fault;
-use super::injected::InjectedFault;
+use super::injected::{Handling, InjectedFault};
 use crate::protocol::{ApiKey, Request};
 use crate::server::context::Context;
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use crate::types::GroupId;
+use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated, quoted};
 
 /// How long the request that triggers a crash keeps its connection open, so that the client does not reconnect before
 /// the crash. If the crash waits for a rebalance, the client must be able to take part in it.
@@ -53,13 +57,21 @@ pub struct ChaosControl {
     /// A copy of [`Controller::is_active`]. While this is false, requests skip the lock.
     is_active: AtomicBool,
     /// The downtime of the crash that is due or in progress.
-    crash: watch::Sender<Option<Duration>>,
+    crash: watch::Sender<Option<Downtime>>,
     /// The time until which a client is probably sending setup requests.
     setup_end: Mutex<Option<Instant>>,
 }
 
 // This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
 impl std::panic::RefUnwindSafe for ChaosControl {}
+
+/// The time between a crash and the restart.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Downtime {
+    pub(crate) length: Duration,
+    /// Whether connections are refused. Otherwise they wait.
+    pub(crate) refuses: bool,
+}
 
 /// What chaos mode does to one request.
 pub(super) struct Triggered {
@@ -146,8 +158,13 @@ impl ChaosControl {
         }
     }
 
+    /// Tells `streamkeeper chaos` that the test has started an application.
+    pub(crate) fn log_application(&self) {
+        self.controller.lock().record_unseeded(TestEvent::ApplicationStarted);
+    }
+
     /// The end of the current test's latest outage.
-    pub(crate) fn outage_end(&self) -> Option<Instant> {
+    pub(super) fn outage_end(&self) -> Option<Instant> {
         self.controller.lock().run.as_ref()?.outage_end
     }
 
@@ -160,7 +177,7 @@ impl ChaosControl {
 
     /// Waits until a crash is due and returns its downtime. The caller executes the crash, then calls
     /// [`Self::end_crash`].
-    pub(crate) async fn next_crash(&self) -> Duration {
+    pub(crate) async fn next_crash(&self) -> Downtime {
         let mut crash = self.crash.subscribe();
         let downtime = crash.wait_for(Option::is_some).await.expect("`self` holds the sender");
         downtime.expect("the wait ends only with a downtime")
@@ -226,7 +243,17 @@ impl ChaosControl {
         match self.next_fault(context, request)? {
             Due::Outage(fault) => Some(Triggered { event: None, injected: inject(fault) }),
             Due::New { planned, effect, event } => {
+                if let (ChaosFault::FinalError | ChaosFault::Outage(_), Some(caller)) = (planned.fault, &context.caller)
+                {
+                    caller.application.excuse_failure();
+                }
                 let injected = match effect {
+                    Effect::StopApp => Some(InjectedFault::held(request, context.caller.as_ref()?.stop()?)),
+                    Effect::KillApp { is_processed } => {
+                        let handling =
+                            if is_processed { Handling::Process(request.clone()) } else { Handling::Discard };
+                        Some(InjectedFault::unanswered(handling, Some(context.caller.as_ref()?.freeze()?)))
+                    }
                     Effect::Inject(fault) => inject(fault),
                     Effect::Crash(_) => inject(Fault::of(request.api()).lost_response().delay(CRASH_WAIT)),
                     Effect::Expire(timer) => {
@@ -251,22 +278,21 @@ impl ChaosControl {
         if !self.covers(api) {
             return None;
         }
-        if controller.spares(&context.client_id) {
+        controller.run.as_mut()?.may_refuse &= context.tolerates_refusal;
+        if controller.spares(context) {
             if catalog::is_setup(api) {
                 self.extend_setup(None);
             }
             return None;
         }
         let number = controller.run.as_mut()?.count(api);
-        controller.record(request, context.version, number);
+        controller.record(request, context, number);
 
         let run = controller.run.as_mut()?;
-        if run.is_in_outage()
-            && let Some(fault) = catalog::outage(request)
-        {
+        if let Some(fault) = run.outage(request) {
             return Some(Due::Outage(fault));
         }
-        let action = run.take_fault(request, context.version, number);
+        let action = run.take_fault(request, context, number);
         if catalog::is_setup(api) {
             self.extend_setup(action.as_ref());
         }
@@ -279,16 +305,32 @@ impl ChaosControl {
         }
 
         let planned = PlannedFault { api, request: number, fault };
-        let event = ChaosEvent {
-            at_ms: u64::try_from(run.elapsed().as_millis()).unwrap_or(u64::MAX),
-            kind: fault.kind(),
-            api: api.name(),
-            request: number,
-            client_id: abbreviated(&context.client_id, EXCERPT_BYTES_MAX).into_owned(),
-            detail,
-            fault: planned.to_string(),
-        };
-        Some(Due::New { planned, effect, event })
+        Some(Due::New { planned, effect, event: new_event(run, planned, context, detail) })
+    }
+
+    /// Counts a fetch that returns records to a member of one of these groups. Returns the revocation that is due.
+    pub(super) fn intercept_delivery(
+        &self,
+        context: &Context,
+        groups: &BTreeSet<GroupId>,
+    ) -> Option<(RevokeTime, ChaosEvent)> {
+        let mut controller = self.controller.lock();
+        if !self.is_active() || controller.spares(context) {
+            return None;
+        }
+        let (number, time) = controller.run.as_mut()?.count_delivery();
+        controller.record_delivery(number);
+
+        let time = time?;
+        let groups = groups.iter().map(|group| quoted(group)).collect::<Vec<_>>().join(" and ");
+        let order = if time == RevokeTime::BeforeFetch { "before" } else { "after" };
+        let detail =
+            format!("delayed the records, to revoke and return partitions in group {groups} {order} their delivery");
+        let planned = PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
+        let event = new_event(controller.run.as_ref()?, planned, context, detail);
+        drop(controller);
+        self.record(planned, &event);
+        Some((time, event))
     }
 
     fn record(&self, fault: PlannedFault, event: &ChaosEvent) {
@@ -298,5 +340,17 @@ impl ChaosControl {
         run.report.record(event.clone());
         let description = format!("{} (client {:?})", event.detail, event.client_id);
         controller.log(TestEvent::Injected { fault, description });
+    }
+}
+
+fn new_event(run: &Run, planned: PlannedFault, context: &Context, detail: String) -> ChaosEvent {
+    ChaosEvent {
+        at_ms: u64::try_from(run.elapsed().as_millis()).unwrap_or(u64::MAX),
+        kind: planned.fault.kind(),
+        api: planned.api.name(),
+        request: planned.request,
+        client_id: abbreviated(&context.client_id, EXCERPT_BYTES_MAX).into_owned(),
+        detail,
+        fault: planned.to_string(),
     }
 }

@@ -22,7 +22,7 @@ pub struct Chaos {
 }
 
 impl Chaos {
-    /// All kinds of faults at medium intensity, on the schedule that `seed` fixes.
+    /// The faults in [`ChaosKind::ALL`] at medium intensity, on the schedule that `seed` fixes.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { seed, intensity: ChaosIntensity::default(), kinds: ChaosKind::ALL.iter().copied().collect() }
@@ -34,10 +34,12 @@ impl Chaos {
         Self { intensity, ..self }
     }
 
-    /// Injects only these kinds of faults. With no kinds, nothing is injected.
+    /// Injects only these kinds of faults. With no kinds, nothing is injected. A kind outside [`ChaosKind::ALL`] is left
+    /// out with a warning.
     #[must_use]
     pub fn kinds(self, kinds: impl IntoIterator<Item = ChaosKind>) -> Self {
-        Self { kinds: kinds.into_iter().collect(), ..self }
+        let is_seeded = |kind: &ChaosKind| kind.check_seeded().inspect_err(|reason| tracing::warn!("{reason}")).is_ok();
+        Self { kinds: kinds.into_iter().filter(is_seeded).collect(), ..self }
     }
 }
 
@@ -95,12 +97,43 @@ pub enum ChaosKind {
     Fence,
     /// A transaction is aborted, as if it had timed out.
     Abort,
+    /// A member gracefully loses partitions, and gets them back.
+    Revoke,
+    /// An application gets SIGTERM, and is started again.
+    StopApp,
+    /// An application gets SIGKILL, and is started again.
+    KillApp,
+    /// A commit and its retries fail, because the coordinator is loading.
+    CoordinatorOutage,
+    /// The broker crashes, and refuses connections until it has restarted.
+    Refuse,
+    /// A Produce request fails with an error that clients do not retry.
+    FinalError,
 }
 
 impl ChaosKind {
-    /// All kinds.
+    /// All kinds that a seed injects. The others occur only in `streamkeeper chaos` and its replays.
     pub const ALL: &[Self] =
         &[Self::Error, Self::Delay, Self::LostResponse, Self::Disconnect, Self::Crash, Self::Fence, Self::Abort];
+    /// The kinds that only a plan injects. Adding one to the seeds would change what each seed means.
+    pub(crate) const UNSEEDED: &[Self] =
+        &[Self::Revoke, Self::StopApp, Self::KillApp, Self::CoordinatorOutage, Self::Refuse, Self::FinalError];
+
+    /// The kinds that `streamkeeper chaos` tries.
+    pub(crate) fn explored() -> Vec<Self> {
+        [Self::ALL, Self::UNSEEDED].concat()
+    }
+
+    pub(crate) fn parse_explored(text: &str) -> Result<Self, String> {
+        parse(text, &Self::explored(), Self::name)
+    }
+
+    pub(crate) fn check_seeded(self) -> Result<(), String> {
+        if Self::ALL.contains(&self) {
+            return Ok(());
+        }
+        Err(format!("a seed does not inject {}; use `streamkeeper chaos`, or replay the fault", self.name()))
+    }
 
     /// The name on the command line and in JSON.
     #[must_use]
@@ -113,6 +146,12 @@ impl ChaosKind {
             Self::Crash => "crash",
             Self::Fence => "fence",
             Self::Abort => "abort",
+            Self::Revoke => "revoke",
+            Self::StopApp => "stop_app",
+            Self::KillApp => "kill_app",
+            Self::CoordinatorOutage => "coordinator_outage",
+            Self::Refuse => "refuse",
+            Self::FinalError => "final_error",
         }
     }
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::options::ChaosKind;
 use super::pattern::NamePattern;
 use crate::protocol::ApiKey;
+pub(crate) use crate::server::faults::revocation::RevokeTime;
 use crate::types::ErrorCode;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
@@ -38,9 +39,33 @@ pub(crate) enum ChaosFault {
     Crash(Duration),
     Fence,
     Abort,
+    /// Its number counts only the fetches that return records to a member.
+    Revoke(RevokeTime),
+    StopApp,
+    /// The request is not processed.
+    KillApp,
+    KillAppAfterWrite,
+    /// The commit is stored. It and its retries fail for this long.
+    CoordinatorOutage(Duration),
+    /// Like `Crash`, and connections are refused.
+    Refuse(Duration),
+    FinalError,
 }
 
 impl ChaosFault {
+    const WITHOUT_ARGUMENT: [Self; 10] = [
+        Self::LostResponse,
+        Self::Disconnect,
+        Self::Fence,
+        Self::Abort,
+        Self::Revoke(RevokeTime::BeforeFetch),
+        Self::Revoke(RevokeTime::AfterFetch),
+        Self::StopApp,
+        Self::KillApp,
+        Self::KillAppAfterWrite,
+        Self::FinalError,
+    ];
+
     pub(crate) const fn kind(self) -> ChaosKind {
         match self {
             Self::Error(_) | Self::ErrorAfterWrite(_) | Self::Outage(_) => ChaosKind::Error,
@@ -50,6 +75,12 @@ impl ChaosFault {
             Self::Crash(_) => ChaosKind::Crash,
             Self::Fence => ChaosKind::Fence,
             Self::Abort => ChaosKind::Abort,
+            Self::Revoke(_) => ChaosKind::Revoke,
+            Self::StopApp => ChaosKind::StopApp,
+            Self::KillApp | Self::KillAppAfterWrite => ChaosKind::KillApp,
+            Self::CoordinatorOutage(_) => ChaosKind::CoordinatorOutage,
+            Self::Refuse(_) => ChaosKind::Refuse,
+            Self::FinalError => ChaosKind::FinalError,
         }
     }
 
@@ -58,6 +89,9 @@ impl ChaosFault {
         match self {
             Self::ErrorAfterWrite(_) => "error_after_write",
             Self::Outage(_) => "outage",
+            Self::Revoke(RevokeTime::BeforeFetch) => "revoke_before",
+            Self::Revoke(RevokeTime::AfterFetch) => "revoke_after",
+            Self::KillAppAfterWrite => "kill_app_after_write",
             _ => self.kind().name(),
         }
     }
@@ -127,10 +161,14 @@ impl fmt::Display for PlannedFault {
         write!(out, "{}#{}:{}", self.api.name(), self.request, self.fault.name())?;
         match self.fault {
             ChaosFault::Error(error) | ChaosFault::ErrorAfterWrite(error) => write!(out, "={}", error.name()),
-            ChaosFault::Outage(length) | ChaosFault::Delay(length) | ChaosFault::Crash(length) => {
+            ChaosFault::Outage(length)
+            | ChaosFault::Delay(length)
+            | ChaosFault::Crash(length)
+            | ChaosFault::CoordinatorOutage(length)
+            | ChaosFault::Refuse(length) => {
                 write!(out, "={}ms", length.as_millis())
             }
-            ChaosFault::LostResponse | ChaosFault::Disconnect | ChaosFault::Fence | ChaosFault::Abort => Ok(()),
+            _ => Ok(()),
         }
     }
 }
@@ -168,8 +206,14 @@ fn parse_planned(text: &str) -> Result<PlannedFault, String> {
         return Err("the number of the request must be 1 or more".to_owned());
     };
     let fault = parse_fault(fault)?;
-    if matches!(fault, ChaosFault::Outage(_)) && api != ApiKey::Produce {
-        return Err("an outage begins at a Produce request".to_owned());
+    let required = match fault {
+        ChaosFault::Outage(_) | ChaosFault::FinalError => ApiKey::Produce,
+        ChaosFault::Revoke(_) => ApiKey::Fetch,
+        ChaosFault::CoordinatorOutage(_) => ApiKey::OffsetCommit,
+        _ => api,
+    };
+    if api != required {
+        return Err(format!("{} applies only to {} requests", fault.name(), required.name()));
     }
     Ok(PlannedFault { api, request, fault })
 }
@@ -184,7 +228,7 @@ fn parse_api(name: &str) -> Result<ApiKey, String> {
 
 fn parse_fault(text: &str) -> Result<ChaosFault, String> {
     const EXPECTED: &str = "the fault must be one of error=NAME, error_after_write=NAME, outage=TIME, delay=TIME, \
-        crash=TIME, lost_response, disconnect, fence, abort";
+        crash=TIME, refuse=TIME, coordinator_outage=TIME";
 
     match text.split_once('=') {
         Some(("error", name)) => parse_error(name).map(ChaosFault::Error),
@@ -192,11 +236,13 @@ fn parse_fault(text: &str) -> Result<ChaosFault, String> {
         Some(("outage", time)) => parse_time(time).map(ChaosFault::Outage),
         Some(("delay", time)) => parse_time(time).map(ChaosFault::Delay),
         Some(("crash", time)) => parse_time(time).map(ChaosFault::Crash),
-        None if text == "lost_response" => Ok(ChaosFault::LostResponse),
-        None if text == "disconnect" => Ok(ChaosFault::Disconnect),
-        None if text == "fence" => Ok(ChaosFault::Fence),
-        None if text == "abort" => Ok(ChaosFault::Abort),
-        _ => Err(EXPECTED.to_owned()),
+        Some(("refuse", time)) => parse_time(time).map(ChaosFault::Refuse),
+        Some(("coordinator_outage", time)) => parse_time(time).map(ChaosFault::CoordinatorOutage),
+        _ => {
+            let fault = ChaosFault::WITHOUT_ARGUMENT.into_iter().find(|fault| fault.name() == text);
+            fault
+                .ok_or_else(|| format!("{EXPECTED}, {}", ChaosFault::WITHOUT_ARGUMENT.map(ChaosFault::name).join(", ")))
+        }
     }
 }
 
@@ -224,7 +270,9 @@ mod tests {
     fn every_fault_is_parsed_as_it_is_printed() {
         let text = "Produce#1:error=NOT_ENOUGH_REPLICAS Produce#2:error_after_write=REQUEST_TIMED_OUT \
             Produce#3:outage=5000ms Fetch#1:delay=50ms Fetch#2:crash=0ms EndTxn#1:lost_response Metadata#9:disconnect \
-            OffsetCommit#1:fence EndTxn#2:abort spare=my%20%22*";
+            OffsetCommit#1:fence EndTxn#2:abort Fetch#3:revoke_before Fetch#4:revoke_after Fetch#5:stop_app \
+            Fetch#6:kill_app EndTxn#3:kill_app_after_write OffsetCommit#2:coordinator_outage=2000ms \
+            Fetch#7:refuse=1000ms Produce#4:final_error spare=my%20%22*";
         let replay = parse_plan(text).unwrap();
         assert_eq!(replay.to_string(), text);
         assert!(replay.spared[0].matches("my \"test\""));
@@ -241,7 +289,8 @@ mod tests {
             ("Produce#1:explode", "the fault must be one of"),
             ("Produce#1:error=NONE", "the name of a Kafka error"),
             ("Produce#1:delay=601s", "at most 10 minutes"),
-            ("Fetch#1:outage=1s", "at a Produce request"),
+            ("Fetch#1:outage=1s", "only to Produce requests"),
+            ("Heartbeat#1:revoke_after", "only to Fetch requests"),
             ("Fetch#1:disconnect Fetch#1:delay=1s", "the same request"),
         ] {
             let error = parse_plan(text).unwrap_err();

@@ -65,10 +65,7 @@ impl RetryBudget {
 }
 
 const fn causes_retry(kind: ChaosKind) -> bool {
-    match kind {
-        ChaosKind::Error | ChaosKind::LostResponse | ChaosKind::Disconnect | ChaosKind::Crash => true,
-        ChaosKind::Delay | ChaosKind::Fence | ChaosKind::Abort => false,
-    }
+    matches!(kind, ChaosKind::Error | ChaosKind::LostResponse | ChaosKind::Disconnect | ChaosKind::Crash)
 }
 
 const fn starts_client(api: ApiKey) -> bool {

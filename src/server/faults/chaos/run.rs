@@ -1,22 +1,33 @@
 //! One run of chaos mode: counts the requests, and finds the fault for each in a plan or in a seed's schedule.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::catalog::{self, Action};
+use super::deployment;
 use super::options::Chaos;
 use super::pattern::NamePattern;
-use super::plan::{ChaosFault, PLANNED_MAX, PlannedFault, Replay};
+use super::plan::{ChaosFault, PLANNED_MAX, PlannedFault, Replay, RevokeTime};
 use super::report::{ChaosReport, ChaosState};
 use super::schedule::Schedule;
 use crate::protocol::{ApiKey, Request};
+use crate::server::context::Context;
+use crate::server::faults::fault::Fault;
 
 #[derive(Debug)]
 pub(super) struct Run {
     started: Instant,
     requests: BTreeMap<ApiKey, u64>,
+    /// The number of fetches that have returned records to a member.
+    deliveries: u64,
+    /// Whether all clients so far recover from refused connections.
+    pub(super) may_refuse: bool,
+    /// The ports of the applications that have sent a request.
+    pub(super) active_applications: BTreeSet<u16>,
+    /// The commit at which the latest coordinator outage began, and the end of that outage.
+    coordinator_outage: Option<(Request, Instant)>,
     schedule: Option<Schedule>,
     /// The planned faults that have not been injected.
     plan: Vec<PlannedFault>,
@@ -34,6 +45,10 @@ impl Run {
         Self {
             started: Instant::now(),
             requests: BTreeMap::new(),
+            deliveries: 0,
+            may_refuse: true,
+            active_applications: BTreeSet::new(),
+            coordinator_outage: None,
             schedule: None,
             plan: Vec::new(),
             spared: Vec::new(),
@@ -60,7 +75,9 @@ impl Run {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
         for planned in &faults {
-            if self.requests.get(&planned.api).is_some_and(|count| *count >= planned.request) {
+            let is_revocation = matches!(planned.fault, ChaosFault::Revoke(_));
+            let count = if is_revocation { Some(&self.deliveries) } else { self.requests.get(&planned.api) };
+            if count.is_some_and(|count| *count >= planned.request) {
                 return Err(format!("the request for {planned} has already arrived; replay before the clients start"));
             }
         }
@@ -95,13 +112,32 @@ impl Run {
         *count
     }
 
-    pub(super) fn is_in_outage(&self) -> bool {
-        self.outage_end.is_some_and(|end| Instant::now() < end)
+    /// Counts a fetch that returns records to a member. Returns its number, and its revocation if it has one.
+    pub(super) fn count_delivery(&mut self) -> (u64, Option<RevokeTime>) {
+        self.deliveries += 1;
+        let index = self
+            .plan
+            .iter()
+            .position(|planned| planned.request == self.deliveries && matches!(planned.fault, ChaosFault::Revoke(_)));
+        match index.map(|index| self.plan.remove(index).fault) {
+            Some(ChaosFault::Revoke(time)) => (self.deliveries, Some(time)),
+            _ => (self.deliveries, None),
+        }
+    }
+
+    /// Returns how a request fails because of an outage that began earlier.
+    pub(super) fn outage(&self, request: &Request) -> Option<Fault> {
+        let now = Instant::now();
+        if request.api() == ApiKey::Produce {
+            return self.outage_end.filter(|end| now < *end).and_then(|_| catalog::outage(request));
+        }
+        let (first, _) = self.coordinator_outage.as_ref().filter(|(_, end)| now < *end)?;
+        deployment::coordinator_outage(first, request)
     }
 
     /// Returns the fault for the request with this number, if it has one.
-    pub(super) fn take_fault(&mut self, request: &Request, version: i16, number: u64) -> Option<Action> {
-        let now = self.elapsed();
+    pub(super) fn take_fault(&mut self, request: &Request, context: &Context, number: u64) -> Option<Action> {
+        let (now, version) = (self.elapsed(), context.version);
         if let Some(schedule) = &mut self.schedule {
             let fault = schedule.fault(request, version, number, now)?;
             return catalog::action(fault, request, version);
@@ -109,10 +145,15 @@ impl Run {
 
         let index = self.plan.iter().position(|planned| planned.is_at(request.api(), number))?;
         let fault = self.plan.get(index)?.fault;
-        let action = catalog::action(fault, request, version)?;
+        let action = catalog::action(fault, request, version)
+            .or_else(|| deployment::action(fault, request, context, self.may_refuse))?;
         self.plan.remove(index);
-        if let ChaosFault::Outage(length) = fault {
-            self.outage_end = Some(Instant::now() + length);
+        match fault {
+            ChaosFault::Outage(length) => self.outage_end = Some(Instant::now() + length),
+            ChaosFault::CoordinatorOutage(length) => {
+                self.coordinator_outage = Some((request.clone(), Instant::now() + length))
+            }
+            _ => {}
         }
         Some(action)
     }

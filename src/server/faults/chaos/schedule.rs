@@ -33,8 +33,8 @@ impl RateLimit {
             ChaosKind::Error => Self { burst: 2, per_period: 4, is_per_api: true },
             ChaosKind::Delay => Self { burst: 1, per_period: 3, is_per_api: true },
             ChaosKind::LostResponse => Self { burst: 3, per_period: 2, is_per_api: false },
-            ChaosKind::Disconnect | ChaosKind::Crash => Self { burst: 1, per_period: 1, is_per_api: false },
             ChaosKind::Fence | ChaosKind::Abort => Self { burst: 3, per_period: 3, is_per_api: false },
+            _ => Self { burst: 1, per_period: 1, is_per_api: false },
         }
     }
 }

@@ -23,6 +23,9 @@ pub(super) enum FaultKind {
     Crash,
     Abort,
     Fence,
+    Revocation,
+    /// An application is stopped or killed.
+    Restart,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +70,7 @@ enum Relevance {
     FailedRequest,
     FailedCommitOrCrash,
     AbortedTransaction,
-    FencedMember,
+    LostPartitions,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -92,7 +95,8 @@ impl LoggedFault {
     pub(super) fn of_chaos(event: &ChaosEvent, version: i16, request: &Request) -> Self {
         let kind = match event.kind {
             ChaosKind::Delay => FaultKind::Delay,
-            ChaosKind::Crash => FaultKind::Crash,
+            ChaosKind::Crash | ChaosKind::Refuse => FaultKind::Crash,
+            ChaosKind::StopApp | ChaosKind::KillApp => FaultKind::Restart,
             ChaosKind::Abort => FaultKind::Abort,
             ChaosKind::Fence => FaultKind::Fence,
             _ => FaultKind::Failure,
@@ -102,8 +106,9 @@ impl LoggedFault {
     }
 
     fn at_request(origin: Origin, name: String, kind: FaultKind, version: i16, request: &Request) -> Self {
-        // A crash affects all groups, whichever request triggered it.
-        let group = if kind == FaultKind::Crash { None } else { group_of(request, version) };
+        // These affect any group, whichever request triggered them.
+        let group =
+            if matches!(kind, FaultKind::Crash | FaultKind::Restart) { None } else { group_of(request, version) };
         Self { origin, name, kind, hits: 1, api: Some(request.api()), group, last_at: Tick::default() }
     }
 
@@ -117,7 +122,7 @@ impl LoggedFault {
         }
         let is_commit = matches!(self.api, Some(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit | ApiKey::EndTxn));
         match self.kind {
-            FaultKind::Fence => Some(Relevance::FencedMember),
+            FaultKind::Fence | FaultKind::Revocation | FaultKind::Restart => Some(Relevance::LostPartitions),
             FaultKind::Abort => Some(Relevance::AbortedTransaction),
             _ if self.last_at < period.committed_at => None,
             FaultKind::Crash => Some(Relevance::FailedCommitOrCrash),
@@ -161,8 +166,9 @@ impl FaultLog {
         self.faults.iter().rfind(|(_, fault)| is_wanted(fault)).map(|(id, _)| *id)
     }
 
+    /// The last fault since then that has ended the broker or an application.
     pub(super) fn crash_since(&self, since: Tick) -> Option<FaultId> {
-        self.latest(|fault| fault.kind == FaultKind::Crash && fault.last_at > since)
+        self.latest(|fault| matches!(fault.kind, FaultKind::Crash | FaultKind::Restart) && fault.last_at > since)
     }
 
     /// The most relevant fault for a group that takes a new position. Of equally relevant ones, it is the latest.

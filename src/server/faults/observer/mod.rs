@@ -17,6 +17,7 @@ mod scan;
 mod sends;
 mod transactions;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -27,14 +28,17 @@ use consumers::Consumers;
 pub(in crate::server) use fault_log::FaultId;
 use fault_log::{FaultKind, FaultLog, LoggedFault, Origin};
 pub(crate) use report::ReportScope;
+pub(super) use request::Partitions;
 pub(in crate::server) use request::{ObservedConnection, ObservedRequest};
 use sends::Sends;
 use transactions::Transactions;
 
+use super::applications::{Application, Ending};
 use super::chaos::ChaosEvent;
 use super::fault::Fault;
 use crate::protocol::Request;
 use crate::server::context::Context;
+use crate::types::GroupId;
 use crate::types::printable::quoted;
 
 /// The maximum size of the Produce requests in flight whose batches the observer keeps until they are acknowledged.
@@ -97,6 +101,20 @@ impl Observer {
     pub(crate) fn record_fence(&self, group: &str) {
         let name = format!("fence in group {}", quoted(group));
         self.record(LoggedFault::of_test(name, FaultKind::Fence, Some(group)));
+    }
+
+    /// Records that the test stops or kills an application.
+    pub(crate) fn record_ending(&self, application: &Application, ending: Ending) {
+        let noun = if ending == Ending::Kill { "kill" } else { "stop" };
+        let name = format!("{noun} of application {} by the test", application.name);
+        self.record(LoggedFault::of_test(name, FaultKind::Restart, None));
+    }
+
+    pub(super) fn record_revocation(&self, event: &ChaosEvent, groups: &BTreeSet<GroupId>) {
+        let only_group = groups.first().filter(|_| groups.len() == 1).map(|group| &**group);
+        let mut fault = LoggedFault::of_test(event.fault.clone(), FaultKind::Revocation, only_group);
+        fault.origin = Origin::Chaos { detail: event.detail.clone() };
+        self.record(fault);
     }
 
     /// Records that the injected fault with this id has hit a request.

@@ -57,13 +57,14 @@ impl Observer {
         let mut scanner = Scanner::default();
         let mut consequences = Consequences::new();
         let mut kinds = BTreeSet::new();
-        let mut add = |cause: Option<FaultId>, kind: ConsequenceKind, partition: TopicPartition, text: String| {
-            let topic = image.topic_name(partition.topic_id).map(ToString::to_string).unwrap_or_default();
-            kinds.insert(Consequence { kind, topic });
-            // The fault is unknown if it occurred before the test began.
-            let cause = cause.filter(|id| faults.kind_of(*id).is_some());
-            consequences.entry(cause).or_default().push(text);
-        };
+        let mut add =
+            |cause: Option<FaultId>, kind: Option<ConsequenceKind>, partition: TopicPartition, text: String| {
+                let topic = image.topic_name(partition.topic_id).map(ToString::to_string).unwrap_or_default();
+                kinds.extend(kind.map(|kind| Consequence { kind, topic }));
+                // The fault is unknown if it occurred before the test began.
+                let cause = cause.filter(|id| faults.kind_of(*id).is_some());
+                consequences.entry(cause).or_default().push(text);
+            };
 
         for (finding, offsets) in &consumers {
             let has_group = |scope: &ReportScope| finding.group.as_deref().is_some_and(|id| scope.groups.contains(id));
@@ -73,8 +74,11 @@ impl Observer {
             let Some(log) = handle.logs().get(finding.partition) else { continue };
             let offsets = scanner.trim(&log, offsets);
             if !offsets.is_empty() {
-                let is_redelivery = matches!(finding.kind, ConsumerFindingKind::DeliveredTwice { .. });
-                let kind = if is_redelivery { ConsequenceKind::DeliveredTwice } else { ConsequenceKind::Skipped };
+                let kind = match finding.kind {
+                    ConsumerFindingKind::DeliveredTwice { .. } => Some(ConsequenceKind::DeliveredTwice),
+                    ConsumerFindingKind::CommittedUnfetched => Some(ConsequenceKind::Skipped),
+                    ConsumerFindingKind::ResumedAfter => None,
+                };
                 add(finding.cause, kind, finding.partition, describe_consumer(finding, &offsets, &image));
             }
         }
@@ -85,7 +89,7 @@ impl Observer {
                 SendFindingKind::Missing | SendFindingKind::Aborted => ConsequenceKind::Lost,
                 SendFindingKind::Unacknowledged => ConsequenceKind::Unacknowledged,
             };
-            add(finding.cause, kind, finding.partition, describe_send(finding, affected, &image));
+            add(finding.cause, Some(kind), finding.partition, describe_send(finding, affected, &image));
         }
 
         if scanner.is_exhausted() {
@@ -183,8 +187,15 @@ fn name_with_hits(fault: &LoggedFault) -> String {
 fn describe_consumer(finding: &ConsumerFinding, offsets: &OffsetSet, image: &MetadataImage) -> String {
     let records = format!("{offsets} of {}", partition_name(finding.partition, image));
     let group = finding.group.as_deref().map(quoted);
-    let ConsumerFindingKind::DeliveredTwice { first, second } = &finding.kind else {
-        return format!("Committed without being fetched: {records}, by group {}", group.unwrap_or_default());
+    let name = group.as_deref().unwrap_or_default();
+    let (first, second) = match &finding.kind {
+        ConsumerFindingKind::DeliveredTwice { first, second } => (first, second),
+        ConsumerFindingKind::CommittedUnfetched => {
+            return format!("Committed without being fetched: {records}, by group {name}");
+        }
+        ConsumerFindingKind::ResumedAfter => {
+            return format!("Resumed after: {records}, so group {name} does not repeat any unfinished work there");
+        }
     };
     let clients = if first == second {
         format!("client {}", quoted(first))

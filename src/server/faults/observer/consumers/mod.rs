@@ -36,6 +36,8 @@ pub(super) enum ConsumerFindingKind {
         second: Arc<str>,
     },
     CommittedUnfetched,
+    /// The group had received the offsets, and resumed after them. This is a loss only if its work was unfinished.
+    ResumedAfter,
 }
 
 /// An offset that a group has committed.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::{Commit, ConsumerFinding, ConsumerFindingKind, FetchPoint, Ledger};
 use crate::server::faults::observer::Tick;
-use crate::server::faults::observer::fault_log::{FaultId, FaultLog, Period};
+use crate::server::faults::observer::fault_log::{FaultId, FaultKind, FaultLog, Period};
 use crate::server::faults::observer::peer::{ClientName, Peer};
 use crate::server::faults::observer::ranges::OffsetSet;
 use crate::types::{GroupId, Offset, TopicPartition};
@@ -131,6 +131,9 @@ impl ObservedPartition {
             self.join(&mut reader, start.group, ledger);
             let group_cause = self.cause_of_move(&reader, faults);
             let cause = group_cause.or(reader.failed_by);
+            if matches!(cause.and_then(|id| faults.kind_of(id)), Some(FaultKind::Restart | FaultKind::Revocation)) {
+                self.resumed(&reader, offset, cause, ledger);
+            }
             self.move_reader(&mut reader, FetchPoint { offset, now: start.assigned_at }, cause);
         } else if !is_continuing {
             let cause = reader.failed_by.or_else(|| self.cause_of_move(&reader, faults));
@@ -347,6 +350,16 @@ impl ObservedPartition {
             }
         }
         reader.group = Some(group);
+    }
+
+    /// Notes the offsets that the reader's group has received since its last move, and will not receive again.
+    fn resumed(&mut self, reader: &Reader, at: Offset, cause: Option<FaultId>, ledger: &mut Ledger) {
+        let (partition, group) = (self.partition, reader.group.clone());
+        let finding = ConsumerFinding { cause, partition, group, kind: ConsumerFindingKind::ResumedAfter };
+        let Some(progress) = self.progress_of(reader).filter(|progress| progress.moved_to < at) else { return };
+        for range in progress.deliveries.offsets.values().flat_map(|offsets| offsets.overlap(progress.moved_to..at)) {
+            ledger.add_finding(finding.clone(), range);
+        }
     }
 
     /// The fault that explains why the reader's group takes a new position.

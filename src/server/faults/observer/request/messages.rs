@@ -88,11 +88,11 @@ impl RequestSummary {
 }
 
 /// Resolves the partitions of messages. Those that do not exist are left out.
-pub(super) struct Partitions(pub(super) Arc<MetadataImage>);
+pub(in crate::server::faults) struct Partitions(pub(in crate::server::faults) Arc<MetadataImage>);
 
 impl Partitions {
     /// A message identifies a topic by its name or, in later versions, by its id.
-    pub(super) fn find(&self, name: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
+    pub(in crate::server::faults) fn find(&self, name: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
         let topic = if name.is_empty() { self.0.topic_by_id(topic_id(id)) } else { self.0.topic(name) }?;
         let exists = (0..topic.partition_count).contains(&partition);
         exists.then_some(TopicPartition { topic_id: topic.id, partition })

@@ -3,10 +3,10 @@
 mod messages;
 mod produce;
 
-use std::future::poll_fn;
 use std::sync::{Arc, OnceLock};
 
-use messages::{Partitions, RequestSummary};
+pub(in crate::server::faults) use messages::Partitions;
+use messages::RequestSummary;
 
 use super::consumers::{Commit, FetchPoint};
 use super::fault_log::{FaultId, FaultKind};
@@ -106,17 +106,17 @@ impl ObservedRequest {
     pub(in crate::server) fn hit(&mut self, hit: &Hit) {
         self.fault = hit.id;
         let handling = hit.injected.as_ref().map(|injected| &injected.handling);
-        self.is_rejected = matches!(handling, Some(Handling::Respond(_) | Handling::Close(_)));
+        self.is_rejected = matches!(handling, Some(Handling::Respond(_) | Handling::Discard | Handling::Close(_)));
     }
 
     /// Wraps the processing of a request whose response a fault will change or drop.
-    pub(in crate::server) fn watch(&mut self, mut work: Work) -> Work {
+    pub(in crate::server) fn watch(&mut self, work: Work) -> Work {
         if !self.summary.as_ref().is_some_and(RequestSummary::is_write) {
             return work;
         }
         let real_response = Arc::clone(self.real_response.insert(Arc::default()));
         Work::running(async move {
-            let mut outcome = poll_fn(|context| work.poll_outcome(context)).await;
+            let mut outcome = work.outcome().await;
             if let Some(response) = outcome.response_mut() {
                 real_response.get_or_init(|| response.clone());
             }

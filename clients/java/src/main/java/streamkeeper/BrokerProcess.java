@@ -18,10 +18,10 @@ final class BrokerProcess {
     final Map<String, Object> readyLine;
     private final Process process;
 
-    /** Starts the broker and waits until it is ready. Without {@code binary}, runs the bundled or installed one. */
+    /** Starts the broker and waits until it is ready. */
     BrokerProcess(String binary, List<String> arguments) {
         try {
-            process = launch(binary == null || binary.isEmpty() ? BundledBinary.command() : binary, arguments);
+            process = launch(binary, arguments);
             BufferedReader output =
                     new BufferedReader(new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));
             StringBuilder startupLog = new StringBuilder();
@@ -66,10 +66,16 @@ final class BrokerProcess {
         return isEscapedByJava ? argument : argument.replaceAll("(\\\\*)\"", "$1$1\\\\\"");
     }
 
-    private static Process launch(String path, List<String> arguments) {
+    /** Without {@code binary}, the command runs the bundled or installed one. */
+    static ProcessBuilder command(String binary, List<String> arguments) throws IOException {
+        String path = binary == null || binary.isEmpty() ? BundledBinary.command() : binary;
         List<String> command = new ArrayList<>(List.of(path));
         arguments.forEach(argument -> command.add(escapeQuotes(argument)));
-        ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
+        return new ProcessBuilder(command);
+    }
+
+    private static Process launch(String binary, List<String> arguments) throws IOException {
+        ProcessBuilder builder = command(binary, arguments).redirectErrorStream(true);
         builder.environment().putIfAbsent("STREAMKEEPER_LOG", "warn");
         try {
             return builder.start();

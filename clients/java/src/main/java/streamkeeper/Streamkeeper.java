@@ -46,6 +46,7 @@ public class Streamkeeper implements AutoCloseable {
     private final Set<String> usedGroups = ConcurrentHashMap.newKeySet();
     private final Set<String> usedTopics = ConcurrentHashMap.newKeySet();
     private final Queue<String> uniqueTopics = new ConcurrentLinkedQueue<>();
+    private final Queue<ApplicationProcess> applications = new ConcurrentLinkedQueue<>();
     private String url = variable("STREAMKEEPER_URL");
     private String token;
     private boolean hasSchemaRegistry;
@@ -189,6 +190,7 @@ public class Streamkeeper implements AutoCloseable {
             }
             cleanUp();
         } else {
+            closeApplications();
             Brokers.remove(this);
             process.stop();
             process = null;
@@ -272,6 +274,21 @@ public class Streamkeeper implements AutoCloseable {
     public void reset() {
         request("POST", "/test/v1/reset", Map.of());
         prepare();
+    }
+
+    /**
+     * Runs an application as a process, which {@code streamkeeper chaos} can stop, kill and restart.
+     *
+     * @param command the command. In it, {@link #bootstrap} is replaced with an address for this application alone.
+     * @return the running application
+     */
+    public ApplicationProcess run(ApplicationCommand command) {
+        if (process == null) {
+            throw new IllegalStateException("run needs a broker that the fixture has started; call url(\"\") first");
+        }
+        ApplicationProcess application = new ApplicationProcess(this, binary, token, command);
+        applications.add(application);
+        return application;
     }
 
     /**
@@ -708,8 +725,15 @@ public class Streamkeeper implements AutoCloseable {
         }
     }
 
-    /** Ends a test: deletes its unique topics. */
+    private void closeApplications() {
+        for (ApplicationProcess next = applications.poll(); next != null; next = applications.poll()) {
+            next.close();
+        }
+    }
+
+    /** Ends a test: kills its applications and deletes its unique topics. */
     void cleanUp() {
+        closeApplications();
         for (String topic = uniqueTopics.poll(); topic != null && connection != null; topic = uniqueTopics.poll()) {
             request("DELETE", "/test/v1/topics/" + topic, Map.of());
         }

@@ -1,0 +1,107 @@
+//! The JSON API under `/test/v1/applications`. A test stops, kills and starts an application, and its supervisor polls for
+//! these orders. No route takes a command.
+
+use std::sync::Arc;
+
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::enabled;
+use crate::http::WaitError;
+use crate::http::body::NoFields;
+use crate::http::call::Call;
+use crate::http::parameters::Parameter;
+use crate::http::responses::{HttpError, HttpResult, done, ok};
+use crate::http::waits::routes::{TIMEOUT, Timeout, acquire_permit, not_reached};
+use crate::server::applications::{Application, Ending};
+
+pub(in crate::http) const ID: Parameter<u64> =
+    Parameter::new("id").label("application id").description("The application's id.");
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct OpenBody {
+    name: String,
+    #[serde(default)]
+    restart_on_failure: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct EventsBody {
+    output: Vec<String>,
+    exit_code: Option<i32>,
+}
+
+pub(in crate::http) async fn open(call: &Call<'_>) -> HttpResult {
+    let OpenBody { name, restart_on_failure } = call.body.parse()?;
+    let control = enabled(call.context)?;
+    let (id, bootstrap) = control.faults.applications.open(&name, restart_on_failure).await.map_err(conflict)?;
+    control.faults.chaos.log_application();
+    Ok(ok(&json!({ "id": id, "bootstrap": bootstrap, "replaces": control.bootstrap })))
+}
+
+pub(in crate::http) async fn close(call: &Call<'_>) -> HttpResult {
+    let control = enabled(call.context)?;
+    let application = find(call)?;
+    control.faults.applications.close(call.get(&ID)?);
+    let _no_restart = control.replacement.read().await;
+    application.close(&call.running()?.handle).await;
+    Ok(done())
+}
+
+pub(in crate::http) async fn next_order(call: &Call<'_>) -> HttpResult {
+    let executed = call.body.parse()?;
+    Ok(ok(&until_stop(call, find(call)?.next_order(executed)).await?))
+}
+
+pub(in crate::http) async fn add_events(call: &Call<'_>) -> HttpResult {
+    let EventsBody { output, exit_code } = call.body.parse()?;
+    let application = find(call)?;
+    application.add_output(&output);
+    if let Some(code) = exit_code {
+        let _no_restart = enabled(call.context)?.replacement.read().await;
+        application.exited(code, &call.running()?.handle).await;
+    }
+    Ok(done())
+}
+
+pub(in crate::http) async fn end(call: &Call<'_>, ending: Ending) -> HttpResult {
+    let NoFields {} = call.body.parse()?;
+    let observer = &enabled(call.context)?.faults.observer;
+    let application = find(call)?;
+    let ended = application.end(ending, || observer.record_ending(&application, ending));
+    let code = until_stop(call, ended).await?.map_err(conflict)?;
+    Ok(ok(&json!({ "exit_code": code })))
+}
+
+pub(in crate::http) async fn start(call: &Call<'_>) -> HttpResult {
+    let NoFields {} = call.body.parse()?;
+    until_stop(call, find(call)?.start()).await?.map_err(conflict)?;
+    Ok(done())
+}
+
+pub(in crate::http) async fn wait(call: &Call<'_>) -> HttpResult {
+    let Timeout(timeout) = call.get(&TIMEOUT)?;
+    let _permit = acquire_permit(call.context)?;
+    Ok(match until_stop(call, find(call)?.exit_code(timeout)).await?.map_err(conflict)? {
+        Some(code) => ok(&json!({ "exit_code": code })),
+        None => not_reached(&WaitError::TimeIsOver("the application is still running".to_owned())),
+    })
+}
+
+fn find(call: &Call<'_>) -> Result<Arc<Application>, HttpError> {
+    let id = call.get(&ID)?;
+    let application = enabled(call.context)?.faults.applications.get(id);
+    application
+        .ok_or_else(|| HttpError::not_found(format!("application {id} does not exist, or was closed with its test")))
+}
+
+async fn until_stop<T>(call: &Call<'_>, work: impl Future<Output = T>) -> Result<T, HttpError> {
+    call.context.stop.run_until_cancelled(work).await.ok_or_else(|| HttpError::unavailable("the server is stopping"))
+}
+
+fn conflict(message: String) -> HttpError {
+    HttpError::new(StatusCode::CONFLICT, message)
+}

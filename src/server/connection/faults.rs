@@ -1,0 +1,81 @@
+//! Starts the requests of a connection that tests observe, or that may get faults.
+
+use tokio::io::{AsyncRead, AsyncWrite};
+
+use super::{Connection, Starting};
+use crate::protocol::{ApiKey, Request, WireError};
+use crate::server::close_reason::CloseReason;
+use crate::server::faults::applications::Caller;
+use crate::server::faults::{Handling, Hit, InjectedFault, chaos};
+use crate::server::work::{Outcome, Work};
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    pub(super) async fn begin_under_test(
+        &mut self,
+        request: &mut Starting<'_>,
+        decode: impl Fn() -> Result<Request, WireError> + Copy,
+    ) -> Result<Work, WireError> {
+        let api = request.api;
+        if let Some(connection) = &self.observed {
+            request.observed = Some(connection.begin(&self.context, api, decode)?);
+        }
+        if api == ApiKey::ApiVersions {
+            self.context.tolerates_refusal = chaos::tolerates_refusal(&decode()?);
+        }
+
+        let faults = &self.context.shared.faults;
+        let hit = if self.context.caller.as_ref().is_some_and(Caller::is_frozen) {
+            Some(Hit { id: None, injected: Some(InjectedFault::unanswered(Handling::Discard, None)) })
+        } else if faults.has_any(api) {
+            let decoded = decode()?;
+            faults.intercept(&self.context, decoded).await
+        } else {
+            None
+        };
+        if let Some((hit, observed)) = hit.as_ref().zip(request.observed.as_mut()) {
+            observed.hit(hit);
+        }
+        match hit.and_then(|hit| hit.injected) {
+            Some(fault) => self.begin_with_fault(request, fault).await,
+            None => self.begin_and_follow(request, decode).await,
+        }
+    }
+
+    async fn begin_with_fault(&mut self, request: &mut Starting<'_>, fault: InjectedFault) -> Result<Work, WireError> {
+        let InjectedFault { handling, rest, response } = fault;
+        let rest = match rest {
+            Some(rest) => Some(self.begin_and_follow(request, || Ok(rest.clone())).await?),
+            None => None,
+        };
+        let work = match handling {
+            Handling::Process(selected) => {
+                let work = self.begin_and_follow(request, || Ok(selected.clone())).await?;
+                match &mut request.observed {
+                    Some(observed) => observed.watch(work),
+                    None => work,
+                }
+            }
+            Handling::Respond(response) => Work::respond(response),
+            Handling::Discard => Work::Done(Outcome::NoResponse),
+            Handling::Close(reason) => {
+                // A real connection that loses a request also loses all later ones, so start no further requests.
+                self.closing = Some(CloseReason::Rejected(reason));
+                Work::Done(Outcome::Close(reason))
+            }
+        };
+        Ok(response.apply(work, rest))
+    }
+
+    async fn begin_and_follow(
+        &mut self,
+        request: &mut Starting<'_>,
+        decode: impl Fn() -> Result<Request, WireError> + Copy,
+    ) -> Result<Work, WireError> {
+        let work = self.begin_without_faults(request, decode).await?;
+        let is_followed = request.api == ApiKey::LeaveGroup || request.api.traffic().is_some();
+        if self.observed.is_none() || !is_followed || request.api == ApiKey::Produce {
+            return Ok(work);
+        }
+        Ok(self.context.shared.faults.follow(&self.context, &decode()?, work))
+    }
+}
