@@ -30,10 +30,10 @@ impl Slowness {
         let is_slow = |time_us: u16| usize::from(time_us) > SLOW_US;
         let time_us = u16::try_from(elapsed.as_micros()).unwrap_or(u16::MAX);
         if is_slow(time_us) || self.0.has_slow.load(Relaxed) {
-            let mut times_us = self.0.times_us.lock();
-            times_us.rotate_right(1);
-            times_us[0] = time_us;
-            self.0.has_slow.store(times_us.iter().copied().any(is_slow), Relaxed);
+            let recent = &mut *self.0.times_us.lock();
+            recent.rotate_right(1);
+            recent[0] = time_us;
+            self.0.has_slow.store(recent.iter().copied().any(is_slow), Relaxed);
         }
     }
 
@@ -42,10 +42,10 @@ impl Slowness {
         let mut time_us = elements.max(self.0.elements.load(Relaxed) / 2);
         self.0.elements.store(time_us, Relaxed);
         if self.0.has_slow.load(Relaxed) {
-            let mut times_us = *self.0.times_us.lock();
-            times_us.sort_unstable();
+            let mut recent = *self.0.times_us.lock();
+            recent.sort_unstable();
             // The longest time proves nothing, because the sequencer's thread may have been preempted.
-            let [.., second_longest, _] = times_us;
+            let [.., second_longest, _] = recent;
             time_us = time_us.max(second_longest.into());
         }
         (time_us > SLOW_US).then_some(time_us)

@@ -2,6 +2,7 @@
 //!
 //! Entries are grouped into classes of similar size. The victim is the oldest entry of the class that takes the most
 //! memory. Neither a few huge entries nor a flood of small ones can therefore push out entries of another size.
+//! The same holds for entries of another cohort, if the owner forms any.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -13,14 +14,16 @@ const ENTRY_OVERHEAD_BYTES: usize = 512;
 #[derive(Debug)]
 pub(crate) struct Evictable<K> {
     entries: BTreeMap<K, Entry>,
-    /// By the binary logarithm of the entries' size. No class is empty.
-    classes: BTreeMap<u32, SizeClass<K>>,
+    /// No class is empty.
+    classes: BTreeMap<(u32, u32), SizeClass<K>>,
     bytes: usize,
     update_count: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
+    /// The cohort, and the binary logarithm of the size.
+    class: (u32, u32),
     bytes: usize,
     /// The value of `update_count` at the entry's last update.
     updated: u64,
@@ -41,10 +44,16 @@ impl<K> Default for Evictable<K> {
 impl<K: Ord + Clone> Evictable<K> {
     /// Adds or updates an entry, which becomes the newest.
     pub(crate) fn set(&mut self, key: K, bytes: usize) {
+        self.set_in(0, key, bytes);
+    }
+
+    /// Like [`Self::set`], in one of a few cohorts.
+    pub(crate) fn set_in(&mut self, cohort: u32, key: K, bytes: usize) {
         self.remove(&key);
         self.update_count += 1;
-        let entry = Entry { bytes: bytes + ENTRY_OVERHEAD_BYTES, updated: self.update_count };
-        let class = self.classes.entry(entry.bytes.ilog2()).or_insert(SizeClass { bytes: 0, by_age: BTreeMap::new() });
+        let bytes = bytes + ENTRY_OVERHEAD_BYTES;
+        let entry = Entry { class: (cohort, bytes.ilog2()), bytes, updated: self.update_count };
+        let class = self.classes.entry(entry.class).or_insert(SizeClass { bytes: 0, by_age: BTreeMap::new() });
         class.bytes += entry.bytes;
         class.by_age.insert(entry.updated, key.clone());
         self.bytes += entry.bytes;
@@ -53,11 +62,11 @@ impl<K: Ord + Clone> Evictable<K> {
 
     pub(crate) fn remove(&mut self, key: &K) {
         let Some(entry) = self.entries.remove(key) else { return };
-        let class = self.classes.get_mut(&entry.bytes.ilog2()).expect("every entry is in its class");
+        let class = self.classes.get_mut(&entry.class).expect("every entry is in its class");
         class.bytes -= entry.bytes;
         class.by_age.remove(&entry.updated);
         if class.by_age.is_empty() {
-            self.classes.remove(&entry.bytes.ilog2());
+            self.classes.remove(&entry.class);
         }
         self.bytes -= entry.bytes;
     }

@@ -10,6 +10,7 @@ use crate::types::{GroupId, MemberId};
 
 /// The memory of a live group without its members.
 const LIVE_GROUP_BYTES: usize = 4096;
+const CLIENT_COHORTS: u32 = 64;
 
 /// An update of one group in progress. The join, sync, leave and timeout logic is implemented as methods on this type.
 pub(super) struct GroupUpdate<'a> {
@@ -42,11 +43,15 @@ impl GroupUpdate<'_> {
     /// Accounts for a member that exists only in memory. If all such members exceed a decision's size, the sessions of
     /// some of them expire now. A client that is still running then joins again.
     pub(super) fn account_unstored(&mut self, member_id: &MemberId) {
-        let metadata_bytes = self.group.members().get(member_id).map_or(0, Member::metadata_bytes);
+        let member = self.group.members().get(member_id);
+        let metadata_bytes = member.map_or(0, Member::metadata_bytes);
+        // Neither unused member ids nor the abandoned joins of one client may push out the joins of the others.
+        let cohort = member
+            .map_or(CLIENT_COHORTS, |member| crc32c::crc32c(member.metadata.client_id.as_bytes()) % CLIENT_COHORTS);
         // A member that is alone also keeps its group in memory.
         let is_alone = self.group.members().len() + self.group.pending_members.len() == 1;
         let bytes = member_id.len() + metadata_bytes + if is_alone { LIVE_GROUP_BYTES } else { 0 };
-        self.unstored.set((self.group_id.clone(), member_id.clone()), bytes);
+        self.unstored.set_in(cohort, (self.group_id.clone(), member_id.clone()), bytes);
         while let Some((group_id, member_id)) = self.unstored.pop_excess(self.env.limits.decision_bytes) {
             self.timers.set(TimerKey::Session(group_id, member_id), self.env.now);
         }
