@@ -264,6 +264,8 @@ impl Fixture {
             endpoint: endpoint(),
             version,
             frame_bytes: 0,
+            caller: None,
+            tolerates_refusal: false,
             may_be_slow: false,
             window_bytes: usize::MAX,
             client_id: "test".into(),

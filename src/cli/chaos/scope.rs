@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::protocol::ApiKey;
 use crate::server::chaos::ChaosKind;
-use crate::server::chaos::exploration::RunPlan;
+use crate::server::chaos::exploration::{RunPlan, UnseededPlan};
 use crate::server::chaos::plan::{ChaosFault, PlannedFault};
 use crate::types::Rng;
 
@@ -36,14 +36,10 @@ impl Scope {
         ChaosKind::ALL.iter().copied().filter(|kind| self.includes(*kind)).collect()
     }
 
-    /// Whether `final_error` also hits clients inside the test. By default it does not, because a correct one fails the test.
-    pub(super) fn fails_any_producer(&self) -> bool {
-        self.kinds.contains(&ChaosKind::FinalError)
-    }
-
     /// What the plans of all runs have in common.
     pub(super) fn blank_plan(&self) -> RunPlan {
-        RunPlan { records_unseeded: true, fails_any_producer: self.fails_any_producer(), ..RunPlan::default() }
+        let unseeded = UnseededPlan { fails_any_producer: self.kinds.contains(&ChaosKind::FinalError) };
+        RunPlan { unseeded: Some(unseeded), ..RunPlan::default() }
     }
 
     /// The single faults to try in all shards, in their order.

@@ -69,9 +69,13 @@ pub(in crate::http) async fn add_events(call: &Call<'_>) -> HttpResult {
 
 pub(in crate::http) async fn end(call: &Call<'_>, ending: Ending) -> HttpResult {
     let NoFields {} = call.body.parse()?;
-    let observer = &enabled(call.context)?.faults.observer;
+    let faults = &enabled(call.context)?.faults;
     let application = find(call)?;
-    let ended = application.end(ending, || observer.record_ending(&application, ending));
+    // The application may be about to fail because of it.
+    if let Some(outage_end) = faults.chaos.coordinator_outage_end() {
+        until_stop(call, tokio::time::sleep_until(outage_end)).await?;
+    }
+    let ended = application.end(ending, || faults.observer.record_ending(&application, ending));
     let code = until_stop(call, ended).await?.map_err(conflict)?;
     Ok(ok(&json!({ "exit_code": code })))
 }

@@ -37,6 +37,8 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The pause after a check is at least this multiple of the check's duration, so that waiting for a large group does
 /// not starve other requests.
 const PAUSE_FACTOR: u32 = 10;
+const STALLED_MEMBER: &str = "a member has not finished the rebalance that chaos began, because it is blocked or nothing \
+    polls it. If the test polls this consumer, close it before the wait";
 
 /// The condition to wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,7 +154,11 @@ impl Waiter {
             let deadline = began.max(standstill_end.unwrap_or(began)) + self.timeout;
             let checked_at = Instant::now();
             if checked_at >= deadline {
-                if let Some(running) = &running {
+                if let (WaitCondition::Group { group, .. }, Some(faults)) = (condition, &self.faults)
+                    && faults.has_stalled_member(group)
+                {
+                    reason = format!("{STALLED_MEMBER}. Meanwhile, {reason}");
+                } else if let Some(running) = &running {
                     reason = hints::append(&running.handle, &self.connections, condition, reason).await;
                 }
                 return Err(WaitError::TimeIsOver(reason));

@@ -85,8 +85,9 @@ pub(super) struct Hit {
     pub(super) injected: Option<InjectedFault>,
 }
 
-// This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
+// These marker traits are part of the public API. The locks of `parking_lot` lack them only because they are never poisoned.
 impl std::panic::RefUnwindSafe for Faults {}
+impl std::panic::UnwindSafe for Faults {}
 
 #[derive(Debug, Default)]
 struct PendingFaults {
@@ -219,15 +220,25 @@ impl Faults {
         self.revocations.follow(context, request, work)
     }
 
-    /// Whether an application is restarting, or `group` lacks revoked partitions. Its state then proves nothing.
+    /// Whether an application is restarting, a commit is still failing, or `group` lacks revoked partitions. The stored state
+    /// then proves nothing.
     pub(crate) fn is_recovering(&self, group: Option<&str>) -> bool {
         let revocation_end = group.and_then(|group| self.revocations.end(Some(group)));
-        self.applications.restart_end().max(revocation_end).is_some_and(|end| Instant::now() < end)
+        self.recovery_end().max(revocation_end).is_some_and(|end| Instant::now() < end)
+    }
+
+    fn recovery_end(&self) -> Option<Instant> {
+        self.applications.restart_end().max(self.chaos.coordinator_outage_end())
+    }
+
+    /// Whether a member of the group has not finished its revocation in time.
+    pub(crate) fn has_stalled_member(&self, group: &str) -> bool {
+        self.revocations.has_stalled(group)
     }
 
     /// The end of the last fault during which an application can make no progress.
     pub(crate) fn standstill_end(&self) -> Option<Instant> {
-        self.chaos.outage_end().max(self.applications.restart_end()).max(self.revocations.end(None))
+        self.chaos.outage_end().max(self.recovery_end()).max(self.revocations.end(None))
     }
 
     /// Waits until no fault of the last requests can disturb what follows.

@@ -155,3 +155,17 @@ fn a_signal_ends_the_suite_and_leaves_no_files() {
         assert_eq!(fs::read_dir(&dir).expect("the directory exists").count(), 0);
     }
 }
+
+#[test]
+fn a_final_error_hits_the_clients_of_a_test_only_if_it_is_named() {
+    let script = [START, &format!("{SEND} || true"), CHECK];
+    explore("--kinds final_error", &script, &[]).assert(1, &["Produce#1:final_error", "Never retried"]);
+    explore("--runs 1", &script, &[]).assert(0, &["Name final_error in --kinds"]);
+}
+
+#[test]
+fn an_application_that_does_not_use_its_address_leaves_the_search_incomplete() {
+    let idle = r#"true | "$0" supervise --http "$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')" -- sleep 600"#;
+    let outcome = explore("--kinds kill_app,lost_response --seeds 0 --require-complete", &[START, idle, SEND], &[]);
+    outcome.assert(3, &["INCOMPLETE", "An application was never restarted"]);
+}

@@ -121,6 +121,8 @@ async fn a_coordinator_outage_stores_a_commit_and_fails_only_its_retries() {
     }
     assert_eq!(kafka.offsets("billing").await.unwrap()[0].committed, Some(1));
     assert_eq!(try_commit_offsets(&mut client, "billing", "orders", &[2]).await, 0);
+    let wait = kafka.wait_for_records("orders", 0, PATIENCE);
+    assert!(tokio::time::timeout(Duration::from_millis(500), wait).await.is_err(), "a wait outlasts the outage");
 }
 
 #[tokio::test]
@@ -133,7 +135,10 @@ async fn connections_are_refused_only_to_clients_that_tolerate_it() {
     assert_eq!(call!(client, ApiVersions 3, hello).error_code, 0);
     assert!(client.send(produce_request("orders", 0, 1), 9).await.is_err());
     let refusal = async {
-        while !TcpStream::connect(kafka.bootstrap()).await.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) {
+        while !TcpStream::connect(kafka.bootstrap())
+            .await
+            .is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+        {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };

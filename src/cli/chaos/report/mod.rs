@@ -175,9 +175,8 @@ impl<'a> Report<'a> {
             lines.push(format!("The kinds that --kinds omits: {}.", omitted_kinds.join(", ")));
         }
         let has = |log: &TestLog, kind| log.applicable.iter().any(|planned| planned.fault.kind() == kind);
-        let lacks_final_error = |log| !scope.includes(ChaosKind::FinalError) || !has(log, ChaosKind::FinalError);
         if scope.outage.is_none()
-            && recording.tests.values().any(|log| has_outage(&log.applicable) && lacks_final_error(log))
+            && recording.tests.values().any(|log| has_outage(&log.applicable) && !has(log, ChaosKind::FinalError))
         {
             lines.push("Sends that fail for good. Name final_error in --kinds, or set --outage.".to_owned());
         }

@@ -22,6 +22,9 @@ const IDLE_APPLICATION: &str = "An application was never restarted, because it s
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
 const HIDDEN_BY_CLUSTER: &str = "A client reported that all brokers are down. If that is why the test failed, a second broker would have hidden it.";
+const RESTARTED: &str = "The broker does not see records that the application drops, so they are no symptom.";
+const REVOKED: &str = "The broker does not see records that the application drops, so they are no symptom. If one of the \
+    test's own timeouts expired, allow three more heartbeat intervals.";
 const ONE_TEST: &str =
     r#"If the command resets the broker or announces tests, first send POST /test/v1/tests {"name":"all"}"#;
 
@@ -155,17 +158,16 @@ impl Report<'_> {
     }
 }
 
-/// Says how a failure after this fault may be no bug in the application.
+/// What to know before judging a failure after this fault.
 fn caveat(fault: ChaosFault, failure: &Failure) -> Option<&'static str> {
     let mentions = |word: &&str| failure.quote.iter().chain([&failure.observed]).any(|text| text.contains(word));
     match fault {
         ChaosFault::Outage(_) => Some("If one of the test's own timeouts expired, raise it above the outage."),
-        ChaosFault::Revoke(_) => {
-            Some("If one of the test's own timeouts expired, allow three more heartbeat intervals.")
-        }
+        ChaosFault::Revoke(_) => Some(REVOKED),
         ChaosFault::Crash(_) | ChaosFault::Refuse(_) | ChaosFault::Disconnect | ChaosFault::LostResponse => {
             ALL_BROKERS_DOWN.iter().any(mentions).then_some(HIDDEN_BY_CLUSTER)
         }
+        ChaosFault::StopApp | ChaosFault::KillApp | ChaosFault::KillAppAfterWrite => Some(RESTARTED),
         _ => None,
     }
 }

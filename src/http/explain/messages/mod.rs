@@ -213,7 +213,7 @@ fn cause(cause: &Cause) -> String {
         Cause::Left(member) => format!("{member} left"),
         Cause::LeftTemporarily(member) => format!("{member} left temporarily"),
         Cause::SessionTimedOut(member) => format!("{member} was fenced because its session timed out"),
-        Cause::FenceInjected(member) => format!("{member} was fenced by an injected fault"),
+        Cause::FenceInjected(member) => format!("{member} was fenced by an injected fault, or with its application"),
         Cause::RevocationTimedOut(member) => {
             format!("{member} was fenced because it did not complete revocation in time")
         }

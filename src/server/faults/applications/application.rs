@@ -27,7 +27,7 @@ const CONSUME_WAIT: Duration = Duration::from_secs(10);
 /// The number of failures after which an application is restarted.
 const FAILURES_MAX: u32 = 10;
 const ESCAPED: &str = "still had connections after its process group had ended; \
-    run it in the foreground, without a container, a daemon or setsid";
+    run it in the foreground, without a container, a daemon, setsid or timeout";
 
 /// The state that a supervisor is to bring about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]

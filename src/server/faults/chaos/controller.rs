@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::exploration::{
-    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max,
+    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, UnseededPlan, WHOLE_COMMAND,
+    recorded_max,
 };
 use super::options::{Chaos, ChaosIntensity};
 use super::plan::{ChaosFault, PlannedFault, Replay, RevokeTime};
@@ -168,10 +169,10 @@ impl Controller {
     }
 
     fn unseeded_faults(&self, request: &Request, context: &Context, number: u64) -> Vec<ChaosFault> {
-        let (Some(Exploration { plan, .. }), Some(run)) = (&self.exploration, &self.run) else { return Vec::new() };
+        let (Some(plan), Some(run)) = (self.unseeded_plan(), &self.run) else { return Vec::new() };
         let may_fail = plan.fails_any_producer || context.caller.is_some();
         let mut faults = deployment::explored_faults(request, number, context, run.may_refuse);
-        faults.retain(|fault| plan.records_unseeded && (may_fail || *fault != ChaosFault::FinalError));
+        faults.retain(|fault| may_fail || *fault != ChaosFault::FinalError);
         faults
     }
 
@@ -186,8 +187,7 @@ impl Controller {
     }
 
     pub(super) fn record_unseeded(&mut self, event: TestEvent) {
-        if self.is_recording() && self.exploration.as_ref().is_some_and(|exploration| exploration.plan.records_unseeded)
-        {
+        if self.is_recording() && self.unseeded_plan().is_some() {
             self.log(event);
         }
     }
@@ -198,6 +198,10 @@ impl Controller {
             let test = self.tests.values().next().map_or(WHOLE_COMMAND, String::as_str);
             exploration.log(test, event);
         }
+    }
+
+    fn unseeded_plan(&self) -> Option<UnseededPlan> {
+        self.exploration.as_ref()?.plan.unseeded
     }
 
     fn is_recording(&self) -> bool {

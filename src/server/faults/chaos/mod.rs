@@ -168,6 +168,10 @@ impl ChaosControl {
         self.controller.lock().run.as_ref()?.outage_end
     }
 
+    pub(crate) fn coordinator_outage_end(&self) -> Option<Instant> {
+        self.controller.lock().run.as_ref()?.coordinator_outage.as_ref().map(|(_, end)| *end)
+    }
+
     fn update<T>(&self, change: impl FnOnce(&mut Controller) -> T) -> T {
         let mut controller = self.controller.lock();
         let result = change(&mut controller);
@@ -308,11 +312,13 @@ impl ChaosControl {
         Some(Due::New { planned, effect, event: new_event(run, planned, context, detail) })
     }
 
-    /// Counts a fetch that returns records to a member of one of these groups. Returns the revocation that is due.
+    /// Counts a fetch that returns records to a member of one of these groups. Returns the revocation of
+    /// `partitions`, if one is due.
     pub(super) fn intercept_delivery(
         &self,
         context: &Context,
         groups: &BTreeSet<GroupId>,
+        partitions: &BTreeSet<i32>,
     ) -> Option<(RevokeTime, ChaosEvent)> {
         let mut controller = self.controller.lock();
         if !self.is_active() || controller.spares(context) {
@@ -323,9 +329,11 @@ impl ChaosControl {
 
         let time = time?;
         let groups = groups.iter().map(|group| quoted(group)).collect::<Vec<_>>().join(" and ");
+        let numbers = format!("{:?}", Vec::from_iter(partitions));
+        let numbers = abbreviated(&numbers, EXCERPT_BYTES_MAX);
         let order = if time == RevokeTime::BeforeFetch { "before" } else { "after" };
         let detail =
-            format!("delayed the records, to revoke and return partitions in group {groups} {order} their delivery");
+            format!("revoked and returned partitions {numbers} in group {groups}, {order} the records were delivered");
         let planned = PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
         let event = new_event(controller.run.as_ref()?, planned, context, detail);
         drop(controller);

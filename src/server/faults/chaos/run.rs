@@ -27,7 +27,7 @@ pub(super) struct Run {
     /// The ports of the applications that have sent a request.
     pub(super) active_applications: BTreeSet<u16>,
     /// The commit at which the latest coordinator outage began, and the end of that outage.
-    coordinator_outage: Option<(Request, Instant)>,
+    pub(super) coordinator_outage: Option<(Request, Instant)>,
     schedule: Option<Schedule>,
     /// The planned faults that have not been injected.
     plan: Vec<PlannedFault>,
@@ -151,7 +151,7 @@ impl Run {
         match fault {
             ChaosFault::Outage(length) => self.outage_end = Some(Instant::now() + length),
             ChaosFault::CoordinatorOutage(length) => {
-                self.coordinator_outage = Some((request.clone(), Instant::now() + length))
+                self.coordinator_outage = Some((request.clone(), Instant::now() + length));
             }
             _ => {}
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Observer;
 use super::consumers::{ConsumerFinding, ConsumerFindingKind};
-use super::fault_log::{FaultId, FaultLog, LOGGED_MAX, LoggedFault, Origin};
+use super::fault_log::{FaultId, FaultKind, FaultLog, LOGGED_MAX, LoggedFault, Origin};
 use super::ranges::OffsetSet;
 use super::retries::{Affected, SendFinding, SendFindingKind, SendFindings};
 use super::scan::Scanner;
@@ -130,9 +130,11 @@ fn fault_lines(faults: &FaultLog, consequences: &Consequences, unclear: &BTreeSe
     let mut undecided = Vec::new();
     for (id, fault) in faults.iter() {
         let texts = consequences.get(&Some(*id));
+        // Most tests stop their application.
+        let is_routine = fault.origin == Origin::Test && fault.kind == FaultKind::Restart;
         if unclear.contains(id) {
             undecided.push(name_with_hits(fault));
-        } else if texts.is_none() {
+        } else if texts.is_none() && !is_routine {
             harmless.push(name_with_hits(fault));
         }
         let Some(texts) = texts else { continue };

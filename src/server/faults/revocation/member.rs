@@ -59,6 +59,8 @@ pub(super) struct Member {
     /// The same partition numbers are withheld in every topic, because an application may join the topics.
     withheld: BTreeSet<i32>,
     is_hiding: bool,
+    /// Whether the member has been told to give up partitions, and has not done so.
+    is_unanswered: bool,
     step: Step,
     step_end: Option<Instant>,
 }
@@ -88,10 +90,12 @@ impl Member {
         self.step() == Step::AwaitingFetch
     }
 
-    /// Begins to revoke the upper half, rounded up, of the partitions whose records are being fetched.
-    pub(super) fn revoke(&mut self, time: RevokeTime, fetched: &BTreeSet<TopicPartition>) {
-        let numbers: BTreeSet<i32> = self.assigned.intersection(fetched).map(|fetched| fetched.partition).collect();
-        self.withheld = numbers.iter().copied().skip(numbers.len() / 2).collect();
+    pub(super) fn has_stalled(&self) -> bool {
+        self.is_unanswered && !self.is_in_time() && self.is_connected()
+    }
+
+    pub(super) fn revoke(&mut self, time: RevokeTime, withheld: &BTreeSet<i32>) {
+        self.withheld.clone_from(withheld);
         self.is_hiding = true;
         self.enter(match time {
             RevokeTime::BeforeFetch => Step::Due,
@@ -125,6 +129,7 @@ impl Member {
 
     /// Learns from a successful response of the coordinator, and changes it as the current step requires.
     pub(super) fn edit(&mut self, response: &mut Response, owned_count: Option<usize>, image: &MetadataImage) {
+        self.is_unanswered &= owned_count.is_none() && !matches!(response, Response::JoinGroup(_));
         match response {
             Response::JoinGroup(response) => {
                 self.has_plain_assignor =
@@ -219,6 +224,7 @@ impl Member {
             _ => STEP_WAIT,
         };
         self.is_hiding &= !matches!(step, Step::AwaitingFetch | Step::Rereading);
+        self.is_unanswered |= matches!(step, Step::Rejoining | Step::Revoking);
         self.step = step;
         self.step_end = Some(Instant::now() + wait);
     }

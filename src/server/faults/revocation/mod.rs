@@ -85,6 +85,10 @@ impl Revocations {
         selected.filter_map(|(_, member)| member.revocation_end()).max()
     }
 
+    pub(super) fn has_stalled(&self, group: &str) -> bool {
+        self.0.borrow().iter().any(|(membership, member)| *membership.group == *group && member.has_stalled())
+    }
+
     /// Cancels the revocations that no member has noticed, and waits for the others.
     pub(super) async fn settle(&self) {
         self.0.send_modify(|members| members.values_mut().for_each(Member::cancel));
@@ -177,9 +181,10 @@ async fn follow_fetch(context: Context, work: Work) -> Outcome {
         if groups.is_empty() || senders().any(|(_, member)| member.is_revoking()) {
             return false;
         }
-        let Some((time, event)) = faults.chaos.intercept_delivery(&context, &groups) else { return false };
+        let withheld = upper_half(&fetched);
+        let Some((time, event)) = faults.chaos.intercept_delivery(&context, &groups, &withheld) else { return false };
         faults.observer.record_revocation(&event, &groups);
-        members.values_mut().filter(|member| may_be_sender(member)).for_each(|member| member.revoke(time, &fetched));
+        members.values_mut().filter(|member| may_be_sender(member)).for_each(|member| member.revoke(time, &withheld));
         true
     });
 
@@ -193,6 +198,12 @@ async fn follow_fetch(context: Context, work: Work) -> Outcome {
         }
     }
     outcome
+}
+
+/// The upper half, rounded up, of the partition numbers.
+fn upper_half(partitions: &BTreeSet<TopicPartition>) -> BTreeSet<i32> {
+    let numbers: BTreeSet<i32> = partitions.iter().map(|partition| partition.partition).collect();
+    numbers.iter().copied().skip(numbers.len() / 2).collect()
 }
 
 fn partitions_with_records(response: &FetchResponse, partitions: &Partitions) -> BTreeSet<TopicPartition> {

@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
-use crate::protocol::messages::{ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, SyncGroupResponse};
+use crate::protocol::messages::{
+    ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, SyncGroupResponse,
+};
 use crate::protocol::{consumer, message, wire_uuid};
 use crate::types::{MetadataImage, Rng, TopicId, TopicImage};
 
@@ -59,7 +61,7 @@ async fn a_member_loses_its_upper_partitions_and_always_gets_them_back() {
         consumer.heartbeat();
 
         let fetched = ALL.map(|partition| TopicPartition { topic_id: TOPIC, partition }).into();
-        consumer.member.revoke(time, &fetched);
+        consumer.member.revoke(time, &upper_half(&fetched));
         let mut assignments_before_records = None;
         for _ in 0..100 {
             match rng.next_u64() % 8 {
@@ -78,6 +80,7 @@ async fn a_member_loses_its_upper_partitions_and_always_gets_them_back() {
         if !is_disturbed {
             let expected: &[&[i32]] = if assignor == Some("stream") { &[&ALL, &ALL] } else { &[&ALL, &[0], &ALL] };
             assert_eq!(consumer.assignments, expected, "seed {seed}");
+            assert!(!consumer.member.has_stalled(), "seed {seed}");
             let count = if time == RevokeTime::AfterFetch { 1 } else { expected.len() };
             assert_eq!(assignments_before_records, Some(count), "seed {seed}");
         }
