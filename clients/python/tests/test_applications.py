@@ -1,6 +1,7 @@
 """Applications that run as processes."""
 
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -9,7 +10,7 @@ from streamkeeper import Streamkeeper, StreamkeeperError
 SLEEP = [sys.executable, "-c", "import time; time.sleep(600)"]
 
 
-def test_an_application_gets_its_options_and_its_own_address(tmp_path):
+def test_an_application_gets_its_options_and_its_own_address(tmp_path: Path) -> None:
     script = "import os; e = os.environ; print(os.listdir(), e['KAFKA'] == e['STREAMKEEPER_BOOTSTRAP']); exit(3)"
     (tmp_path / "marker").touch()
     with Streamkeeper(settings={"http.token": "0123456789abcdef"}) as server:
@@ -19,7 +20,7 @@ def test_an_application_gets_its_options_and_its_own_address(tmp_path):
         assert server.explain().count("['marker'] True") == 11
 
 
-def test_an_application_ends_with_its_test(streamkeeper):
+def test_an_application_ends_with_its_test(streamkeeper: Streamkeeper) -> None:
     application = streamkeeper.run(SLEEP)
     application.kill()
     application.start()
@@ -29,7 +30,7 @@ def test_an_application_ends_with_its_test(streamkeeper):
         application.start()
 
 
-def test_a_wrong_command_is_named(streamkeeper):
+def test_a_wrong_command_is_named(streamkeeper: Streamkeeper) -> None:
     with pytest.raises(StreamkeeperError, match='cannot run "no-such-program"'):
         streamkeeper.run(["no-such-program"])
     with pytest.raises(TypeError, match="list"):

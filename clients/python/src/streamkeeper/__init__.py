@@ -204,7 +204,7 @@ class Streamkeeper:
         supervise += [f"--dir={os.fspath(cwd)}"] if cwd else []
         supervise += ["--restart-on-failure"] if restart_on_failure else []
         variables = {**os.environ, **(env or {}), "STREAMKEEPER_HTTP_TOKEN": str(self._token or "")}
-        application = Application([*supervise, "--", *map(os.fspath, command)], variables, self._request)
+        application = Application([*supervise, "--", *command], variables, self._request)
         self._applications.append(application)
         return application
 

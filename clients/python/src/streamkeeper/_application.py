@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
+from os import PathLike
 from typing import Any
 
 from streamkeeper._model import StreamkeeperError
@@ -20,7 +21,10 @@ class Application:
     """
 
     def __init__(
-        self, supervise: Sequence[str], env: Mapping[str, str], request: Callable[[str, str], dict[str, Any]]
+        self,
+        supervise: Sequence[str | PathLike[str]],
+        env: Mapping[str, str],
+        request: Callable[[str, str], dict[str, Any]],
     ) -> None:
         pipe = subprocess.PIPE
         self._supervisor = subprocess.Popen(supervise, env=env, stdin=pipe, stdout=pipe, stderr=pipe)
