@@ -71,9 +71,8 @@ pub(in crate::http) async fn end(call: &Call<'_>, ending: Ending) -> HttpResult 
     let NoFields {} = call.body.parse()?;
     let faults = &enabled(call.context)?.faults;
     let application = find(call)?;
-    // The application may be about to fail because of it.
-    if let Some(outage_end) = faults.chaos.coordinator_outage_end() {
-        until_stop(call, tokio::time::sleep_until(outage_end)).await?;
+    if ending == Ending::Stop {
+        until_stop(call, faults.await_reaction()).await?;
     }
     let ended = application.end(ending, || faults.observer.record_ending(&application, ending));
     let code = until_stop(call, ended).await?.map_err(conflict)?;

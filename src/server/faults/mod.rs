@@ -241,6 +241,14 @@ impl Faults {
         self.chaos.outage_end().max(self.recovery_end()).max(self.revocations.end(None))
     }
 
+    /// Waits until the clients have had time to react to the latest fault. A stop before that would hide its effect.
+    pub(crate) async fn await_reaction(&self) {
+        if let Some(end) = self.chaos.reaction_end().max(self.chaos.coordinator_outage_end()) {
+            tokio::time::sleep_until(end).await;
+        }
+        self.revocations.finished().await;
+    }
+
     /// Waits until no fault of the last requests can disturb what follows.
     pub(crate) async fn settle(&self) {
         self.chaos.recovered().await;

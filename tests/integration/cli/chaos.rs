@@ -75,7 +75,7 @@ fn an_incomplete_search_says_what_was_covered_and_what_was_not() {
             "By API: Produce 1.",
             "because the limit of --runs was reached",
             "The kinds that --kinds omits: error, delay, disconnect, crash, fence, abort, revoke,",
-            "Set --outage",
+            "set --outage",
             "1 incomplete (2 runs",
         ],
     );

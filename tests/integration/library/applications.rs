@@ -52,6 +52,17 @@ async fn each_fault_restarts_the_application_with_or_without_its_write() {
 }
 
 #[tokio::test]
+async fn a_stop_lets_the_application_react_to_a_fault() {
+    let kafka = start().await;
+    let began = tokio::time::Instant::now();
+    kafka.replay_chaos("Produce#1:lost_response").await.unwrap();
+    let application = kafka.run_application(script(&kafka, &format!("{SEND}; sleep 600"))).await.unwrap();
+    kafka.wait_for_records("orders", 1, PATIENCE).await.unwrap();
+    application.stop().await.unwrap();
+    assert!(began.elapsed() >= Duration::from_secs(2));
+}
+
+#[tokio::test]
 async fn a_request_of_the_test_kills_nothing() {
     let kafka = start().await;
     kafka.replay_chaos("Produce#1:kill_app").await.unwrap();

@@ -183,6 +183,9 @@ impl<'a> Report<'a> {
         if recording.tests.values().any(|log| log.request_count > 0 && !has(log, ChaosKind::KillApp)) {
             lines.push("Restarts of an application that the fixture does not run as a process.".to_owned());
         }
+        if recording.tests.values().any(|log| log.application_count > 0) {
+            lines.push("The requests of an application while the test stops it, such as a last commit.".to_owned());
+        }
         lines.push("Combinations of faults other than those of the seeds.".to_owned());
         lines
     }

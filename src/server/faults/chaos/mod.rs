@@ -48,6 +48,8 @@ const CRASH_WAIT: Duration = Duration::from_secs(2);
 const FETCH_WAIT_MS_MAX: i64 = 1_000;
 /// The time after a client's setup request in which its next one is expected.
 const SETUP_GAP: Duration = Duration::from_millis(100);
+/// With default settings, most clients have retried or rejoined this long after a fault.
+const REACTION_TIME: Duration = Duration::from_secs(2);
 
 /// Starts and pauses chaos mode, and reports the faults that it has injected.
 #[derive(Debug, Default)]
@@ -168,7 +170,11 @@ impl ChaosControl {
         self.controller.lock().run.as_ref()?.outage_end
     }
 
-    pub(crate) fn coordinator_outage_end(&self) -> Option<Instant> {
+    pub(super) fn reaction_end(&self) -> Option<Instant> {
+        self.controller.lock().run.as_ref()?.reaction_end
+    }
+
+    pub(super) fn coordinator_outage_end(&self) -> Option<Instant> {
         self.controller.lock().run.as_ref()?.coordinator_outage.as_ref().map(|(_, end)| *end)
     }
 
@@ -346,6 +352,7 @@ impl ChaosControl {
         // Chaos may have been turned off meanwhile.
         let Some(run) = &mut controller.run else { return };
         run.report.record(event.clone());
+        run.reaction_end = Some(Instant::now() + REACTION_TIME);
         let description = format!("{} (client {:?})", event.detail, event.client_id);
         controller.log(TestEvent::Injected { fault, description });
     }

@@ -33,6 +33,8 @@ pub(super) struct Run {
     plan: Vec<PlannedFault>,
     /// The clients that a replay spares.
     pub(super) spared: Vec<NamePattern>,
+    /// The time by which clients have probably reacted to the latest fault.
+    pub(super) reaction_end: Option<Instant>,
     /// The end of the latest outage.
     pub(super) outage_end: Option<Instant>,
     /// While the state is [`ChaosState::Off`], the run only counts requests.
@@ -52,6 +54,7 @@ impl Run {
             schedule: None,
             plan: Vec::new(),
             spared: Vec::new(),
+            reaction_end: None,
             outage_end: None,
             report: ChaosReport::default(),
         }

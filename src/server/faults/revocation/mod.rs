@@ -92,6 +92,10 @@ impl Revocations {
     /// Cancels the revocations that no member has noticed, and waits for the others.
     pub(super) async fn settle(&self) {
         self.0.send_modify(|members| members.values_mut().for_each(Member::cancel));
+        self.finished().await;
+    }
+
+    pub(super) async fn finished(&self) {
         while self.end(None).is_some_and(|end| Instant::now() < end) {
             sleep(CHECK_INTERVAL).await;
         }
