@@ -117,7 +117,8 @@ pub(super) fn use_share_session(to: ReplyTo, group: &str, member: &str, epoch: i
         authorizer: Authorizer::default(),
         session: SessionId { group: group.into(), member: member.into() },
         epoch,
-        connection: ConnectionId(1),
+        // Each group has its own connection.
+        connection: ConnectionId(crc32c::crc32c(group.as_bytes()).into()),
         is_fetch: true,
         added: Vec::new(),
         forgotten: Vec::new(),
