@@ -1,6 +1,7 @@
 //! Routes each API to its handler. Kafka's counterpart is `KafkaApis.handle`.
 
 use super::authorization::authorize;
+use super::close_notice::CloseNotice;
 use super::context::Context;
 use super::handlers::{
     api_versions, cluster, delegation_tokens, delete_records, fetch, find_coordinator, list_offsets, list_transactions,
@@ -11,14 +12,14 @@ use super::unavailable::unavailable_response;
 use super::work::{Outcome, Work};
 use crate::protocol::apis::Payload;
 use crate::protocol::errors::{error_response, set_error_message};
-use crate::protocol::messages::JoinGroupRequest;
+use crate::protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use crate::protocol::{ApiKey, Exchange, Request, Response, message};
-use crate::runtime::{Input, Pending, Slot, Unavailable};
+use crate::runtime::{Input, Slot, Unavailable};
 use crate::state::access::{self, Input as Access};
 use crate::state::coordinator::{DescribeRequest, Input as Coordinator};
 use crate::state::metadata::{Input as Metadata, list_partition_reassignments};
 use crate::state::transactions::Input as Transactions;
-use crate::types::ErrorCode;
+use crate::types::{ErrorCode, GroupId};
 
 /// Whether a request of this API must be the only one in flight on its connection.
 ///
@@ -84,7 +85,11 @@ macro_rules! routes {
 /// stops.
 ///
 /// The frame is freed during the wait. `stub` keeps the fields that an error response needs.
-fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending: Pending<Response>) -> Work<T> {
+fn parked<T: Into<Response> + 'static>(
+    context: &Context,
+    stub: Request,
+    pending: impl Future<Output = Result<Response, Unavailable>> + Send + 'static,
+) -> Work<T> {
     let stop = context.stop.clone();
     let version = context.version;
     Work::relaying(async move {
@@ -94,6 +99,24 @@ fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending
             () = stop.cancelled() => Err(Unavailable::Stopping),
         };
         outcome.or_else(|reason| Ok(unavailable_response(&stub, version, reason)))
+    })
+}
+
+fn join_group(context: &Context, request: JoinGroupRequest, slot: Slot) -> Work<JoinGroupResponse> {
+    let stub = message!(JoinGroupRequest { member_id: request.member_id.as_str().into() }).into();
+    let group_id = GroupId::from(&*request.group_id);
+    let mut notice = None;
+    let pending = slot.submit(|to| {
+        let abandoned = move || Input::Coordinator(Coordinator::JoinAbandoned(group_id, to));
+        notice = Some(CloseNotice::new(context.handle(), &context.stop, abandoned));
+        Input::Coordinator(Coordinator::JoinGroup(context.wrap(to, request)))
+    });
+    parked(context, stub, async move {
+        let outcome = pending.await;
+        if let Some(notice) = notice {
+            notice.cancel();
+        }
+        outcome
     })
 }
 
@@ -136,10 +159,7 @@ routes! {
         Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
     }
     checked {
-        JoinGroup => |context, request, slot| {
-            let stub = message!(JoinGroupRequest { member_id: request.member_id.as_str().into() }).into();
-            parked(context, stub, slot.submit(|to| Input::Coordinator(Coordinator::JoinGroup(context.wrap(to, request)))))
-        };
+        JoinGroup => join_group;
         SyncGroup => |context, request, slot| {
             let stub = Request::SyncGroup(Box::default());
             parked(context, stub, slot.submit(|to| Input::Coordinator(Coordinator::SyncGroup(context.wrap(to, request)))))

@@ -11,6 +11,7 @@ mod append_queue;
 pub(crate) mod authentication;
 mod authorization;
 pub(crate) mod blocking;
+mod close_notice;
 mod close_reason;
 mod connection;
 mod context;

@@ -2,7 +2,7 @@
 //!
 //! Entries are grouped into classes of similar size. The victim is the oldest entry of the class that takes the most
 //! memory. Neither a few huge entries nor a flood of small ones can therefore push out entries of another size.
-//! The same holds for entries of another cohort, if the owner forms any.
+//! The same holds for entries of another [`Activity`].
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -10,20 +10,31 @@ use std::collections::BTreeMap;
 /// The memory of an entry in this index and in its owner's maps, in addition to the bytes that the owner reports.
 const ENTRY_OVERHEAD_BYTES: usize = 512;
 
+/// What the owner knows about the client of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Activity {
+    /// The client has no request in progress.
+    Idle,
+    /// The client waits for a response.
+    Waiting,
+    /// The client disconnected while it waited. Such entries are evicted first.
+    Abandoned,
+}
+
 /// The size and age of each entry. The owner keeps the entries themselves.
 #[derive(Debug)]
 pub(crate) struct Evictable<K> {
     entries: BTreeMap<K, Entry>,
     /// No class is empty.
-    classes: BTreeMap<(u32, u32), SizeClass<K>>,
+    classes: BTreeMap<(Activity, u32), SizeClass<K>>,
     bytes: usize,
     update_count: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    /// The cohort, and the binary logarithm of the size.
-    class: (u32, u32),
+    /// The activity, and the binary logarithm of the size.
+    class: (Activity, u32),
     bytes: usize,
     /// The value of `update_count` at the entry's last update.
     updated: u64,
@@ -42,17 +53,22 @@ impl<K> Default for Evictable<K> {
 }
 
 impl<K: Ord + Clone> Evictable<K> {
-    /// Adds or updates an entry, which becomes the newest.
+    /// Adds or updates an entry, which becomes the newest idle one.
     pub(crate) fn set(&mut self, key: K, bytes: usize) {
-        self.set_in(0, key, bytes);
+        self.insert(key, Activity::Idle, bytes + ENTRY_OVERHEAD_BYTES);
     }
 
-    /// Like [`Self::set`], in one of a few cohorts.
-    pub(crate) fn set_in(&mut self, cohort: u32, key: K, bytes: usize) {
+    /// Changes the activity of an entry, if it exists. It becomes the newest.
+    pub(crate) fn set_activity(&mut self, key: K, activity: Activity) {
+        if let Some(entry) = self.entries.get(&key) {
+            self.insert(key, activity, entry.bytes);
+        }
+    }
+
+    fn insert(&mut self, key: K, activity: Activity, bytes: usize) {
         self.remove(&key);
         self.update_count += 1;
-        let bytes = bytes + ENTRY_OVERHEAD_BYTES;
-        let entry = Entry { class: (cohort, bytes.ilog2()), bytes, updated: self.update_count };
+        let entry = Entry { class: (activity, bytes.ilog2()), bytes, updated: self.update_count };
         let class = self.classes.entry(entry.class).or_insert(SizeClass { bytes: 0, by_age: BTreeMap::new() });
         class.bytes += entry.bytes;
         class.by_age.insert(entry.updated, key.clone());
@@ -76,7 +92,8 @@ impl<K: Ord + Clone> Evictable<K> {
         if self.bytes <= bytes_max {
             return None;
         }
-        let class = self.classes.values().max_by_key(|class| class.bytes)?;
+        let (_, class) =
+            self.classes.iter().max_by_key(|((activity, _), class)| (*activity == Activity::Abandoned, class.bytes))?;
         let key = class.by_age.values().next()?.clone();
         self.remove(&key);
         Some(key)

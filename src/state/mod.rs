@@ -38,7 +38,7 @@ pub(crate) mod transactions;
 use std::fmt;
 use std::sync::Arc;
 
-pub(crate) use evictable::Evictable;
+pub(crate) use evictable::{Activity, Evictable};
 pub(crate) use limits::{Allowance, Limits, StoredSize};
 pub(crate) use replies::{Caller, CheckedResponse};
 pub use timers::Timers;

@@ -115,7 +115,7 @@ fn grows_data(input: &Input) -> bool {
                 ConsumerGroupHeartbeat JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat
                 DeleteShareGroupOffsets StreamsGroupHeartbeat StreamsGroupJoin StreamsGroupTopologyDescriptionUpdate
                 DraftStreamsGroupHeartbeat StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups
-                DeleteGroups Expired InternalTopicsCreated AssignmentComputed RegexScan TopicsDeleted
+                DeleteGroups Expired InternalTopicsCreated AssignmentComputed RegexScan TopicsDeleted JoinAbandoned
             } => false,
         },
     }

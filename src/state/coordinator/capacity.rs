@@ -87,7 +87,7 @@ pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input
         any_of! { Input:
             SyncGroup Heartbeat LeaveGroup DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate
             StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups DeleteGroups Expired
-            InternalTopicsCreated AssignmentComputed RegexScan TopicsDeleted
+            InternalTopicsCreated AssignmentComputed RegexScan TopicsDeleted JoinAbandoned
         } => return None,
     };
     Some(Decision::reply(to, response, coordinator.last_lsn))

@@ -68,7 +68,7 @@ impl Meter {
             | any_of! { Input:
                 JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
                 StreamsGroupTopologyDescriptionUpdate TxnOffsetCommit OffsetFetch Describe ListGroups DeleteGroups
-                InternalTopicsCreated RegexScan TopicsDeleted
+                InternalTopicsCreated RegexScan TopicsDeleted JoinAbandoned
             } => None,
         }
     }

@@ -242,6 +242,8 @@ pub(crate) enum Input {
     ConsumerGroupHeartbeat(RequestContext<ConsumerGroupHeartbeatRequest>),
     /// Joins a classic group. The request is parked until the other members have joined.
     JoinGroup(RequestContext<JoinGroupRequest>),
+    /// The connection of a parked `JoinGroup` has closed.
+    JoinAbandoned(GroupId, ReplyTo),
     /// Submits (as the leader) or fetches the assignment of a classic group.
     SyncGroup(RequestContext<SyncGroupRequest>),
     /// A heartbeat from a member of a classic group.
@@ -440,6 +442,7 @@ impl StateMachine for Coordinator {
             | Input::ListGroups(_)
             | Input::DeleteGroups(_)
             | Input::OffsetFetch(_)
+            | Input::JoinAbandoned(..)
             | Input::RegexScan
             | Input::TopicsDeleted { .. } => None,
         }
@@ -562,6 +565,10 @@ impl Coordinator {
         match input {
             Input::ConsumerGroupHeartbeat(context) => convert::consumer_heartbeat(self, soft, env, &context),
             Input::JoinGroup(context) => convert::join_group(self, soft, env, &context),
+            Input::JoinAbandoned(group_id, to) => {
+                soft.classic.abandon_join(group_id, to);
+                Decision::empty()
+            }
             Input::SyncGroup(context) => convert::sync_group(self, soft, env, &context),
             Input::Heartbeat(context) => convert::heartbeat(self, soft, env, &context),
             Input::LeaveGroup(context) => convert::leave_group(self, soft, env, &context),

@@ -8,7 +8,7 @@ use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState, rebalance};
 use crate::state::coordinator::members::history::History;
 use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
-use crate::state::{CheckedResponse, Decision, Env, Evictable, ReplyTo};
+use crate::state::{Activity, CheckedResponse, Decision, Env, Evictable, ReplyTo};
 use crate::types::{ErrorCode, GroupId, MemberId};
 
 /// The classic groups that have members or pending members. Any other classic group is empty and fully described by its
@@ -25,6 +25,14 @@ pub(crate) struct LiveGroups {
 }
 
 impl LiveGroups {
+    /// Makes the member with this parked join the first to be evicted. Until then it stays in its group, as in Kafka.
+    pub(crate) fn abandon_join(&mut self, group_id: GroupId, to: ReplyTo) {
+        let Some(group) = self.groups.get(&group_id) else { return };
+        if let Some((member_id, _)) = group.members().iter().find(|(_, member)| member.has_parked_join(to)) {
+            self.unstored.set_activity((group_id, member_id.clone()), Activity::Abandoned);
+        }
+    }
+
     /// Returns the group if it has members or pending members.
     pub(crate) fn get(&self, group_id: &str) -> Option<&LiveGroup> {
         self.groups.get(group_id)

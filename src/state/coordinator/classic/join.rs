@@ -235,12 +235,12 @@ impl GroupUpdate<'_> {
             metadata.rebalance_timeout = rebalance_timeout_ms(context);
             metadata.session_timeout = context.request.session_timeout_ms;
         });
-        if self.unstored.contains(&(self.group_id.clone(), member_id.clone())) {
-            self.account_unstored(member_id);
-        }
         if let Some(previous_caller) = self.group.park_join(member_id, caller) {
             // The client has abandoned its earlier request, or it would not have sent a new one.
             self.group.reject_join(previous_caller, member_id, ErrorCode::RebalanceInProgress);
+        }
+        if self.unstored.contains(&(self.group_id.clone(), member_id.clone())) {
+            self.account_unstored(member_id);
         }
     }
 

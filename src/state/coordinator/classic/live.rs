@@ -36,6 +36,10 @@ impl Member {
         self.awaiting_join.is_some()
     }
 
+    pub(super) fn has_parked_join(&self, to: ReplyTo) -> bool {
+        self.awaiting_join.is_some_and(|caller| caller.to == to)
+    }
+
     /// Whether the member is awaiting a join or sync response, and is therefore not expected to send heartbeats.
     pub(super) fn has_parked_request(&self) -> bool {
         self.awaiting_join.is_some() || self.awaiting_sync.is_some()

@@ -12,6 +12,7 @@ use super::records::GroupMetadataValue;
 use super::responses::{JoinResponseKind, join_response, sync_response};
 use super::subscription::Subscription;
 use super::update::GroupUpdate;
+use crate::state::Activity;
 use crate::state::coordinator::TimerKey;
 use crate::state::coordinator::members::history::{Cause, truncated_id};
 use crate::types::{ErrorCode, MemberId};
@@ -117,6 +118,7 @@ impl GroupUpdate<'_> {
             if let Some(caller) = self.group.take_join(&member_id) {
                 let response = join_response(self.group, &member_id, JoinResponseKind::Full);
                 self.group.outbox.push(caller.reply(response));
+                self.set_activity(&member_id, Activity::Idle);
             }
             self.renew_session(&member_id);
         }

@@ -5,12 +5,11 @@ use super::live::{LiveGroup, Member};
 use super::records::GroupMetadataValue;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::{Coordinator, TimerKey};
-use crate::state::{Env, Evictable, Timers};
+use crate::state::{Activity, Env, Evictable, Timers};
 use crate::types::{GroupId, MemberId};
 
 /// The memory of a live group without its members.
 const LIVE_GROUP_BYTES: usize = 4096;
-const CLIENT_COHORTS: u32 = 64;
 
 /// An update of one group in progress. The join, sync, leave and timeout logic is implemented as methods on this type.
 pub(super) struct GroupUpdate<'a> {
@@ -45,16 +44,20 @@ impl GroupUpdate<'_> {
     pub(super) fn account_unstored(&mut self, member_id: &MemberId) {
         let member = self.group.members().get(member_id);
         let metadata_bytes = member.map_or(0, Member::metadata_bytes);
-        // Neither unused member ids nor the abandoned joins of one client may push out the joins of the others.
-        let cohort = member
-            .map_or(CLIENT_COHORTS, |member| crc32c::crc32c(member.metadata.client_id.as_bytes()) % CLIENT_COHORTS);
         // A member that is alone also keeps its group in memory.
         let is_alone = self.group.members().len() + self.group.pending_members.len() == 1;
         let bytes = member_id.len() + metadata_bytes + if is_alone { LIVE_GROUP_BYTES } else { 0 };
-        self.unstored.set_in(cohort, (self.group_id.clone(), member_id.clone()), bytes);
+        self.unstored.set((self.group_id.clone(), member_id.clone()), bytes);
+        if member.is_some_and(Member::is_awaiting_join) {
+            self.set_activity(member_id, Activity::Waiting);
+        }
         while let Some((group_id, member_id)) = self.unstored.pop_excess(self.env.limits.decision_bytes) {
             self.timers.set(TimerKey::Session(group_id, member_id), self.env.now);
         }
+    }
+
+    pub(super) fn set_activity(&mut self, member_id: &MemberId, activity: Activity) {
+        self.unstored.set_activity((self.group_id.clone(), member_id.clone()), activity);
     }
 
     /// Stops accounting for a member that has been stored or removed.

@@ -126,6 +126,7 @@ impl Trigger {
                 JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat AlterShareGroupOffsets
                 DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate OffsetCommit TxnOffsetCommit OffsetFetch
                 OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated RegexScan TopicsDeleted
+                JoinAbandoned
             } => None,
         }
     }

@@ -138,11 +138,10 @@ fn rejoining_member_is_counted_once_against_the_metadata_size_limit() {
 
 #[test]
 fn flood_of_unused_ids_or_abandoned_joins_does_not_evict_the_join_of_another_client() {
-    for (version, client_id) in [(4, "healthy"), (3, "leaking")] {
+    for version in [4, 3] {
         let mut harness = Harness::new(config(&[("group.initial.rebalance.delay.ms", "3000")]));
         harness.env.limits.decision_bytes = 100_000;
-        let mut join = |version, client_id: &str, group: &str| {
-            client_id.clone_into(&mut harness.client_id);
+        let join = |harness: &mut Harness, version, group: &str| {
             let request = message!(JoinGroupRequest {
                 group_id: group.into(),
                 session_timeout_ms: 10_000,
@@ -152,14 +151,15 @@ fn flood_of_unused_ids_or_abandoned_joins_does_not_evict_the_join_of_another_cli
             });
             harness.send(version, request, Input::JoinGroup).0
         };
-        let healthy = join(3, "healthy", "g");
-        for number in 0..100 {
-            join(version, client_id, &number.to_string());
+        let healthy = join(&mut harness, 3, "g");
+        for group in (0..100).map(|number| number.to_string()) {
+            let to = join(&mut harness, version, &group);
+            harness.input(Input::JoinAbandoned(group.as_str().into(), to));
         }
         let evicted = harness.advance_ms(0);
         assert!(evicted.len() > 70, "{}", evicted.len());
         let mut replies = evicted.into_iter().chain(harness.advance_ms(3_000)).flat_map(|(_, result)| result.replies);
         let Some((_, Response::JoinGroup(response))) = replies.find(|(to, _)| *to == healthy) else { panic!() };
-        assert_eq!(response.error_code, 0, "{client_id}");
+        assert_eq!(response.error_code, 0, "version {version}");
     }
 }
