@@ -131,7 +131,7 @@ impl<D: GroupProtocol> Group<D> {
         }
         self.next_member += 1;
         self.heartbeat(broker, &id).await?;
-        if self.stable_description.is_none() && self.unchanged_heartbeats > self.members.len() {
+        if self.stable_description.is_none() && self.unchanged_heartbeats > self.members.len() && self.is_balanced() {
             let description = self.describe(broker).await?;
             let (_, state) = D::state(&description);
             if state == "Stable" {
@@ -139,6 +139,12 @@ impl<D: GroupProtocol> Group<D> {
             }
         }
         Ok(())
+    }
+
+    /// The `highly_available` assignor moves tasks in steps, between which the group is stable too.
+    fn is_balanced(&self) -> bool {
+        let counts = || self.members.values().map(|member| member.partitions.len());
+        counts().max() <= counts().min().map(|count| count + 1)
     }
 
     fn add_member(&mut self, member: Member) {
