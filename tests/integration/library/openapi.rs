@@ -395,7 +395,8 @@ async fn run_chaos(api: &mut Api) {
     api.post("/test/v1/chaos/resume", &json!({}));
 
     let all_kinds = api.post("/test/v1/chaos", &json!({ "seed": u64::MAX }))["kinds"].take();
-    let described = api.document["components"]["schemas"]["ChaosKind"]["enum"].clone();
+    assert_eq!(all_kinds, api.document["components"]["schemas"]["ChaosKind"]["enum"]);
+    let described = api.document["components"]["schemas"]["ChaosReportedKind"]["enum"].clone();
     for unseeded in elements(&described).strip_prefix(elements(&all_kinds)).expect("the seeded kinds come first") {
         api.expect(400, "POST /test/v1/chaos", &json!({ "seed": 1, "kinds": [unseeded] }));
     }
