@@ -2,7 +2,7 @@
 //!
 //! Entries are grouped into classes of similar size. The victim is the oldest entry of the class that takes the most
 //! memory. Neither a few huge entries nor a flood of small ones can therefore push out entries of another size.
-//! The same holds for entries of another [`Activity`].
+//! If the owner reports the clients' [`Activity`], that takes precedence.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -10,10 +10,13 @@ use std::collections::BTreeMap;
 /// The memory of an entry in this index and in its owner's maps, in addition to the bytes that the owner reports.
 const ENTRY_OVERHEAD_BYTES: usize = 512;
 
+/// Idle entries are evicted before waiting ones, unless they take at most the limit divided by this.
+const IDLE_RESERVE_DIVISOR: usize = 4;
+
 /// What the owner knows about the client of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Activity {
-    /// The client has no request in progress.
+    /// The client has no request in progress, and may be gone.
     Idle,
     /// The client waits for a response.
     Waiting,
@@ -58,9 +61,9 @@ impl<K: Ord + Clone> Evictable<K> {
         self.insert(key, Activity::Idle, bytes + ENTRY_OVERHEAD_BYTES);
     }
 
-    /// Changes the activity of an entry, if it exists. It becomes the newest.
+    /// Changes the activity of an entry, if it exists and is not abandoned. It becomes the newest.
     pub(crate) fn set_activity(&mut self, key: K, activity: Activity) {
-        if let Some(entry) = self.entries.get(&key) {
+        if let Some(entry) = self.entries.get(&key).filter(|entry| entry.class.0 != Activity::Abandoned) {
             self.insert(key, activity, entry.bytes);
         }
     }
@@ -92,8 +95,11 @@ impl<K: Ord + Clone> Evictable<K> {
         if self.bytes <= bytes_max {
             return None;
         }
-        let (_, class) =
-            self.classes.iter().max_by_key(|((activity, _), class)| (*activity == Activity::Abandoned, class.bytes))?;
+        let classes = |activity| self.classes.range((activity, 0)..=(activity, u32::MAX)).map(|(_, class)| class);
+        let largest = |activity| classes(activity).max_by_key(|class| class.bytes);
+        let idle_bytes: usize = classes(Activity::Idle).map(|class| class.bytes).sum();
+        let activity = if idle_bytes > bytes_max / IDLE_RESERVE_DIVISOR { Activity::Idle } else { Activity::Waiting };
+        let class = largest(Activity::Abandoned).or_else(|| largest(activity))?;
         let key = class.by_age.values().next()?.clone();
         self.remove(&key);
         Some(key)
@@ -131,6 +137,19 @@ mod tests {
             entries.set(key, bytes);
         }
         assert_eq!(evicted(&mut entries, 100_000), [3]);
+    }
+
+    #[test]
+    fn abandoned_entries_go_first_and_then_idle_ones_down_to_their_reserve() {
+        let mut entries = Evictable::default();
+        for (key, bytes) in [(1, 50_000), (2, 8_000), (3, 8_000), (4, 10)] {
+            entries.set(key, bytes);
+        }
+        entries.set_activity(1, Activity::Waiting);
+        entries.set_activity(4, Activity::Abandoned);
+        entries.set_activity(4, Activity::Idle);
+        assert_eq!(evicted(&mut entries, 60_000), [4, 2]);
+        assert_eq!(evicted(&mut entries, 50_000), [1]);
     }
 
     #[test]
