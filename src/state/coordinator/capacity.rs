@@ -1,7 +1,8 @@
 //! Limits the number of groups, the members of a group with long ids, and the size of a change.
 
 use super::memory::TYPED_GROUP_BYTES;
-use super::{Coordinator, GroupError, Input, Record};
+use super::offsets::expiry;
+use super::{Coordinator, GroupError, Input, Record, Soft};
 use crate::memory::StateKind;
 use crate::protocol::any_of;
 use crate::state::{Decision, Env, StoredSize};
@@ -51,10 +52,18 @@ pub(super) fn check_assignment_fits(coordinator: &Coordinator, env: &Env, record
 }
 
 /// Returns an error response if the request could create a group beyond `max.groups` or `memory.state.bytes`.
-pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input) -> Option<Decision<Coordinator>> {
+///
+/// Near the memory limit, a new group also hastens the deletion of empty groups, which a client may be leaking.
+pub(super) fn reject_if_full(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &Env,
+    input: &Input,
+) -> Option<Decision<Coordinator>> {
     let max = env.config.max_groups;
     let is_at_max = coordinator.groups.len() >= usize::try_from(max).unwrap_or(0);
-    if !is_at_max && coordinator.memory(env).may_add_owner(TYPED_GROUP_BYTES) {
+    let memory = coordinator.memory(env);
+    if !is_at_max && memory.is_ample(TYPED_GROUP_BYTES) {
         return None;
     }
     let message = || {
@@ -69,6 +78,10 @@ pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input
     macro_rules! reject_if_new {
         ($context:ident) => {{
             if coordinator.groups.contains_key(&*$context.request.group_id) {
+                return None;
+            }
+            expiry::hasten_sweep(soft, env);
+            if !is_at_max && memory.may_add_owner(TYPED_GROUP_BYTES) {
                 return None;
             }
             $context.error_reply(ErrorCode::PolicyViolation, &message())

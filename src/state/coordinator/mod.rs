@@ -466,7 +466,7 @@ impl StateMachine for Coordinator {
 impl Coordinator {
     /// The first part of `decide`. The decision for an input with an [`Input::error_if_too_large`] may still be dropped.
     pub(crate) fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
-        if let Some(rejection) = capacity::reject_if_full(self, env, &input) {
+        if let Some(rejection) = capacity::reject_if_full(self, soft, env, &input) {
             return rejection;
         }
 

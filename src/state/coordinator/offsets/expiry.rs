@@ -18,6 +18,8 @@ use crate::types::{GroupId, MetadataImage, TimestampMs};
 const MS_PER_MINUTE: i64 = 60_000;
 /// The pause between two steps of a sweep.
 const STEP_INTERVAL_MS: i64 = 1;
+/// Turns the default check interval into 200 ms. A fixed time would start sweeps in the gateway, which disables them.
+const HASTE_DIVISOR: i64 = 3_000;
 
 /// The position at which a sweep resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +35,14 @@ pub(crate) struct Cursor {
 pub(crate) fn schedule_sweep(soft: &mut Soft, env: &Env) {
     let deadline = env.now.plus_ms(env.config.offsets_retention_check_interval_ms);
     soft.timers.set(TimerKey::OffsetRetention, deadline);
+}
+
+/// Brings the next sweep forward.
+pub(crate) fn hasten_sweep(soft: &mut Soft, env: &Env) {
+    let deadline = env.now.plus_ms(env.config.offsets_retention_check_interval_ms / HASTE_DIVISOR);
+    if soft.timers.deadline(&TimerKey::OffsetRetention).is_some_and(|scheduled| deadline < scheduled) {
+        soft.timers.set(TimerKey::OffsetRetention, deadline);
+    }
 }
 
 /// Runs one step of a sweep.

@@ -163,3 +163,22 @@ fn flood_of_unused_ids_or_abandoned_joins_does_not_evict_the_join_of_another_cli
         assert_eq!(response.error_code, 0, "version {version}");
     }
 }
+
+#[test]
+fn leaked_empty_groups_make_way_for_new_ones() {
+    let mut harness = Harness::new(config(&[("memory.state.bytes", "1048576")]));
+    harness.restart();
+    for number in 0..200 {
+        let request = message!(JoinGroupRequest {
+            group_id: format!("{number:300}").into(),
+            session_timeout_ms: 10_000,
+            protocol_type: "consumer".into(),
+            protocols: vec![message!(JoinGroupRequestProtocol { name: "range".into() })],
+        });
+        let replies = harness.send(4, request, Input::JoinGroup).1.replies;
+        let [(_, Response::JoinGroup(response))] = &replies[..] else { panic!("{replies:?}") };
+        assert_eq!(response.error_code, ErrorCode::MemberIdRequired.code(), "group {number}");
+        harness.advance_ms(2_000);
+    }
+    assert!(harness.stored().count() < 100);
+}
