@@ -40,7 +40,8 @@ def process(broker: Streamkeeper, command: list[str]) -> list[int]:
     broker.create_topic("output")
     broker.produce("input", "1", "2", "3")
     application = broker.run([*command, broker.bootstrap])
-    broker.wait_for_group("example", "caught-up", timeout=60)
+    # When Kafka Streams replaces a failed thread, the new one waits for the old one's session timeout of 45 s.
+    broker.wait_for_group("example", "caught-up", timeout=120)
     # The application completes its current record before it exits.
     application.stop()
     return output_of(broker)

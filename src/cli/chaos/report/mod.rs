@@ -184,6 +184,7 @@ impl<'a> Report<'a> {
             lines.push("Restarts of an application that the fixture does not run as a process.".to_owned());
         }
         if recording.tests.values().any(|log| log.application_count > 0) {
+            lines.push("Restarts at requests that an application does not send to its own address.".to_owned());
             lines.push("The requests of an application while the test stops it, such as a last commit.".to_owned());
         }
         lines.push("Combinations of faults other than those of the seeds.".to_owned());

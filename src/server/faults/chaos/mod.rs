@@ -338,8 +338,9 @@ impl ChaosControl {
         let numbers = format!("{:?}", Vec::from_iter(partitions));
         let numbers = abbreviated(&numbers, EXCERPT_BYTES_MAX);
         let order = if time == RevokeTime::BeforeFetch { "before" } else { "after" };
+        // The test may end before the member's next heartbeat, so the revocation may never happen.
         let detail =
-            format!("revoked and returned partitions {numbers} in group {groups}, {order} the records were delivered");
+            format!("held records back, to revoke partitions {numbers} in group {groups} {order} their delivery");
         let planned = PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
         let event = new_event(controller.run.as_ref()?, planned, context, detail);
         drop(controller);
