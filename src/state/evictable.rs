@@ -7,6 +7,8 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
+use crate::types::TimestampMs;
+
 /// The memory of an entry in this index and in its owner's maps, in addition to the bytes that the owner reports.
 const ENTRY_OVERHEAD_BYTES: usize = 512;
 
@@ -41,6 +43,7 @@ struct Entry {
     bytes: usize,
     /// The value of `update_count` at the entry's last update.
     updated: u64,
+    protected_until: Option<TimestampMs>,
 }
 
 #[derive(Debug)]
@@ -58,20 +61,26 @@ impl<K> Default for Evictable<K> {
 impl<K: Ord + Clone> Evictable<K> {
     /// Adds or updates an entry, which becomes the newest idle one.
     pub(crate) fn set(&mut self, key: K, bytes: usize) {
-        self.insert(key, Activity::Idle, bytes + ENTRY_OVERHEAD_BYTES);
+        self.insert(key, Activity::Idle, bytes + ENTRY_OVERHEAD_BYTES, None);
+    }
+
+    /// Adds or updates a waiting entry. Until `protected_until`, newer entries of its class are evicted in its place.
+    /// Under overload, each would otherwise be evicted before its wait ends.
+    pub(crate) fn set_waiting(&mut self, key: K, bytes: usize, protected_until: TimestampMs) {
+        self.insert(key, Activity::Waiting, bytes + ENTRY_OVERHEAD_BYTES, Some(protected_until));
     }
 
     /// Changes the activity of an entry, if it exists and is not abandoned. It becomes the newest.
     pub(crate) fn set_activity(&mut self, key: K, activity: Activity) {
         if let Some(entry) = self.entries.get(&key).filter(|entry| entry.class.0 != Activity::Abandoned) {
-            self.insert(key, activity, entry.bytes);
+            self.insert(key, activity, entry.bytes, None);
         }
     }
 
-    fn insert(&mut self, key: K, activity: Activity, bytes: usize) {
+    fn insert(&mut self, key: K, activity: Activity, bytes: usize, protected_until: Option<TimestampMs>) {
         self.remove(&key);
         self.update_count += 1;
-        let entry = Entry { class: (activity, bytes.ilog2()), bytes, updated: self.update_count };
+        let entry = Entry { class: (activity, bytes.ilog2()), bytes, updated: self.update_count, protected_until };
         let class = self.classes.entry(entry.class).or_insert(SizeClass { bytes: 0, by_age: BTreeMap::new() });
         class.bytes += entry.bytes;
         class.by_age.insert(entry.updated, key.clone());
@@ -92,6 +101,11 @@ impl<K: Ord + Clone> Evictable<K> {
 
     /// Removes and returns an entry if the total exceeds `bytes_max`.
     pub(crate) fn pop_excess(&mut self, bytes_max: usize) -> Option<K> {
+        self.pop_excess_at(bytes_max, TimestampMs(i64::MAX))
+    }
+
+    /// Like [`Self::pop_excess`], for an owner that has waiting entries.
+    pub(crate) fn pop_excess_at(&mut self, bytes_max: usize, now: TimestampMs) -> Option<K> {
         if self.bytes <= bytes_max {
             return None;
         }
@@ -100,7 +114,10 @@ impl<K: Ord + Clone> Evictable<K> {
         let idle_bytes: usize = classes(Activity::Idle).map(|class| class.bytes).sum();
         let activity = if idle_bytes > bytes_max / IDLE_RESERVE_DIVISOR { Activity::Idle } else { Activity::Waiting };
         let class = largest(Activity::Abandoned).or_else(|| largest(activity))?;
-        let key = class.by_age.values().next()?.clone();
+        let oldest = class.by_age.values().next()?;
+        let is_protected = self.entries.get(oldest)?.protected_until.is_some_and(|end| now < end);
+        // The newest entry stays, so that a burst which has ended keeps nobody out.
+        let key = class.by_age.values().nth_back(1).filter(|_| is_protected).unwrap_or(oldest).clone();
         self.remove(&key);
         Some(key)
     }
@@ -150,6 +167,16 @@ mod tests {
         entries.set_activity(4, Activity::Idle);
         assert_eq!(evicted(&mut entries, 60_000), [4, 2]);
         assert_eq!(evicted(&mut entries, 50_000), [1]);
+    }
+
+    #[test]
+    fn waiting_entries_keep_their_place_until_their_protection_ends() {
+        let mut entries = Evictable::default();
+        for key in 1..=5 {
+            entries.set_waiting(key, 1_000, TimestampMs(10));
+        }
+        let victims = [9, 9, 10].map(|now| entries.pop_excess_at(0, TimestampMs(now)));
+        assert_eq!(victims, [Some(4), Some(3), Some(1)]);
     }
 
     #[test]

@@ -10,6 +10,8 @@ use crate::types::{GroupId, MemberId};
 
 /// The memory of a live group without its members.
 const LIVE_GROUP_BYTES: usize = 4096;
+/// The time that a join is expected to take in addition to the initial rebalance delay.
+const JOIN_SLACK_MS: i64 = 1_000;
 
 /// An update of one group in progress. The join, sync, leave and timeout logic is implemented as methods on this type.
 pub(super) struct GroupUpdate<'a> {
@@ -47,11 +49,15 @@ impl GroupUpdate<'_> {
         // A member that is alone also keeps its group in memory.
         let is_alone = self.group.members().len() + self.group.pending_members.len() == 1;
         let bytes = member_id.len() + metadata_bytes + if is_alone { LIVE_GROUP_BYTES } else { 0 };
-        self.unstored.set((self.group_id.clone(), member_id.clone()), bytes);
+        let (key, now) = ((self.group_id.clone(), member_id.clone()), self.env.now);
         if member.is_some_and(Member::is_awaiting_join) {
-            self.set_activity(member_id, Activity::Waiting);
+            // A new group with several members waits for the initial delay twice.
+            let wait_ms = 2 * i64::from(self.env.config.group_initial_rebalance_delay_ms) + JOIN_SLACK_MS;
+            self.unstored.set_waiting(key, bytes, now.plus_ms(wait_ms));
+        } else {
+            self.unstored.set(key, bytes);
         }
-        while let Some((group_id, member_id)) = self.unstored.pop_excess(self.env.limits.decision_bytes) {
+        while let Some((group_id, member_id)) = self.unstored.pop_excess_at(self.env.limits.decision_bytes, now) {
             self.timers.set(TimerKey::Session(group_id, member_id), self.env.now);
         }
     }

@@ -137,8 +137,8 @@ fn rejoining_member_is_counted_once_against_the_metadata_size_limit() {
 }
 
 #[test]
-fn flood_of_unused_ids_or_abandoned_joins_does_not_evict_the_join_of_another_client() {
-    for version in [4, 3] {
+fn flood_of_unused_ids_or_joins_does_not_evict_the_join_of_another_client() {
+    for (version, disconnects) in [(4, true), (3, true), (3, false)] {
         let mut harness = Harness::new(config(&[("group.initial.rebalance.delay.ms", "3000")]));
         harness.env.limits.decision_bytes = 100_000;
         let join = |harness: &mut Harness, version, group: &str| {
@@ -154,7 +154,9 @@ fn flood_of_unused_ids_or_abandoned_joins_does_not_evict_the_join_of_another_cli
         let healthy = join(&mut harness, 3, "g");
         for group in (0..100).map(|number| number.to_string()) {
             let to = join(&mut harness, version, &group);
-            harness.input(Input::JoinAbandoned(group.as_str().into(), to));
+            if disconnects {
+                harness.input(Input::JoinAbandoned(group.as_str().into(), to));
+            }
         }
         let evicted = harness.advance_ms(0);
         assert!(evicted.len() > 70, "{}", evicted.len());
