@@ -89,7 +89,7 @@ impl fmt::Display for Shard {
 /// Orders the faults, so that those which most often lose or duplicate records come first.
 fn rank(planned: &PlannedFault) -> u8 {
     use ChaosFault::{
-        Abort, CoordinatorOutage, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, FinalError, KillApp,
+        Abort, AtRead, CoordinatorOutage, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, FinalError, KillApp,
         KillAppAfterWrite, LostResponse, Outage, Refuse, Revoke, StopApp,
     };
 
@@ -103,7 +103,8 @@ fn rank(planned: &PlannedFault) -> u8 {
         StopApp | KillApp | KillAppAfterWrite if is_produce || is_commit => 0,
         LostResponse if is_produce => 0,
         Fence if is_commit => 0,
-        Fence | CoordinatorOutage(_) => 1,
+        // A restart at a read follows those at writes, whose replays depend less on timing.
+        Fence | CoordinatorOutage(_) | AtRead(_) => 1,
         Error(_) | ErrorAfterWrite(_) | LostResponse if is_produce || is_commit => 1,
         Disconnect | Crash(_) if is_produce || is_commit => 2,
         Error(_) | ErrorAfterWrite(_) | LostResponse | StopApp | KillApp | KillAppAfterWrite | Refuse(_) => 3,

@@ -217,7 +217,12 @@ impl Faults {
         if let Some(caller) = &context.caller {
             work = caller.follow(request, work, context.handle());
         }
-        self.revocations.follow(context, request, work)
+        work = self.revocations.follow(context, request, work);
+        // This comes last, because a revocation can hide the records.
+        if context.caller.is_some() && matches!(request, Request::Fetch(_) | Request::ShareFetch(_)) {
+            work = Work::running(chaos::follow_read(context.clone(), request.api(), work));
+        }
+        work
     }
 
     /// Whether an application is restarting, a commit is still failing, or `group` lacks revoked partitions. The stored state

@@ -167,5 +167,5 @@ fn a_final_error_hits_the_clients_of_a_test_only_if_it_is_named() {
 fn an_application_that_does_not_use_its_address_leaves_the_search_incomplete() {
     let idle = r#"true | "$0" supervise --http "$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')" -- sleep 600"#;
     let outcome = explore("--kinds kill_app,lost_response --seeds 0 --require-complete", &[START, idle, SEND], &[]);
-    outcome.assert(3, &["INCOMPLETE", "An application was never restarted"]);
+    outcome.assert(3, &["INCOMPLETE", "An application was never restarted", "does not send to its own address"]);
 }

@@ -52,6 +52,32 @@ async fn each_fault_restarts_the_application_with_or_without_its_write() {
 }
 
 #[tokio::test]
+async fn a_read_counts_only_if_it_returns_records_to_the_application() {
+    for (fault, code) in [("stop_app_before_read", 143), ("stop_app_after_read", 143), ("kill_app_after_read", 137)] {
+        let kafka = start().await;
+        let fault = format!("Fetch#2:{fault}");
+        kafka.replay_chaos(&fault).await.unwrap();
+        let idle = r#""$0" consume orders -b "$1" --follow --timeout-ms 700; echo idle"#;
+        let text = format!(r#"{idle}; "$0" consume orders -b "$1" --follow; sleep 600"#);
+        let _application = kafka.run_application(script(&kafka, &text)).await.unwrap();
+        printed(&kafka, "idle").await;
+        let run = async |text| {
+            let mut shell = tokio::process::Command::new("sh");
+            assert!(shell.args(["-c", text, BINARY, kafka.bootstrap()]).output().await.unwrap().status.success());
+        };
+        run(SEND).await;
+        printed(&kafka, "book").await;
+        run(r#""$0" consume orders -b "$1" && sleep 0.3"#).await;
+        assert_eq!(kafka.server().unwrap().chaos().report().planned, [&*fault]);
+
+        run(SEND).await;
+        assert_eq!(printed(&kafka, "[streamkeeper: exited with code ").await, format!("{code}]"), "{fault}");
+        printed(&kafka, "[streamkeeper: started again").await;
+        assert!(kafka.explain().await.unwrap().contains(&fault));
+    }
+}
+
+#[tokio::test]
 async fn a_stop_lets_the_application_react_to_a_fault() {
     let kafka = start().await;
     let began = tokio::time::Instant::now();

@@ -167,7 +167,9 @@ fn caveat(fault: ChaosFault, failure: &Failure) -> Option<&'static str> {
         ChaosFault::Crash(_) | ChaosFault::Refuse(_) | ChaosFault::Disconnect | ChaosFault::LostResponse => {
             ALL_BROKERS_DOWN.iter().any(mentions).then_some(HIDDEN_BY_CLUSTER)
         }
-        ChaosFault::StopApp | ChaosFault::KillApp | ChaosFault::KillAppAfterWrite => Some(RESTARTED),
+        ChaosFault::StopApp | ChaosFault::KillApp | ChaosFault::KillAppAfterWrite | ChaosFault::AtRead(_) => {
+            Some(RESTARTED)
+        }
         _ => None,
     }
 }

@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 pub(crate) use application::{Application, Ending, LINE_BYTES_MAX, LINES_MAX, Order, STOP_GRACE};
+pub(super) use process::has_records;
 pub(in crate::server) use process::{Caller, PendingKill};
 
 use crate::platform::net;

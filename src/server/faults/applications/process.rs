@@ -114,9 +114,15 @@ impl Caller {
         self.process.released.run_until_cancelled(tokio::io::copy(stream, &mut tokio::io::sink())).await;
     }
 
+    fn begin_restart(&self) -> bool {
+        // The tracker is closed when the process has exited.
+        let has_ended = self.process.connections.is_closed() || self.process.released.is_cancelled();
+        !has_ended && self.application.begin_restart()
+    }
+
     /// Begins a kill with a restart. Returns `None` if the process is ending already.
     pub(in crate::server::faults) fn freeze(&self) -> Option<PendingKill> {
-        self.application.begin_restart().then(|| {
+        self.begin_restart().then(|| {
             self.process.is_frozen.store(true, Ordering::SeqCst);
             PendingKill(self.clone())
         })
@@ -125,7 +131,7 @@ impl Caller {
     /// Begins a stop with a restart. The result completes once the process has its signal. Returns `None` if the process is
     /// ending already.
     pub(in crate::server::faults) fn stop(&self) -> Option<BoxFuture<'static, ()>> {
-        self.application.begin_restart().then(|| {
+        self.begin_restart().then(|| {
             self.application.order(&self.process, Ending::Stop);
             let application = Arc::clone(&self.application);
             async move { drop(application.order_executed().await) }.boxed()
@@ -168,22 +174,24 @@ impl Caller {
     async fn follow_fetch(self, work: Work) -> Outcome {
         self.application.record_progress(Progress::Consuming);
         let mut outcome = work.outcome().await;
-        let has_records = match outcome.response_mut() {
-            Some(Response::Fetch(response)) => {
-                let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-                partitions.any(|data| data.records.as_ref().is_some_and(|records| !records.is_empty()))
-            }
-            Some(Response::ShareFetch(response)) => response
-                .responses
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .any(|data| !data.acquired_records.is_empty()),
-            _ => return outcome,
-        };
-        if !has_records {
+        if outcome.response_mut().is_some_and(|response| !has_records(response)) {
             self.application.record_progress(Progress::Idle);
         }
         outcome
+    }
+}
+
+pub(in crate::server::faults) fn has_records(response: &Response) -> bool {
+    match response {
+        Response::Fetch(response) => {
+            let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+            partitions.any(|data| data.records.as_ref().is_some_and(|records| !records.is_empty()))
+        }
+        Response::ShareFetch(response) => {
+            let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+            partitions.any(|data| !data.acquired_records.is_empty())
+        }
+        _ => false,
     }
 }
 

@@ -7,7 +7,7 @@ use super::exploration::{
     recorded_max,
 };
 use super::options::{Chaos, ChaosIntensity};
-use super::plan::{ChaosFault, PlannedFault, Replay, RevokeTime};
+use super::plan::{ChaosFault, PlannedFault, Replay};
 use super::report::ChaosState;
 use super::run::Run;
 use super::{catalog, deployment};
@@ -176,13 +176,11 @@ impl Controller {
         faults
     }
 
-    /// Like [`Self::record`], for a fetch that returns records to a member.
-    pub(super) fn record_delivery(&mut self, number: u64) {
-        if number <= recorded_max(ApiKey::Fetch) {
-            let revoke = |time| PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
-            self.record_unseeded(TestEvent::Delivery(
-                [RevokeTime::BeforeFetch, RevokeTime::AfterFetch].map(revoke).to_vec(),
-            ));
+    /// Like [`Self::record`], for the faults that count only the fetches that return records.
+    pub(super) fn record_delivery(&mut self, api: ApiKey, number: u64, faults: &[ChaosFault]) {
+        if number <= recorded_max(api) {
+            let faults = faults.iter().map(|&fault| PlannedFault { api, request: number, fault });
+            self.record_unseeded(TestEvent::Delivery(faults.collect()));
         }
     }
 

@@ -129,7 +129,7 @@ pub(crate) enum TestEvent {
     Overlapped,
     /// A request arrived to which these faults apply.
     Request(Vec<PlannedFault>),
-    /// A fetch returned records to a member, so that these faults apply.
+    /// A fetch returned records to a member or an application, so that these faults apply.
     Delivery(Vec<PlannedFault>),
     /// The test has started an application.
     ApplicationStarted,

@@ -10,6 +10,7 @@ pub(crate) mod exploration;
 mod options;
 pub(crate) mod pattern;
 pub(crate) mod plan;
+mod reads;
 mod report;
 mod retries;
 mod run;
@@ -30,6 +31,7 @@ pub(in crate::server) use deployment::tolerates_refusal;
 use exploration::{DIRECTORY_VARIABLE, Exploration, Language, Observation, TestError, TestEvent, TestOutcome};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
 use plan::{ChaosFault, PlannedFault, Replay, RevokeTime};
+pub(super) use reads::follow_read;
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 
@@ -331,7 +333,8 @@ impl ChaosControl {
             return None;
         }
         let (number, time) = controller.run.as_mut()?.count_delivery();
-        controller.record_delivery(number);
+        let revocations = [RevokeTime::BeforeFetch, RevokeTime::AfterFetch].map(ChaosFault::Revoke);
+        controller.record_delivery(ApiKey::Fetch, number, &revocations);
 
         let time = time?;
         let groups = groups.iter().map(|group| quoted(group)).collect::<Vec<_>>().join(" and ");

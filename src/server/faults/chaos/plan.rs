@@ -45,6 +45,8 @@ pub(crate) enum ChaosFault {
     /// The request is not processed.
     KillApp,
     KillAppAfterWrite,
+    /// Its number counts only the fetches that return records to an application.
+    AtRead(ReadFault),
     /// The commit is stored. It and its retries fail for this long.
     CoordinatorOutage(Duration),
     /// Like `Crash`, and connections are refused.
@@ -52,8 +54,20 @@ pub(crate) enum ChaosFault {
     FinalError,
 }
 
+/// How an application is restarted, relative to a response with records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReadFault {
+    StopBefore,
+    StopAfter,
+    KillAfter,
+}
+
+impl ReadFault {
+    pub(super) const ALL: [Self; 3] = [Self::StopBefore, Self::StopAfter, Self::KillAfter];
+}
+
 impl ChaosFault {
-    const WITHOUT_ARGUMENT: [Self; 10] = [
+    const WITHOUT_ARGUMENT: [Self; 13] = [
         Self::LostResponse,
         Self::Disconnect,
         Self::Fence,
@@ -63,6 +77,9 @@ impl ChaosFault {
         Self::StopApp,
         Self::KillApp,
         Self::KillAppAfterWrite,
+        Self::AtRead(ReadFault::StopBefore),
+        Self::AtRead(ReadFault::StopAfter),
+        Self::AtRead(ReadFault::KillAfter),
         Self::FinalError,
     ];
 
@@ -76,8 +93,8 @@ impl ChaosFault {
             Self::Fence => ChaosKind::Fence,
             Self::Abort => ChaosKind::Abort,
             Self::Revoke(_) => ChaosKind::Revoke,
-            Self::StopApp => ChaosKind::StopApp,
-            Self::KillApp | Self::KillAppAfterWrite => ChaosKind::KillApp,
+            Self::StopApp | Self::AtRead(ReadFault::StopBefore | ReadFault::StopAfter) => ChaosKind::StopApp,
+            Self::KillApp | Self::KillAppAfterWrite | Self::AtRead(ReadFault::KillAfter) => ChaosKind::KillApp,
             Self::CoordinatorOutage(_) => ChaosKind::CoordinatorOutage,
             Self::Refuse(_) => ChaosKind::Refuse,
             Self::FinalError => ChaosKind::FinalError,
@@ -92,6 +109,9 @@ impl ChaosFault {
             Self::Revoke(RevokeTime::BeforeFetch) => "revoke_before",
             Self::Revoke(RevokeTime::AfterFetch) => "revoke_after",
             Self::KillAppAfterWrite => "kill_app_after_write",
+            Self::AtRead(ReadFault::StopBefore) => "stop_app_before_read",
+            Self::AtRead(ReadFault::StopAfter) => "stop_app_after_read",
+            Self::AtRead(ReadFault::KillAfter) => "kill_app_after_read",
             _ => self.kind().name(),
         }
     }
@@ -206,14 +226,16 @@ fn parse_planned(text: &str) -> Result<PlannedFault, String> {
         return Err("the number of the request must be 1 or more".to_owned());
     };
     let fault = parse_fault(fault)?;
-    let required = match fault {
-        ChaosFault::Outage(_) | ChaosFault::FinalError => ApiKey::Produce,
-        ChaosFault::Revoke(_) => ApiKey::Fetch,
-        ChaosFault::CoordinatorOutage(_) => ApiKey::OffsetCommit,
-        _ => api,
+    let allowed: &[ApiKey] = match fault {
+        ChaosFault::Outage(_) | ChaosFault::FinalError => &[ApiKey::Produce],
+        ChaosFault::Revoke(_) => &[ApiKey::Fetch],
+        ChaosFault::AtRead(_) => &[ApiKey::Fetch, ApiKey::ShareFetch],
+        ChaosFault::CoordinatorOutage(_) => &[ApiKey::OffsetCommit],
+        _ => &[api],
     };
-    if api != required {
-        return Err(format!("{} applies only to {} requests", fault.name(), required.name()));
+    if !allowed.contains(&api) {
+        let names: Vec<&str> = allowed.iter().copied().map(ApiKey::name).collect();
+        return Err(format!("{} applies only to {} requests", fault.name(), names.join(" and ")));
     }
     Ok(PlannedFault { api, request, fault })
 }

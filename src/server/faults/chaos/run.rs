@@ -22,6 +22,8 @@ pub(super) struct Run {
     requests: BTreeMap<ApiKey, u64>,
     /// The number of fetches that have returned records to a member.
     deliveries: u64,
+    /// The number of fetches that have returned records to an application.
+    reads: BTreeMap<ApiKey, u64>,
     /// Whether all clients so far recover from refused connections.
     pub(super) may_refuse: bool,
     /// The ports of the applications that have sent a request.
@@ -30,7 +32,7 @@ pub(super) struct Run {
     pub(super) coordinator_outage: Option<(Request, Instant)>,
     schedule: Option<Schedule>,
     /// The planned faults that have not been injected.
-    plan: Vec<PlannedFault>,
+    pub(super) plan: Vec<PlannedFault>,
     /// The clients that a replay spares.
     pub(super) spared: Vec<NamePattern>,
     /// The time by which clients have probably reacted to the latest fault.
@@ -48,6 +50,7 @@ impl Run {
             started: Instant::now(),
             requests: BTreeMap::new(),
             deliveries: 0,
+            reads: BTreeMap::new(),
             may_refuse: true,
             active_applications: BTreeSet::new(),
             coordinator_outage: None,
@@ -78,8 +81,11 @@ impl Run {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
         for planned in &faults {
-            let is_revocation = matches!(planned.fault, ChaosFault::Revoke(_));
-            let count = if is_revocation { Some(&self.deliveries) } else { self.requests.get(&planned.api) };
+            let count = match planned.fault {
+                ChaosFault::Revoke(_) => Some(&self.deliveries),
+                ChaosFault::AtRead(_) => self.reads.get(&planned.api),
+                _ => self.requests.get(&planned.api),
+            };
             if count.is_some_and(|count| *count >= planned.request) {
                 return Err(format!("the request for {planned} has already arrived; replay before the clients start"));
             }
@@ -126,6 +132,14 @@ impl Run {
             Some(ChaosFault::Revoke(time)) => (self.deliveries, Some(time)),
             _ => (self.deliveries, None),
         }
+    }
+
+    /// Counts a fetch that returns records to an application. Returns its number, and its fault, which stays in the plan.
+    pub(super) fn count_read(&mut self, api: ApiKey) -> (u64, Option<PlannedFault>) {
+        let count = self.reads.entry(api).or_default();
+        *count += 1;
+        let mut faults = self.plan.iter().filter(|planned| matches!(planned.fault, ChaosFault::AtRead(_)));
+        (*count, faults.find(|planned| planned.is_at(api, *count)).copied())
     }
 
     /// Returns how a request fails because of an outage that began earlier.

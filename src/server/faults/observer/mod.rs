@@ -112,7 +112,16 @@ impl Observer {
 
     pub(super) fn record_revocation(&self, event: &ChaosEvent, groups: &BTreeSet<GroupId>) {
         let only_group = groups.first().filter(|_| groups.len() == 1).map(|group| &**group);
-        let mut fault = LoggedFault::of_test(event.fault.clone(), FaultKind::Revocation, only_group);
+        self.record_event(event, FaultKind::Revocation, only_group);
+    }
+
+    pub(super) fn record_restart_at_read(&self, event: &ChaosEvent) {
+        self.record_event(event, FaultKind::Restart, None);
+    }
+
+    /// Records a fault of chaos mode that leaves its request unchanged.
+    fn record_event(&self, event: &ChaosEvent, kind: FaultKind, group: Option<&str>) {
+        let mut fault = LoggedFault::of_test(event.fault.clone(), kind, group);
         fault.origin = Origin::Chaos { detail: event.detail.clone() };
         self.record(fault);
     }

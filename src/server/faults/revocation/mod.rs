@@ -35,7 +35,7 @@ const FETCH_HOLD: Duration = Duration::from_millis(200);
 /// How long a heartbeat waits for the released records to be fetched. Otherwise the next heartbeat revokes.
 const HEARTBEAT_HOLD: Duration = Duration::from_millis(500);
 /// The time in which an application takes fetched records from its client.
-const HANDOVER: Duration = Duration::from_millis(150);
+pub(super) const HANDOVER: Duration = Duration::from_millis(150);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// When a member loses its partitions, relative to the records of a fetch.
