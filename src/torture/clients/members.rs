@@ -61,6 +61,8 @@ pub(super) trait GroupProtocol: Send + Sync {
     /// The group type's name in violation messages.
     const GROUP_TYPE: &'static str;
     const HEARTBEAT_VERSION: i16;
+    /// Whether an assignor may move partitions in steps, between which the group is stable too.
+    const BALANCES_IN_STEPS: bool = false;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> Self::Heartbeat;
 
@@ -131,7 +133,10 @@ impl<D: GroupProtocol> Group<D> {
         }
         self.next_member += 1;
         self.heartbeat(broker, &id).await?;
-        if self.stable_description.is_none() && self.unchanged_heartbeats > self.members.len() && self.is_balanced() {
+        if self.stable_description.is_none()
+            && self.unchanged_heartbeats > self.members.len()
+            && self.has_final_assignment()
+        {
             let description = self.describe(broker).await?;
             let (_, state) = D::state(&description);
             if state == "Stable" {
@@ -141,10 +146,9 @@ impl<D: GroupProtocol> Group<D> {
         Ok(())
     }
 
-    /// The `highly_available` assignor moves tasks in steps, between which the group is stable too.
-    fn is_balanced(&self) -> bool {
+    fn has_final_assignment(&self) -> bool {
         let counts = || self.members.values().map(|member| member.partitions.len());
-        counts().max() <= counts().min().map(|count| count + 1)
+        !D::BALANCES_IN_STEPS || counts().max() <= counts().min().map(|count| count + 1)
     }
 
     fn add_member(&mut self, member: Member) {

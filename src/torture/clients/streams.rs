@@ -33,6 +33,7 @@ impl GroupProtocol for Streams {
     type Describe = StreamsGroupDescribeRequest;
     type Described = DescribedStreamsGroup;
     const GROUP_TYPE: &'static str = "streams group";
+    const BALANCES_IN_STEPS: bool = true;
     /// The members report no task offsets. This version tells a restarted broker so, which then waits for none.
     const HEARTBEAT_VERSION: i16 = 0;
 
