@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::excerpt::{excerpt, first_lines};
 use super::run::{Exit, Injected, SuiteRun, TestLog};
+use crate::server::chaos::ChaosKind;
 use crate::server::chaos::exploration::{Consequence, ConsequenceKind, TestOutcome};
 use crate::server::chaos::plan::PlannedFault;
 
@@ -75,7 +76,7 @@ impl Failure {
         let mut symptoms: BTreeSet<String> = log.consequences.iter().map(symptom).collect();
         if symptoms.is_empty() {
             let faults = log.injected.iter().map(|injected| injected.fault);
-            symptoms.extend(faults.map(|planned| format!("{}:{}", planned.api.name(), planned.fault.name())));
+            symptoms.extend(faults.map(fault_symptom));
         }
         if run.exit == Exit::TimedOut && failed_log.outcome != Some(TestOutcome::Failed) {
             symptoms.insert(HANG.to_owned());
@@ -114,6 +115,14 @@ impl Finding {
     }
 }
 
+fn fault_symptom(PlannedFault { api, fault, .. }: PlannedFault) -> String {
+    match fault.kind() {
+        // An application has one way to shut down, whichever request the signal came at.
+        kind @ ChaosKind::StopApp => format!("*:{}", kind.name()),
+        _ => format!("{}:{}", api.name(), fault.name()),
+    }
+}
+
 fn symptom(Consequence { kind, topic }: &Consequence) -> String {
     let kind = match kind {
         ConsequenceKind::StoredTwice => "stored_twice",
@@ -146,6 +155,13 @@ fn stable_name(topic: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_stops_have_one_symptom() {
+        let faults = ["Heartbeat#2:stop_app", "Fetch#1:stop_app_after_read", "Produce#1:kill_app"];
+        let symptoms = faults.map(|text| fault_symptom(text.parse().unwrap()));
+        assert_eq!(symptoms, ["*:stop_app", "*:stop_app", "Produce:kill_app"]);
+    }
 
     #[test]
     fn only_the_random_part_of_a_topic_is_replaced() {
