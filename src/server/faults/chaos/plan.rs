@@ -293,7 +293,7 @@ mod tests {
         let text = "Produce#1:error=NOT_ENOUGH_REPLICAS Produce#2:error_after_write=REQUEST_TIMED_OUT \
             Produce#3:outage=5000ms Fetch#1:delay=50ms Fetch#2:crash=0ms EndTxn#1:lost_response Metadata#9:disconnect \
             OffsetCommit#1:fence EndTxn#2:abort Fetch#3:revoke_before Fetch#4:revoke_after Fetch#5:stop_app \
-            Fetch#7:stop_app_before_read Fetch#8:stop_app_after_read ShareFetch#1:kill_app_after_read \
+            Fetch#9:stop_app_before_read Fetch#8:stop_app_after_read ShareFetch#1:kill_app_after_read \
             Fetch#6:kill_app EndTxn#3:kill_app_after_write OffsetCommit#2:coordinator_outage=2000ms \
             Fetch#7:refuse=1000ms Produce#4:final_error spare=my%20%22*";
         let replay = parse_plan(text).unwrap();
