@@ -10,7 +10,7 @@ use super::scope::Scope;
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Traffic;
 use crate::server::chaos::exploration::{Trial, is_sent_while_idle};
-use crate::server::chaos::plan::PlannedFault;
+use crate::server::chaos::plan::{ChaosFault, PlannedFault};
 
 /// A test is given up after this many runs in a row without a result for it.
 const ABSENCES_MAX: u32 = 10;
@@ -163,7 +163,7 @@ impl Search {
             Attempt::Single { fault, .. } if injected_count > 0 => {
                 *self.coverage.injected.entry(fault.api).or_default() += 1;
             }
-            Attempt::Single { fault, misses } if deserves_retry(fault.api, run) && !attempt.is_last_try() => {
+            Attempt::Single { fault, misses } if deserves_retry(fault, run) && !attempt.is_last_try() => {
                 self.queue.push_back(Attempt::Single { fault, misses: misses + 1 });
             }
             Attempt::Single { fault, .. } => self.coverage.unreached.push(fault),
@@ -283,12 +283,26 @@ impl Attempt {
 }
 
 /// Whether a fault is tried again after `run` lacked its request. A warm process may end before a heartbeat that a new one
-/// sends. The number of lookups and fetches also varies between new processes.
-fn deserves_retry(api: ApiKey, run: &SuiteRun) -> bool {
-    is_write(api) || (run.is_repeated && !matches!(api, ApiKey::Metadata | ApiKey::FindCoordinator | ApiKey::Fetch))
+/// sends. The number of lookups and empty fetches also varies between new processes.
+fn deserves_retry(PlannedFault { api, fault, .. }: PlannedFault, run: &SuiteRun) -> bool {
+    let is_at_records = matches!(fault, ChaosFault::Revoke(_) | ChaosFault::AtRead(_));
+    is_write(api)
+        || is_at_records
+        || (run.is_repeated && !matches!(api, ApiKey::Metadata | ApiKey::FindCoordinator | ApiKey::Fetch))
 }
 
 /// Whether an API's requests change state, and are sent because of what the test does.
 pub(super) fn is_write(api: ApiKey) -> bool {
     matches!(api.traffic(), Some(Traffic::Write))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missed_fetch_is_tried_again_only_if_it_had_records() {
+        let faults = ["Fetch#2:revoke_before", "Fetch#2:kill_app_after_read", "Fetch#2:kill_app"];
+        assert_eq!(faults.map(|text| deserves_retry(text.parse().unwrap(), &SuiteRun::default())), [true, true, false]);
+    }
 }

@@ -169,3 +169,16 @@ fn an_application_that_does_not_use_its_address_leaves_the_search_incomplete() {
     let outcome = explore("--kinds kill_app,lost_response --seeds 0 --require-complete", &[START, idle, SEND], &[]);
     outcome.assert(3, &["INCOMPLETE", "An application was never restarted", "does not send to its own address"]);
 }
+
+#[test]
+fn a_search_stops_an_application_at_a_read() {
+    let application = r#"
+        http=$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')
+        await_record() { for _ in $(seq 600); do grep -qs book "out-$$" && break; sleep 0.1; done; }
+        read='echo start >>"$2"; "$0" consume orders -b "$1" --follow >>"$2"'
+        { await_record; sleep 2; } | "$0" supervise --http "$http" -- sh -c "$read" "$0" "$bootstrap" "out-$$"
+        [ "$(grep -c start "out-$$")" = 1 ]
+    "#;
+    let outcome = explore("--kinds stop_app --runs 2 --jobs 2", &[START, SEND, application], &[]);
+    outcome.assert(1, &["BROKEN", "Fetch#1:stop_app_before_read", "*:stop_app"]);
+}

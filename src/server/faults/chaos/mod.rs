@@ -342,8 +342,7 @@ impl ChaosControl {
         let numbers = abbreviated(&numbers, EXCERPT_BYTES_MAX);
         let order = if time == RevokeTime::BeforeFetch { "before" } else { "after" };
         // The test may end before the member's next heartbeat, so the revocation may never happen.
-        let detail =
-            format!("held records back, to revoke partitions {numbers} in group {groups} {order} their delivery");
+        let detail = format!("scheduled a revocation of partitions {numbers} in group {groups} {order} records arrive");
         let planned = PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
         let event = new_event(controller.run.as_ref()?, planned, context, detail);
         drop(controller);
