@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio_util::sync::CancellationToken;
+use tokio::sync::oneshot;
 
 use super::lookups::Lookups;
 use super::recent_fetches::RecentFetches;
@@ -28,27 +28,27 @@ struct Entries {
 #[derive(Debug)]
 struct Entry {
     client_id: Arc<str>,
-    disconnect: CancellationToken,
+    disconnect: Option<oneshot::Sender<()>>,
 }
 
 impl ConnectionRegistry {
     /// Registers a connection until the returned value is dropped.
     pub(super) fn register(self: &Arc<Self>) -> Registration {
-        let disconnect = CancellationToken::new();
+        let (sender, receiver) = oneshot::channel();
         let mut entries = self.entries.lock();
         entries.last_id += 1;
         let id = entries.last_id;
-        entries.connected.insert(id, Entry { client_id: "".into(), disconnect: disconnect.clone() });
+        entries.connected.insert(id, Entry { client_id: "".into(), disconnect: Some(sender) });
         drop(entries);
-        Registration { registry: Arc::clone(self), id, disconnect }
+        Registration { registry: Arc::clone(self), id, disconnect: Some(receiver) }
     }
 
     /// Closes all connections, or only those with this client id. Returns how many were closed.
     pub(crate) fn disconnect(&self, client_id: Option<&str>) -> usize {
         let mut count = 0;
-        for entry in self.entries.lock().connected.values() {
+        for entry in self.entries.lock().connected.values_mut() {
             if client_id.is_none_or(|client_id| *entry.client_id == *client_id) {
-                entry.disconnect.cancel();
+                entry.disconnect = None;
                 count += 1;
             }
         }
@@ -61,8 +61,8 @@ impl ConnectionRegistry {
 pub(super) struct Registration {
     registry: Arc<ConnectionRegistry>,
     id: u64,
-    /// Cancelled when the connection must close immediately.
-    pub(super) disconnect: CancellationToken,
+    /// Closed when the connection must close immediately. Every request polls it, and a channel needs no lock for that.
+    pub(super) disconnect: Option<oneshot::Receiver<()>>,
 }
 
 impl Registration {

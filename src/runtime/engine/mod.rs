@@ -344,6 +344,18 @@ impl Engine {
     }
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
+        let fast_path = |machine: &Coordinator, soft: &mut _, env: &mut Env| machine.try_fast_path(soft, env, &input);
+        match catch_panic(&mut self.coordinator, &mut self.env, None, caller, step, fast_path) {
+            Some(Some(decision)) => {
+                step.is_inert = true;
+                self.finish(Vec::new(), decision.required_lsn, decision.replies, Reply::response, step);
+            }
+            Some(None) => self.decide_and_apply(input, caller, step),
+            None => {}
+        }
+    }
+
+    fn decide_and_apply(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
         if let coordinator::Input::StreamsGroupHeartbeat(context) | coordinator::Input::StreamsGroupJoin(context) =
             &input
             && self.has_logs

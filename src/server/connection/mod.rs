@@ -217,7 +217,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Serves the connection until it closes.
     pub(super) async fn run(mut self) -> CloseReason {
-        let disconnect = self.registration.disconnect.clone();
+        let disconnect = OptionFuture::from(self.registration.disconnect.take());
         let caller = self.context.caller.clone();
         let reason = tokio::select! {
             biased;
@@ -226,7 +226,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 CloseReason::Closed
             }
             closed = self.serve() => closed,
-            () = disconnect.cancelled() => CloseReason::ClosedByTest,
+            Some(_) = disconnect => CloseReason::ClosedByTest,
         };
         let Context { shared, client_host, client_id, .. } = &self.context;
         shared.rejection_log.log_close(client_host, client_id, &reason);

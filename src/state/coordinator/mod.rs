@@ -389,6 +389,9 @@ impl StateMachine for Coordinator {
     type Scope = Option<GroupId>;
 
     fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+        if let Some(decision) = self.try_fast_path(soft, env, &input) {
+            return decision;
+        }
         let meter = Meter::of(&input);
         let decision = self.propose(soft, env, input);
         self.accept(soft, env, meter, &decision.records);
@@ -464,6 +467,12 @@ impl StateMachine for Coordinator {
 }
 
 impl Coordinator {
+    /// Replaces `decide` for a heartbeat that only restarts a session timeout. The decision has no records or effects.
+    pub(crate) fn try_fast_path(&self, soft: &mut Soft, env: &Env, input: &Input) -> Option<Decision<Self>> {
+        let Input::StreamsGroupHeartbeat(context) = input else { return None };
+        streams::heartbeat::unchanged::try_decide(self, soft, env, context)
+    }
+
     /// The first part of `decide`. The decision for an input with an [`Input::error_if_too_large`] may still be dropped.
     pub(crate) fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         if let Some(rejection) = capacity::reject_if_full(self, soft, env, &input) {

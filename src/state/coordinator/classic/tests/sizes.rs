@@ -138,7 +138,7 @@ fn rejoining_member_is_counted_once_against_the_metadata_size_limit() {
 
 #[test]
 fn flood_of_unused_ids_or_joins_does_not_evict_the_join_of_another_client() {
-    for (version, disconnects) in [(4, true), (3, true), (3, false)] {
+    for (version, disconnects, position) in [(4, true, 50), (3, true, 50), (3, false, 0)] {
         let mut harness = Harness::new(config(&[("group.initial.rebalance.delay.ms", "3000")]));
         harness.env.limits.decision_bytes = 100_000;
         let join = |harness: &mut Harness, version, group: &str| {
@@ -151,8 +151,12 @@ fn flood_of_unused_ids_or_joins_does_not_evict_the_join_of_another_client() {
             });
             harness.send(version, request, Input::JoinGroup).0
         };
-        let healthy = join(&mut harness, 3, "g");
-        for group in (0..100).map(|number| number.to_string()) {
+        let mut healthy = None;
+        for number in 0..100 {
+            if number == position {
+                healthy = Some(join(&mut harness, 3, "g"));
+            }
+            let group = number.to_string();
             let to = join(&mut harness, version, &group);
             if disconnects {
                 harness.input(Input::JoinAbandoned(group.as_str().into(), to));
@@ -161,7 +165,7 @@ fn flood_of_unused_ids_or_joins_does_not_evict_the_join_of_another_client() {
         let evicted = harness.advance_ms(0);
         assert!(evicted.len() > 70, "{}", evicted.len());
         let mut replies = evicted.into_iter().chain(harness.advance_ms(3_000)).flat_map(|(_, result)| result.replies);
-        let Some((_, Response::JoinGroup(response))) = replies.find(|(to, _)| *to == healthy) else { panic!() };
+        let Some((_, Response::JoinGroup(response))) = replies.find(|(to, _)| Some(*to) == healthy) else { panic!() };
         assert_eq!(response.error_code, 0, "version {version}");
     }
 }

@@ -16,7 +16,7 @@ mod records;
 mod report;
 pub(super) mod request;
 mod response;
-pub(super) mod unchanged;
+pub(in crate::state::coordinator) mod unchanged;
 
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
@@ -82,9 +82,6 @@ pub(in crate::state::coordinator) fn decide(
     env: &Env,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
-    if let Some(decision) = unchanged::try_decide(coordinator, soft, env, context) {
-        return decision;
-    }
     if let Some(error) = report::request_forgotten_offsets(coordinator, soft, env, context) {
         return reject(coordinator, soft, env, context, error);
     }

@@ -32,7 +32,7 @@ pub(super) fn settled(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) 
 }
 
 /// Handles a heartbeat if it certainly changes nothing. Otherwise returns `None` and has no effect.
-pub(in crate::state::coordinator::streams) fn try_decide(
+pub(in crate::state::coordinator) fn try_decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
