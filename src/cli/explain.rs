@@ -1,5 +1,6 @@
 //! `streamkeeper explain`: prints a running broker's explanation of a group, or waits for the group to reach a state.
 
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -12,11 +13,12 @@ use serde::de::DeserializeOwned;
 
 use super::http::{self, RequestFailed};
 use super::print;
+use super::values::{Output, parse_timeout};
 use crate::config::ConfigError;
 use crate::http::GroupWait;
 use crate::http::explain::{Explanation, with_suggestion};
 use crate::state::coordinator::ClassicGroupState;
-use crate::types::printable::printable;
+use crate::types::printable::{printable, printable_json};
 
 /// Timeout of the HTTP request. With `--wait`, it is added to `--timeout`.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,32 +33,21 @@ pub(super) struct ExplainArguments {
     http: http::Endpoint,
     #[command(flatten)]
     access: http::AuthArguments,
-    /// Instead of explaining the group, wait until it is stable (all members have their assignment), consuming (all
+    /// Instead of explaining the group, wait until it reaches this state. The states are
+    /// stable (all members have their assignment), consuming (all
     /// assigned partitions have been fetched), empty (no members) or caught-up (no records left to read). Exits with 0
     /// on success, or with 1 and the reason on timeout.
-    #[arg(long, value_name = "stable|consuming|empty|caught-up", value_parser = PossibleValuesParser::new(GroupWait::NAMED.map(|(name, _)| name)))]
+    #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(GroupWait::NAMED.map(|(name, _)| name)))]
     wait: Option<String>,
     /// With --wait, also wait until the group has exactly this many members and has finished rebalancing.
     #[arg(long, requires = "wait", value_name = "N")]
     members: Option<usize>,
-    /// How long to wait, such as 500ms, 30s or 2m.
-    #[arg(long, requires = "wait", value_name = "TIME", value_parser = parse_duration, default_value = "30s")]
+    /// How long to wait, such as 500ms, 30s or 2m. A number without a unit is in milliseconds.
+    #[arg(long, requires = "wait", value_name = "DURATION", value_parser = parse_timeout, default_value = "30s")]
     timeout: Duration,
-}
-
-/// Parses a duration such as `500ms`, `30s` or `2m`.
-pub(super) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
-    const EXPECTED: &str = "expected a duration such as 500ms, 30s or 2m";
-
-    let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let unit_ms = match text.get(digits.len()..) {
-        Some("ms") => 1,
-        Some("s") => 1_000,
-        Some("m") => 60_000,
-        _ => return Err(EXPECTED),
-    };
-    let count: u64 = digits.parse().map_err(|_| EXPECTED)?;
-    count.checked_mul(unit_ms).map(Duration::from_millis).ok_or(EXPECTED)
+    /// The output format.
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    output: Output,
 }
 
 /// An error of the `explain` or `top` command.
@@ -96,7 +87,14 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
         return Err(ExplainError::Server(String::from_utf8_lossy(&body).trim().to_owned()));
     }
     let explanation: Explanation = parse_response(arguments, &body)?;
-    Ok(print(explanation)?)
+    print_result(arguments, explanation, &body)
+}
+
+fn print_result(arguments: &ExplainArguments, text: impl Display, json: &[u8]) -> Result<(), ExplainError> {
+    match arguments.output {
+        Output::Text => Ok(print(text)?),
+        Output::Json => Ok(print(printable_json(String::from_utf8_lossy(json).trim_end()) + "\n")?),
+    }
 }
 
 fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
@@ -112,7 +110,7 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
                 let _ = writeln!(io::stderr(), "streamkeeper: warning: {hint}");
             }
             let noun = if members == 1 { "member" } else { "members" };
-            Ok(print(format!("{group} is {state} and has {members} {noun}\n"))?)
+            print_result(arguments, format!("{group} is {state} and has {members} {noun}\n"), &body)
         }
         WaitResponse { reason, error, .. } => Err(ExplainError::Server(reason.or(error).unwrap_or_default())),
     }

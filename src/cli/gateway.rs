@@ -43,7 +43,7 @@ pub(super) struct GatewayArguments {
     upstream: Vec<String>,
     /// Client properties for the gateway's own connections to the cluster: security.protocol, ssl.* and sasl.*, as for
     /// a Java client. Applications authenticate with their own credentials.
-    #[arg(long, value_name = "FILE.properties")]
+    #[arg(long, value_name = "FILE")]
     upstream_config: Option<PathBuf>,
     /// The bootstrap address for applications. Broker N is proxied on PORT + 1 + N. With port 0, the bootstrap address
     /// and each broker get a free port.
@@ -65,13 +65,13 @@ pub(super) struct GatewayArguments {
     /// A configuration file, as for serve. Only these settings take effect: group.streams.*, http.*, ssl.*, max.groups,
     /// max.connections, queued.max.requests, socket.request.max.bytes, metrics.max.series and
     /// offsets.retention.check.interval.ms.
-    #[arg(long, value_name = "FILE.properties")]
+    #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override a setting from the configuration file. Can be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_key_value)]
     overrides: Vec<(String, String)>,
     /// Kill the gateway if it hangs for this long, so that clients fail over to another one. 0 disables the watchdog.
-    #[arg(long, value_name = "MS", default_value = "4000", value_parser = parse_watchdog_timeout)]
+    #[arg(long, value_name = "DURATION", default_value = "4s", value_parser = parse_watchdog_timeout)]
     watchdog_timeout_ms: Duration,
     /// Run as the watchdog of the parent process.
     #[arg(long, hide = true)]
@@ -80,7 +80,7 @@ pub(super) struct GatewayArguments {
 
 fn parse_watchdog_timeout(text: &str) -> Result<Duration, String> {
     let (min, max) = WATCHDOG_TIMEOUT_MS.into_inner();
-    match text.parse() {
+    match u64::try_from(super::values::parse_timeout(text)?.as_millis()) {
         Ok(ms) if ms == 0 || WATCHDOG_TIMEOUT_MS.contains(&ms) => Ok(Duration::from_millis(ms)),
         _ => Err(format!("expected {min} to {max} milliseconds, or 0 for no watchdog")),
     }

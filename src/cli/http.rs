@@ -21,7 +21,7 @@ use crate::security::{Settings, tls};
 use crate::types::printable::printable;
 
 const TOKEN_VARIABLE: &str = "STREAMKEEPER_HTTP_TOKEN";
-const CONFIG_HELP: &str = "Client properties for an HTTP server that requires a token or TLS: http.token or http.token.file, and \
+const CONFIG_HELP: &str = "Client properties for an HTTP server that requires a token or TLS. They are http.token or http.token.file, and \
  http.ssl.enable=true with the ssl.* settings of Kafka clients. The token can also be set in \
  STREAMKEEPER_HTTP_TOKEN";
 /// Maximum size of a response body.
@@ -78,7 +78,7 @@ impl fmt::Display for Endpoint {
 /// The options for authenticating to the HTTP server.
 #[derive(Args, Clone, Debug)]
 pub(super) struct AuthArguments {
-    #[arg(long, value_name = "FILE.properties", help = CONFIG_HELP)]
+    #[arg(long, value_name = "FILE", help = CONFIG_HELP)]
     command_config: Option<PathBuf>,
 }
 

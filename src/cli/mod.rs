@@ -1,19 +1,17 @@
 //! The `streamkeeper` command line.
 //!
 //! Data goes to stdout and everything else to stderr. An error is one sentence that states what failed, where, and how
-//! to fix it. The exit code is 1 for a failure and 2 for a usage error.
+//! to fix it. The exit code is 1 for a failure and 2 for a usage error. The tools exit with 1 for both.
 
 mod backup;
 mod chaos;
-mod command_tree;
-mod completions;
 mod copy_schemas;
 mod explain;
 mod gateway;
 mod health;
+mod help;
 mod http;
 mod logging;
-mod man;
 mod notify;
 mod offline;
 mod serve;
@@ -22,17 +20,19 @@ mod small_memory;
 mod supervise;
 mod top;
 mod torture;
+mod values;
 
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 
+use self::help::{completions, man};
 use crate::config::{Setting, environment_settings};
-use crate::stdout::{self, print};
+use crate::stdout::print;
 use crate::tools;
-use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
+use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_lines};
 
 /// A durable single-node Kafka broker in one binary, with no JVM, for tests, development and small deployments.
 #[derive(Parser)]
@@ -46,8 +46,6 @@ struct Arguments {
 enum Command {
     /// Run a Kafka-compatible broker on one data directory.
     Serve(serve::ServeArguments),
-    #[command(flatten)]
-    Tool(command_tree::ToolCommand),
     /// Copy a schema registry with its ids, configs and modes. Repeat the command to catch up.
     CopySchemas(copy_schemas::CopySchemasArguments),
     /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
@@ -63,8 +61,14 @@ enum Command {
     #[command(flatten)]
     Offline(offline::OfflineCommand),
     /// Run a test suite with each fault at each request, and find the fewest faults that break it.
+    ///
+    /// Exit codes: 0 if no fault that was tried broke a test, 1 if one did or the suite cannot be explored, 2 for a usage
+    /// error, and 3 if a test fails without faults or has no verdict.
     Chaos(chaos::ChaosArguments),
     /// Run a test's application so that `chaos` can stop, kill and restart it. The fixtures call this.
+    ///
+    /// Prints one JSON line with the application's id and address. Kills the application and exits when stdin ends or
+    /// has any input. Reads the broker's http.token from `STREAMKEEPER_HTTP_TOKEN`.
     Supervise(supervise::SuperviseArguments),
     /// Crash a broker repeatedly and verify that it loses no acknowledged data.
     Torture(torture::TortureArguments),
@@ -87,17 +91,18 @@ fn run() -> ExitCode {
     if let Some(code) = tools::run_as(&invoked_as, &rest) {
         return code;
     }
+    if let Some(call) = tools::NativeCall::of(&rest) {
+        if let Some(words) = call.help_topic() {
+            let is_long = !rest.iter().any(|argument| argument == "-h");
+            return exit_code(print(help::render(&words, is_long)).map_err(|error| error.to_string()));
+        }
+        logging::start();
+        return call.run();
+    }
 
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
-        Err(usage) if usage.use_stderr() => usage.exit(),
-        // Clap reports `--help` and `--version` as errors, and its `exit` ignores a failure to print them.
-        Err(help) => {
-            return match stdout::flush_after(help.print()) {
-                Ok(_) => ExitCode::SUCCESS,
-                Err(error) => exit_code(Err(error.to_string())),
-            };
-        }
+        Err(error) => return print_usage(error, rest.first().map_or("", String::as_str)),
     };
     logging::start();
 
@@ -116,14 +121,26 @@ fn run() -> ExitCode {
         },
         Command::Supervise(arguments) => supervise::run(&arguments).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
-        Command::Completions(arguments) => {
-            completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())
-        }
-        Command::Man => man::run(Arguments::command()).map_err(|error| error.to_string()),
-        // A tool parses its own arguments. It gets the original ones, because clap drops a leading `--`.
-        Command::Tool(command_tree::ToolCommand(tool)) => return tool.run(rest.get(1..).unwrap_or_default()),
+        Command::Completions(arguments) => completions::run(&arguments).map_err(|error| error.to_string()),
+        Command::Man => man::run().map_err(|error| error.to_string()),
     };
     exit_code(outcome)
+}
+
+/// Prints a usage error, or the help or the version, which clap also reports as errors.
+fn print_usage(error: clap::Error, command: &str) -> ExitCode {
+    // The full tree is built only here, so that it does not delay the start of a broker.
+    let mut error = help::tree().try_get_matches().err().unwrap_or(error);
+    if !error.use_stderr() {
+        return exit_code(print(error).map_err(|error| error.to_string()));
+    }
+    help::add_address_tip(&mut error, command);
+    let text = printable_lines(&error.to_string());
+    let _ = match text.strip_prefix("error: ") {
+        Some(message) => write!(io::stderr(), "streamkeeper: {message}"),
+        None => write!(io::stderr(), "{text}"),
+    };
+    ExitCode::from(2)
 }
 
 /// Prints the error of a failed command.

@@ -3,12 +3,13 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use clap::{Subcommand, ValueEnum};
+use clap::Subcommand;
 
 use crate::backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
 use crate::cli::backup::{self, UndoArguments};
 use crate::cli::serve::{parse_key_value, read_settings};
 use crate::cli::small_memory::tune_allocator;
+use crate::cli::values::Output;
 use crate::config::Config;
 use crate::offline::OwnerKeeper;
 use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
@@ -30,13 +31,13 @@ pub(crate) enum OfflineCommand {
         #[arg(default_value = "./data")]
         dir: PathBuf,
         /// Show only the state of this group.
-        #[arg(long)]
+        #[arg(short, long)]
         group: Option<String>,
         /// Show only the state of this topic.
-        #[arg(long)]
+        #[arg(short, long)]
         topic: Option<String>,
         /// Output format: human-readable text, or one line of JSON per record.
-        #[arg(long, value_enum, default_value_t = Output::Text)]
+        #[arg(long, value_name = "FORMAT", default_value = "text")]
         output: Output,
     },
     /// Write the contents of a data directory to stdout as text, to read, compare or pass to `restore`.
@@ -65,7 +66,7 @@ pub(crate) enum OfflineCommand {
         give_up: bool,
         /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do
         /// not set their own.
-        #[arg(long, value_name = "FILE.properties", conflicts_with = "part")]
+        #[arg(long, value_name = "FILE", conflicts_with = "part")]
         config: Option<PathBuf>,
         /// For a dump: override a setting from the properties file. May be repeated.
         #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_key_value, conflicts_with = "part")]
@@ -93,12 +94,6 @@ pub(crate) enum OfflineCommand {
         #[arg(long, value_name = "TOPIC-PARTITION", conflicts_with = "from")]
         give_up: Option<String>,
     },
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum Output {
-    Text,
-    Json,
 }
 
 /// Runs an offline command. Corruption found by `verify` is also returned as an error.

@@ -8,6 +8,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use super::print;
+use super::values::Output;
 use crate::platform::signals::{SignalKind, signal};
 use crate::torture::{Mode, Plan, Report, Role, Scenario, TortureError, run_with};
 
@@ -43,8 +44,8 @@ pub(super) struct TortureArguments {
     #[arg(long)]
     keep_going: bool,
     /// The format of the report.
-    #[arg(long, default_value = "text", value_parser = ["text", "json"])]
-    output: String,
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    output: Output,
 }
 
 /// An error of the `torture` command.
@@ -66,7 +67,7 @@ pub(super) enum TortureFailed {
 
 /// Runs the crash test and prints the report.
 pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
-    let is_json = arguments.output == "json";
+    let is_json = arguments.output == Output::Json;
     let roles: Vec<Role> = match (arguments.clients.as_slice(), &arguments.server) {
         ([], None) => Role::all().collect(),
         ([], Some(_)) => Role::kafka().collect(),

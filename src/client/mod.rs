@@ -26,7 +26,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, ToSocketAddrs};
 
-use crate::protocol::messages::ApiVersionsRequest;
+use crate::protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use crate::protocol::{ApiKey, Exchange, Numbering, Request, Response, WireError, message};
 use crate::types::ErrorCode;
 
@@ -243,10 +243,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// # Errors
     /// Returns [`ClientError::NoCommonVersion`] if there is no such version.
     pub async fn newest_version(&mut self, api: ApiKey) -> Result<i16, ClientError> {
-        let response = self.send(api_versions_request(), API_VERSIONS_VERSION).await?;
-        let Response::ApiVersions(response) = response else {
-            return Err(ClientError::Refused(None));
-        };
+        let response = self.api_versions().await?;
         if response.error_code != 0 {
             return Err(ClientError::Refused(ErrorCode::from_code(response.error_code)));
         }
@@ -261,6 +258,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             return Err(ClientError::NoCommonVersion(api));
         }
         Ok(newest)
+    }
+
+    /// Sends an `ApiVersions` request. A broker before Kafka 2.4 rejects it, and is asked again in version 0.
+    async fn api_versions(&mut self) -> Result<ApiVersionsResponse, ClientError> {
+        match self.call(&api_versions_request(API_VERSIONS_VERSION), API_VERSIONS_VERSION).await {
+            Ok(response) if response.error_code == ErrorCode::UnsupportedVersion.code() => {}
+            // The rejection has the layout of version 0, so it may not decode.
+            Err(ClientError::Wire(_)) => {}
+            result => return result,
+        }
+        self.call(&api_versions_request(0), 0).await
     }
 
     /// Writes raw bytes to the connection. Useful for testing malformed input.
@@ -315,7 +323,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 }
 
 /// The `ApiVersions` request, which also tells the broker this client's software name and version.
-fn api_versions_request() -> ApiVersionsRequest {
+fn api_versions_request(version: i16) -> ApiVersionsRequest {
+    if version < API_VERSIONS_VERSION {
+        return ApiVersionsRequest::default();
+    }
     message!(ApiVersionsRequest {
         client_software_name: "streamkeeper".into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),

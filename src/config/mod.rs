@@ -35,6 +35,8 @@ pub use group::GroupConfig;
 pub use key::ConfigError;
 pub use listeners::{Address, Listener, parse_address};
 pub use new_topic::NewTopic;
+#[cfg(feature = "cli")]
+pub(crate) use properties::did_you_mean;
 pub(crate) use properties::similar;
 pub use properties::{Setting, nearest, parse_properties};
 pub(crate) use response_limit::response_entry_bytes_max;

@@ -129,7 +129,10 @@ impl FromStr for NewTopic {
                 (None, None) => return invalid(&format!("'{part}' is not KEY=VALUE")),
             }
         }
-        topic.configs = configs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
+        topic.configs = configs
+            .into_iter()
+            .map(|(key, value)| (key.to_owned(), crate::types::units::config_value(key, &value).into()))
+            .collect();
         Ok(topic)
     }
 }

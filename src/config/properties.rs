@@ -155,6 +155,13 @@ pub(crate) fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a s
     close.min_by_key(|(edits, _)| *edits).map(|(_, candidate)| candidate)
 }
 
+/// The text to put after an unknown name in a message. It is empty if no candidate is [`similar`].
+#[cfg(feature = "cli")]
+pub(crate) fn did_you_mean<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
+    let others = candidates.into_iter().filter(|candidate| *candidate != name);
+    similar(name, others).map(|nearest| format!(" (did you mean {nearest}?)")).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -19,7 +19,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     runner.run(|options, output| {
         let (mut output, result) = runner.with_admin((), options, output, async |session| show(session).await)?;
         if let Err(error) = result {
-            output.stderr_error(error);
+            output.stderr_error("", error);
         }
         Ok(output)
     })

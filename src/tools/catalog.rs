@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use super::command::Invocation;
+use super::options::Options;
 use super::spec::CommandSpec;
 use super::style::Style;
 use super::{
@@ -23,44 +24,33 @@ type Handler = fn(Invocation<'_>) -> ExitCode;
 /// A tool as a `streamkeeper` command.
 pub(crate) struct NativeCommand {
     pub(crate) name: &'static str,
-    pub(crate) place: Place,
+    place: Place,
     pub(crate) spec: &'static CommandSpec,
-    /// The positional actions that shells complete, such as the `create` in `topics create`.
-    pub(crate) actions: &'static [&'static str],
 }
 
 /// Where the name of a native command stands on the command line.
 #[derive(Clone, Copy)]
-pub(crate) enum Place {
-    /// After `streamkeeper`. The texts describe the command and its arguments in the CLI's help.
-    Top { about: &'static str, arguments: &'static str },
-    /// Directly after the named parent command.
+enum Place {
+    /// After `streamkeeper`.
+    Top,
+    /// After the named parent command, and before any option that selects an action.
     After(&'static str),
-    /// After the named parent command and any of the parent's options.
-    AfterOptionsOf(&'static str),
+    /// After the named parent command, in place of an option that selects an action.
+    ActionOf(&'static str),
 }
 
-/// All tools, in the order of the help texts.
+/// All tools.
 static TOOLS: &[Tool] = &[
     Tool {
-        native: Some(NativeCommand {
-            name: "topics",
-            place: Place::Top {
-                about: "List, create, describe, alter or delete topics on any Kafka cluster",
-                arguments: "The action, topic names and options",
-            },
-            spec: &specs::topics::NATIVE,
-            actions: &topics::ACTIONS,
-        }),
+        native: Some(NativeCommand { name: "topics", place: Place::Top, spec: &specs::topics::NATIVE }),
         kafka: Some(&specs::topics::KAFKA),
         handler: topics::run,
     },
     Tool {
         native: Some(NativeCommand {
             name: "offsets",
-            place: Place::AfterOptionsOf("topics"),
+            place: Place::ActionOf("topics"),
             spec: &specs::log_offsets::NATIVE_OFFSETS,
-            actions: &[],
         }),
         kafka: Some(&specs::log_offsets::GET_OFFSETS),
         handler: get_offsets::run,
@@ -68,89 +58,53 @@ static TOOLS: &[Tool] = &[
     Tool {
         native: Some(NativeCommand {
             name: "delete-records",
-            place: Place::AfterOptionsOf("topics"),
+            place: Place::ActionOf("topics"),
             spec: &specs::log_offsets::NATIVE_DELETE_RECORDS,
-            actions: &[],
         }),
         kafka: Some(&specs::log_offsets::DELETE_RECORDS),
         handler: delete_records::run,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "produce",
-            place: Place::Top {
-                about: "Produce each line of stdin as a record to a topic on any Kafka cluster",
-                arguments: "The topic name and options",
-            },
-            spec: &specs::records::PRODUCE,
-            actions: &[],
-        }),
+        native: Some(NativeCommand { name: "produce", place: Place::Top, spec: &specs::records::PRODUCE }),
         kafka: Some(&specs::records::CONSOLE_PRODUCER),
         handler: produce::run,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "consume",
-            place: Place::Top {
-                about: "Consume topics on any Kafka cluster and print one record per line",
-                arguments: "The topic names and options",
-            },
-            spec: &specs::records::CONSUME,
-            actions: &[],
-        }),
+        native: Some(NativeCommand { name: "consume", place: Place::Top, spec: &specs::records::CONSUME }),
         kafka: Some(&specs::records::CONSOLE_CONSUMER),
         handler: consume::run,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "groups",
-            place: Place::Top {
-                about: "List groups, or manage consumer, share and streams groups with the options of Kafka's tools",
-                arguments: "The group type and options",
-            },
-            spec: &specs::groups::NATIVE,
-            actions: &["list", "describe", "delete"],
-        }),
+        native: Some(NativeCommand { name: "groups", place: Place::Top, spec: &specs::groups::NATIVE }),
         kafka: Some(&specs::groups::KAFKA_GROUPS),
         handler: group_command::any_type,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "consumer",
-            place: Place::After("groups"),
-            spec: &specs::groups::CONSUMER,
-            actions: &[],
-        }),
+        native: Some(NativeCommand { name: "consumer", place: Place::After("groups"), spec: &specs::groups::CONSUMER }),
         kafka: Some(&specs::groups::CONSUMER),
         handler: group_command::consumer,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "share",
-            place: Place::After("groups"),
-            spec: &specs::groups::SHARE,
-            actions: &[],
-        }),
+        native: Some(NativeCommand { name: "share", place: Place::After("groups"), spec: &specs::groups::SHARE }),
         kafka: Some(&specs::groups::SHARE),
         handler: group_command::share,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "streams",
-            place: Place::After("groups"),
-            spec: &specs::groups::STREAMS,
-            actions: &[],
-        }),
+        native: Some(NativeCommand { name: "streams", place: Place::After("groups"), spec: &specs::groups::STREAMS }),
         kafka: Some(&specs::groups::STREAMS),
         handler: group_command::streams,
     },
     Tool {
         native: Some(NativeCommand {
-            name: "copy-offsets",
+            name: "reset-offsets",
             place: Place::After("groups"),
-            spec: &specs::groups::COPY,
-            actions: &[],
+            spec: &specs::groups::RESET_OFFSETS,
         }),
+        kafka: None,
+        handler: group_command::reset_offsets,
+    },
+    Tool {
+        native: Some(NativeCommand { name: "copy-offsets", place: Place::After("groups"), spec: &specs::groups::COPY }),
         kafka: None,
         handler: group_command::copy_offsets,
     },
@@ -159,7 +113,6 @@ static TOOLS: &[Tool] = &[
             name: "import-offsets",
             place: Place::After("groups"),
             spec: &specs::groups::IMPORT,
-            actions: &[],
         }),
         kafka: None,
         handler: group_command::import_offsets,
@@ -169,47 +122,22 @@ static TOOLS: &[Tool] = &[
             name: "reset-application",
             place: Place::After("groups"),
             spec: &specs::application_reset::NATIVE,
-            actions: &[],
         }),
         kafka: Some(&specs::application_reset::KAFKA),
         handler: application_reset::run,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "configs",
-            place: Place::Top {
-                about: "Describe or alter configs and client quotas on any Kafka cluster",
-                arguments: "The action and options",
-            },
-            spec: &specs::admin::CONFIGS,
-            actions: &["describe", "set", "unset"],
-        }),
+        native: Some(NativeCommand { name: "configs", place: Place::Top, spec: &specs::admin::CONFIGS }),
         kafka: Some(&specs::admin::KAFKA_CONFIGS),
         handler: configs::run,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "acls",
-            place: Place::Top {
-                about: "List, add or remove ACLs on any Kafka cluster",
-                arguments: "The action and options",
-            },
-            spec: &specs::admin::ACLS,
-            actions: &["list", "allow", "deny", "remove"],
-        }),
+        native: Some(NativeCommand { name: "acls", place: Place::Top, spec: &specs::admin::ACLS }),
         kafka: Some(&specs::admin::KAFKA_ACLS),
         handler: acls::run,
     },
     Tool {
-        native: Some(NativeCommand {
-            name: "users",
-            place: Place::Top {
-                about: "List, create, alter or delete SCRAM users on any Kafka cluster",
-                arguments: "The action and options",
-            },
-            spec: &specs::admin::USERS,
-            actions: &users::ACTIONS,
-        }),
+        native: Some(NativeCommand { name: "users", place: Place::Top, spec: &specs::admin::USERS }),
         kafka: None,
         handler: users::run,
     },
@@ -257,42 +185,64 @@ pub(crate) fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
     None
 }
 
-impl NativeTool {
-    /// Runs this command, or the subcommand that the arguments name.
-    pub(crate) fn run(self, arguments: &[String]) -> ExitCode {
-        let subcommands = native_tools(Some(self.command.name));
+/// A native tool with the arguments after its name.
+pub(crate) struct NativeCall {
+    tool: NativeTool,
+    arguments: Vec<String>,
+}
+
+impl NativeCall {
+    /// Finds the tool that the arguments after `streamkeeper` name.
+    pub(crate) fn of(arguments: &[String]) -> Option<Self> {
+        let (name, arguments) = arguments.split_first()?;
+        let parent = native_tools(None).into_iter().find(|tool| tool.command.name == name)?;
+        let mut call = Self { tool: parent, arguments: arguments.to_vec() };
+        let subcommands = native_tools(Some(name));
         for (index, argument) in arguments.iter().enumerate() {
-            let Some(subcommand) = subcommands.iter().find(|tool| tool.command.name == argument) else { continue };
-            let is_in_place = match subcommand.command.place {
-                Place::AfterOptionsOf(_) => self.command.may_have_subcommand_at(arguments, index),
-                Place::After(_) | Place::Top { .. } => index == 0,
-            };
-            if is_in_place {
-                let mut arguments = arguments.to_vec();
-                arguments.remove(index);
-                return subcommand.run(&arguments);
+            if let Some(tool) = subcommands.iter().find(|tool| tool.command.name == argument)
+                && parent.command.has_subcommand_at(tool.command.place, arguments, index)
+            {
+                call.tool = *tool;
+                call.arguments.remove(index);
+                break;
             }
         }
-        (self.handler)(Invocation { style: Style::Native, spec: self.command.spec, arguments })
+        Some(call)
+    }
+
+    /// If the arguments request help, returns the words that name the tool, followed by the positional arguments.
+    pub(crate) fn help_topic(&self) -> Option<Vec<String>> {
+        let command = self.tool.command;
+        let options = command.spec.parse(Style::Native, &self.arguments).ok().filter(|options| options.has("help"))?;
+        Some(command.parent().into_iter().chain([command.name]).map(str::to_owned).chain(options.positional).collect())
+    }
+
+    pub(crate) fn run(&self) -> ExitCode {
+        (self.tool.handler)(Invocation {
+            style: Style::Native,
+            spec: self.tool.command.spec,
+            arguments: &self.arguments,
+        })
     }
 }
 
 impl NativeCommand {
     fn parent(&self) -> Option<&'static str> {
         match self.place {
-            Place::Top { .. } => None,
-            Place::After(parent) | Place::AfterOptionsOf(parent) => Some(parent),
+            Place::Top => None,
+            Place::After(parent) | Place::ActionOf(parent) => Some(parent),
         }
     }
 
     /// Whether the argument at `index` is the first positional argument, and no option selects an action.
     ///
     /// Only then does the argument name a subcommand. In `--topic offsets` or `--delete offsets`, it names a topic.
-    fn may_have_subcommand_at(&self, arguments: &[String], index: usize) -> bool {
+    fn has_subcommand_at(&self, place: Place, arguments: &[String], index: usize) -> bool {
+        let parse = |arguments| self.spec.parse(Style::Native, arguments);
+        let selects_action = |options: Options| options.order.iter().any(|name| topics::ACTIONS.contains(name));
         let (before, _) = arguments.split_at(index);
-        let is_first_word = self.spec.parse(before).is_ok_and(|options| options.positional.is_empty());
-        let has_action = self.spec.parse(arguments).is_ok_and(|options| options.has_any(self.actions));
-        is_first_word && !has_action
+        let searched = if matches!(place, Place::ActionOf(_)) { arguments } else { before };
+        parse(before).is_ok_and(|options| options.positional.is_empty()) && !parse(searched).is_ok_and(selects_action)
     }
 }
 

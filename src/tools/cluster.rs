@@ -57,7 +57,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             Action::ApiVersions => api_versions::show(session).await,
         })?;
         if let Err(error) = result {
-            output.stderr_error(error);
+            output.stderr_error("", error);
         }
         Ok(output)
     })

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use super::advice::with_dashes;
 use super::client_properties::ClientKind;
 use super::connection::ConnectionConfig;
 use super::options::Options;
@@ -99,10 +100,11 @@ impl<'a> Runner<'a> {
                 let mut output = Output::new(Format::Text, style);
                 match error {
                     ToolError::Usage(message) => {
-                        output.stderr_error(message);
-                        output.stderr_error("For more information, try '--help'.");
+                        output
+                            .stderr_error("", style.pick(message.clone(), with_dashes(self.invocation.spec, message)));
+                        output.warning("For more information, try '--help'.");
                     }
-                    ToolError::Failed(failure) => output.stderr_error(format_args!("Error: {}", failure.text(style))),
+                    ToolError::Failed(failure) => output.stderr_error("Error: ", failure.text(style)),
                 }
                 output.finish()
             }
@@ -111,8 +113,14 @@ impl<'a> Runner<'a> {
 
     fn dispatch(self, execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>) -> Result<Output, ToolError> {
         let Invocation { style, spec, arguments } = self.invocation;
-        let mut options = spec.parse(arguments)?;
-        let mut output = Output::new(output_format(&options)?, style);
+        let mut options = spec.parse(style, arguments)?;
+        let mut format = output_format(&options)?;
+        // A command that has `--json` prints its records as they arrive, and not in one array.
+        if format == Format::Json && spec.options().any(|option| option.name == "json") {
+            options.add("json", []);
+            format = Format::Text;
+        }
+        let mut output = Output::new(format, style);
         if options.has("help") {
             output.data(&spec.to_string());
             return Ok(output);
@@ -179,7 +187,10 @@ async fn run_session<T>(
         Err(error) => return (output, Err(error.into())),
     };
     let mut session = Session { tool, options, admin, output, clock: Clock::system() };
-    let outcome = execute(&mut session).await;
+    let outcome = match execute(&mut session).await {
+        Err(ToolError::Failed(failure)) => Err(ToolError::failed(session.explain(failure).await)),
+        outcome => outcome,
+    };
     (session.output, outcome)
 }
 

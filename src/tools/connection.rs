@@ -102,7 +102,10 @@ fn addresses(style: Style, options: &Options) -> Result<Vec<String>, ToolError> 
         }
     }
     if !addresses.iter().any(|address| has_port(address)) {
-        return Err(ToolError::Usage(format!("Invalid url in bootstrap.servers: '{list}' is not HOST:PORT")));
+        return Err(ToolError::Usage(format!(
+            "{}: '{list}' is not HOST:PORT",
+            style.pick("Invalid url in bootstrap.servers", "invalid broker address")
+        )));
     }
     Ok(addresses)
 }

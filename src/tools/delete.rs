@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::command::Session;
 use super::error::Failure;
 use super::exceptions::{GROUP_ID_NOT_FOUND, GROUP_NOT_EMPTY, ILLEGAL_ARGUMENT};
+use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
 use crate::client::admin::{GroupDetails, GroupState};
 
@@ -18,7 +19,9 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut deleted = Deleted::new();
     for (group_id, described) in session.describe_each(&group_ids).await? {
         let checked = described.and_then(|details| {
-            check_deletable(session.tool, &group_id, details.as_ref())?;
+            if session.options.style == Style::Kafka {
+                check_deletable(session.tool, &group_id, details.as_ref())?;
+            }
             Ok(details)
         });
         match checked {
@@ -26,7 +29,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
                 deleted.insert(group_id, details);
             }
             Err(failure) => {
-                failed.insert(group_id, session.output.describe(failure));
+                failed.insert(group_id, session.explain(failure).await);
             }
         }
     }
@@ -34,7 +37,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     for (group_id, result) in session.admin.delete_groups(&ids).await? {
         if let Err(error) = result {
             deleted.remove(&group_id);
-            failed.insert(group_id, session.output.describe(&error));
+            failed.insert(group_id, session.explain(Failure::from(&error)).await);
         }
     }
     report(session, &failed, &deleted);
@@ -70,9 +73,11 @@ fn report(session: &mut Session, failed: &BTreeMap<String, String>, deleted: &De
         session.output.notice(message);
         return;
     }
-    session.output.failure(format_args!("Deletion of some {kind} groups failed:"));
+    if session.options.style == Style::Kafka {
+        session.output.failure(format_args!("Deletion of some {kind} groups failed:"));
+    }
     for (group_id, message) in failed {
-        session.output.notice(format_args!("* Group '{group_id}' could not be deleted due to: {message}"));
+        session.output.error(&format!("* Group '{group_id}' could not be deleted due to: "), message);
     }
     if !deleted.is_empty() {
         session.output.notice(format_args!("\nThese {kind} groups were deleted successfully: '{names}'"));
@@ -88,9 +93,12 @@ async fn delete_internal_topics(session: &mut Session, deleted: &Deleted) -> Res
             Ok(()) => succeeded.push(group_id.as_str()),
             Err(message) => {
                 session.output.failure("Deletion of some associated internal topics failed:");
-                session.output.notice(format_args!(
-                    "* Internal topics of the streams group '{group_id}' could not be deleted due to: {message}"
-                ));
+                session.output.error(
+                    "* ",
+                    format_args!(
+                        "Internal topics of the streams group '{group_id}' could not be deleted due to: {message}"
+                    ),
+                );
             }
         }
     }

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::command::Session;
+use super::error::Failure;
 use super::exceptions::message;
 use super::group_lookup::not_found;
 use super::scope::parse_topics;
+use super::style::Style;
 use super::table::{Cell, Table, Width};
 use super::{GroupTool, ToolError};
 use crate::client::admin::{AdminError, TopicPartition};
@@ -56,9 +58,11 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         }
     }
 
+    let has_errors = results.values().any(Result::is_err);
     match request_error {
+        _ if has_errors && session.options.style == Style::Native => take_errors(session, &mut results).await,
         Some(error) => session.output.failure(message(&error)),
-        None if results.values().any(Result::is_err) => {
+        None if has_errors => {
             session.output.failure("Encountered some partition-level error, see the follow-up details.");
         }
         None => session.output.notice(format_args!("Request succeeded for deleting offsets from group {group_id}.")),
@@ -73,6 +77,18 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     Ok(())
 }
 
+/// Prints the errors to stderr, so that the table has only what was deleted.
+async fn take_errors<K: Ord>(session: &mut Session, results: &mut BTreeMap<K, Result<(), AdminError>>) {
+    let mut failures: Vec<Failure> =
+        results.values().filter_map(|result| result.as_ref().err()).map(Failure::from).collect();
+    failures.dedup();
+    for failure in failures {
+        let text = session.explain(failure).await;
+        session.output.failure(text);
+    }
+    results.retain(|_, result| result.is_ok());
+}
+
 fn key(partition: TopicPartition) -> (String, Option<i32>) {
     (partition.topic, Some(partition.partition))
 }
@@ -85,7 +101,10 @@ fn status(error: Option<String>) -> Cell {
 async fn delete_share_offsets(session: &mut Session, group_id: &str, topics: &[&str]) -> Result<(), ToolError> {
     let mut table = Table::new(&[("TOPIC", Width::Longest(15)), ("STATUS", Width::Unpadded)]);
     match session.admin.delete_share_group_offsets(group_id, topics).await {
-        Ok(results) => {
+        Ok(mut results) => {
+            if session.options.style == Style::Native {
+                take_errors(session, &mut results).await;
+            }
             for (topic, result) in results {
                 if result.is_err() {
                     session.output.fail();
@@ -93,6 +112,7 @@ async fn delete_share_offsets(session: &mut Session, group_id: &str, topics: &[&
                 table.row([topic.into(), status(result.err().map(|error| message(&error)))]);
             }
         }
+        Err(error) if session.options.style == Style::Native => return Err(error.into()),
         Err(error) => {
             let reason = message(&error);
             session.output.failure(&reason);

@@ -2,7 +2,9 @@
 
 use std::fmt;
 
+use super::advice::{self, Missing};
 use super::style::Style;
+use crate::client::admin::AdminError;
 
 /// The reason a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -45,11 +47,19 @@ pub(super) struct Failure {
     prefix: String,
     class: Option<String>,
     message: String,
+    native: Option<Native>,
+}
+
+/// What a native command says in place of Kafka's message.
+#[derive(Debug, PartialEq, Eq)]
+enum Native {
+    Text(String),
+    Missing(Missing),
 }
 
 impl Failure {
     pub(super) fn new(message: impl Into<String>) -> Self {
-        Self { prefix: String::new(), class: None, message: message.into() }
+        Self { prefix: String::new(), class: None, message: message.into(), native: None }
     }
 
     /// Creates a failure with the fully qualified name of a Java exception.
@@ -57,19 +67,43 @@ impl Failure {
         Self { class: Some(class.into()), ..Self::new(message) }
     }
 
+    /// Sets the message of native commands.
+    pub(super) fn natively(self, message: impl Into<String>) -> Self {
+        Self { native: Some(Native::Text(message.into())), ..self }
+    }
+
+    /// Makes native commands report a missing topic or group.
+    pub(super) fn lacking(self, missing: Missing) -> Self {
+        Self { native: Some(Native::Missing(missing)), ..self }
+    }
+
+    /// Makes native commands report an error of the admin client.
+    pub(super) fn caused_by(self, error: &AdminError) -> Self {
+        match Missing::of(error) {
+            Some(missing) => self.lacking(missing),
+            None => self.natively(advice::admin_error(error)),
+        }
+    }
+
+    pub(super) const fn missing(&self) -> Option<&Missing> {
+        if let Some(Native::Missing(missing)) = &self.native { Some(missing) } else { None }
+    }
+
     /// Formats the failure. Only Kafka's tools name the exception, which means nothing to users of native commands.
     pub(super) fn text(&self, style: Style) -> String {
-        let Self { prefix, class, message } = self;
-        match (style, class) {
-            (Style::Kafka, Some(class)) => format!("{prefix}{class}: {message}"),
-            _ => format!("{prefix}{message}"),
+        let Self { prefix, class, message, native } = self;
+        match (style, class, native) {
+            (Style::Kafka, Some(class), _) => format!("{prefix}{class}: {message}"),
+            (Style::Native, _, Some(Native::Text(text))) => format!("{prefix}{text}"),
+            (Style::Native, _, Some(Native::Missing(missing))) => format!("{prefix}{}", missing.text("")),
+            _ => self.to_string(),
         }
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text(Style::Native))
+        write!(f, "{}{}", self.prefix, self.message)
     }
 }
 

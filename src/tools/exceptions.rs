@@ -17,10 +17,15 @@ impl From<&AdminError> for Failure {
             AdminError::Refused { code, .. } => class(*code),
             AdminError::TimedOut { .. } => "TimeoutException".to_owned(),
             AdminError::UnsupportedVersion { .. } => "UnsupportedVersionException".to_owned(),
-            _ => return Self::new(message(error)),
+            _ => return without_class(error),
         };
-        Self::exception(format!("org.apache.kafka.common.errors.{class}"), message(error))
+        Self::exception(format!("org.apache.kafka.common.errors.{class}"), message(error)).caused_by(error)
     }
+}
+
+/// The failure for a place where Kafka's tool prints only the exception's message.
+pub(super) fn without_class(error: &AdminError) -> Failure {
+    Failure::new(message(error)).caused_by(error)
 }
 
 impl From<AdminError> for ToolError {

@@ -8,7 +8,9 @@ use regex::Regex;
 use serde_json::json;
 
 use super::ToolError;
+use super::advice::Missing;
 use super::command::{Invocation, Runner, Session, no_positional};
+use super::error::Failure;
 use super::options::Options;
 use super::output::{Format, Output};
 use super::scope::whole_name_regex;
@@ -43,10 +45,10 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     let Invocation { style, spec, arguments } = invocation;
     // Unlike Kafka's other tools, this one prefixes the errors of the option parser too.
     if style == Style::Kafka
-        && let Err(error) = spec.parse(arguments)
+        && let Err(error) = spec.parse(style, arguments)
     {
         let mut output = Output::new(Format::Text, style);
-        output.stderr_error(format_args!("Error occurred: {error}"));
+        output.stderr_error("Error occurred: ", error);
         return output.finish();
     }
 
@@ -55,13 +57,13 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         Style::Native => Runner::new(invocation, "streamkeeper-topics", topic_list),
     };
     runner.run(|options, output| {
-        let usage = |message| ToolError::Usage(format!("Error occurred: {message}"));
+        let usage = |message| ToolError::Usage(format!("{}{message}", style.pick("Error occurred: ", "")));
         let filters = filters(&options).map_err(usage)?;
         let time = parse_time(options.value("time").unwrap_or("latest")).map_err(usage)?;
         let (mut output, result) =
             runner.with_admin(style, options, output, async |session| print(session, &filters, time).await)?;
         if let Err(message) = result {
-            output.stderr_error(format_args!("Error occurred: {message}"));
+            output.stderr_error("Error occurred: ", message);
         }
         Ok(output)
     })
@@ -79,7 +81,9 @@ fn topic_list(options: &mut Options) -> Result<(), ToolError> {
 async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpec) -> Result<(), ToolError> {
     let excludes_internal = session.options.has("exclude-internal-topics");
     let mut specs = BTreeMap::new();
-    for (name, topic) in session.admin.list_topics().await? {
+    let topics = session.admin.list_topics().await?;
+    let has_topic = topics.keys().any(|name| filters.iter().any(|filter| filter.topic.is_match(name)));
+    for (name, topic) in topics {
         if topic.is_internal && excludes_internal {
             continue;
         }
@@ -90,7 +94,12 @@ async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpe
         }
     }
     if specs.is_empty() {
-        return Err(ToolError::failed("Could not match any topic-partitions with the specified filters".to_owned()));
+        let failure = Failure::new("Could not match any topic-partitions with the specified filters");
+        return Err(match session.options.value("topic").filter(|_| !has_topic) {
+            Some(name) => failure.lacking(Missing::Topic(name.to_owned())),
+            None => failure.natively("no partition matches; `streamkeeper topics describe` shows the partitions"),
+        }
+        .into());
     }
 
     let mut listed = Vec::from_iter(session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?);
@@ -109,7 +118,7 @@ async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpe
             Err(error) => {
                 let reason = session.output.describe(&error);
                 let message = format!("Skip getting offsets for topic-partition {partition} due to error: {reason}");
-                session.output.stderr_error(message);
+                session.output.stderr_error("", message);
             }
         }
     }

@@ -8,7 +8,7 @@ use super::options::Options;
 use super::output::Output;
 use super::style::Style;
 use super::usage::{self, Action};
-use super::{GroupTool, ToolError, delete, delete_offsets, describe, list, reset, transfer};
+use super::{GroupTool, ToolError, delete, delete_offsets, describe, list, native_tools, reset, transfer};
 use crate::protocol::re2;
 
 /// Runs `kafka-groups` or `streamkeeper groups`.
@@ -31,6 +31,15 @@ pub(super) fn streams(invocation: Invocation<'_>) -> ExitCode {
     run_tool(invocation, GroupTool::Streams)
 }
 
+/// Runs `streamkeeper groups reset-offsets`.
+pub(super) fn reset_offsets(invocation: Invocation<'_>) -> ExitCode {
+    let group_argument = |options: &mut Options| {
+        options.add("reset-offsets", []);
+        single_positional(options, "group")
+    };
+    run(invocation, GroupTool::Groups, group_argument, |options| usage::check(GroupTool::Groups, options))
+}
+
 /// Runs `streamkeeper groups copy-offsets`.
 pub(super) fn copy_offsets(invocation: Invocation<'_>) -> ExitCode {
     run(invocation, GroupTool::Groups, no_positional, |_| Ok(Action::CopyOffsets))
@@ -44,9 +53,17 @@ pub(super) fn import_offsets(invocation: Invocation<'_>) -> ExitCode {
 
 /// Runs a command whose options select the action.
 fn run_tool(invocation: Invocation<'_>, tool: GroupTool) -> ExitCode {
-    let positional = match invocation.style {
+    let positional: Positional = match invocation.style {
         Style::Kafka => no_positional,
-        Style::Native => usage::action_and_groups,
+        Style::Native if tool == GroupTool::Groups => |options| {
+            let subcommands = native_tools(Some("groups")).into_iter().map(|tool| tool.command.name);
+            let names: Vec<&str> = ["list", "describe", "delete"].into_iter().chain(subcommands).collect();
+            usage::action_and_groups(options, &names)
+        },
+        Style::Native => |options| {
+            let names = ["list", "describe", "delete", "reset-offsets", "delete-offsets", "export-offsets"];
+            usage::action_and_groups(options, &names)
+        },
     };
     run(invocation, tool, positional, |options| usage::check(tool, options))
 }
@@ -74,7 +91,7 @@ fn run(
             let subject =
                 if tool == GroupTool::Groups { "groups".to_owned() } else { format!("{} group", tool.kind()) };
             // Keep the output that was produced before the failure.
-            output.failure(format_args!("Executing {subject} command failed due to {message}"));
+            output.error(&format!("\nError: Executing {subject} command failed due to "), message);
         }
         Ok(output)
     })
@@ -92,7 +109,7 @@ fn validate_regex(regex: &str, output: &mut Output) {
 }
 
 async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError> {
-    if session.tool == GroupTool::Groups && matches!(action, Action::Describe | Action::Delete) {
+    if session.tool == GroupTool::Groups && matches!(action, Action::Describe | Action::Delete | Action::ResetOffsets) {
         // The first group's type selects the tool.
         let first = session.options.value("group").unwrap_or_default().to_owned();
         let Some(details) = session.describe_one(&first).await? else { return Err(not_found(&first)) };

@@ -1,5 +1,6 @@
 //! Looks up the groups that a command selects.
 
+use super::advice::{Missing, active_group};
 use super::command::Session;
 use super::error::Failure;
 use super::exceptions::GROUP_ID_NOT_FOUND;
@@ -99,15 +100,19 @@ pub(super) fn type_of(group: &GroupListing) -> GroupType {
 
 /// The error for a required group that does not exist.
 pub(super) fn not_found(group_id: &str) -> ToolError {
-    Failure::exception(GROUP_ID_NOT_FOUND, format!("Group {group_id} not found.")).into()
+    Failure::exception(GROUP_ID_NOT_FOUND, format!("Group {group_id} not found."))
+        .lacking(Missing::Group(group_id.to_owned()))
+        .into()
 }
 
 /// Rejects a group that has members.
 pub(super) fn check_inactive(group_id: &str, details: Option<&GroupDetails>) -> Result<(), ToolError> {
     match details.map(|details| details.group.state) {
         None | Some(GroupState::Empty) => Ok(()),
-        Some(state) => Err(ToolError::failed(format!(
+        Some(state) => Err(Failure::new(format!(
             "Assignments can only be reset if the group '{group_id}' is inactive, but the current state is {state}."
-        ))),
+        ))
+        .natively(active_group(group_id))
+        .into()),
     }
 }

@@ -10,6 +10,7 @@
 
 mod acls;
 mod admin_command;
+mod advice;
 mod api_versions;
 mod application_reset;
 mod catalog;
@@ -56,22 +57,33 @@ mod transfer;
 mod usage;
 mod users;
 
-pub(crate) use catalog::{NativeCommand, NativeTool, Place, native_tools, run_as};
+pub(crate) use catalog::{NativeCall, native_tools, run_as};
 pub(crate) use signals::{Signals, until_signal};
 pub(crate) use spec::{Arity, CommandSpec, OptionSpec};
+pub(crate) use style::Style;
 
 use self::error::ToolError;
 use self::group_tool::GroupTool;
 use self::options::Options;
 use crate::client::admin::Admin;
 
-/// Connects as the native commands do, with the values of `--bootstrap-server` and `--command-config`.
-pub(crate) async fn connect(bootstrap: Option<&str>, command_config: Option<&str>) -> Result<Admin, String> {
+/// Connects as the native commands do, with the values of `--bootstrap-server`, `--command-config` and `--timeout`.
+pub(crate) async fn connect(
+    bootstrap: Option<&str>,
+    command_config: Option<&str>,
+    timeout: Option<std::time::Duration>,
+) -> Result<Admin, String> {
     let mut options = Options::for_connection();
-    for (name, value) in [("bootstrap-server", bootstrap), ("command-config", command_config)] {
+    let timeout = timeout.map(|timeout| timeout.as_millis().to_string());
+    for (name, value) in
+        [("timeout", timeout.as_deref()), ("bootstrap-server", bootstrap), ("command-config", command_config)]
+    {
         if let Some(value) = value {
             options.add(name, [value.to_owned()]);
         }
     }
-    connection::connect("streamkeeper", &options).await.map_err(|error| error.to_string())
+    connection::connect("streamkeeper", &options).await.map_err(|error| match error {
+        ToolError::Usage(message) => message,
+        ToolError::Failed(failure) => failure.text(Style::Native),
+    })
 }

@@ -6,8 +6,9 @@ use std::str::FromStr;
 
 use super::ToolError;
 use super::client_properties::{self, ClientProperties};
+use super::style::Style;
 use crate::config::Setting;
-use crate::types::IS_CHECKED_BUILD;
+use crate::types::{IS_CHECKED_BUILD, units};
 
 /// The options that are looked up for every command, whether or not it has them.
 pub(super) const COMMON_NAMES: [&str; 15] = [
@@ -34,6 +35,7 @@ pub(super) const COMMON_NAMES: [&str; 15] = [
 /// check, a misspelled name would look like an option that was not given.
 #[derive(Debug)]
 pub(super) struct Options {
+    pub(super) style: Style,
     /// The values of each option on the command line. A flag has an empty list.
     by_name: BTreeMap<&'static str, Vec<String>>,
     /// The positional arguments.
@@ -47,8 +49,9 @@ pub(super) struct Options {
 
 impl Options {
     /// Creates an empty command line.
-    pub(super) fn new(known_names: BTreeSet<&'static str>) -> Self {
+    pub(super) fn new(style: Style, known_names: BTreeSet<&'static str>) -> Self {
         Self {
+            style,
             by_name: BTreeMap::new(),
             positional: Vec::new(),
             order: Vec::new(),
@@ -59,12 +62,12 @@ impl Options {
 
     /// Creates an empty command line that can take only the options for connecting to a cluster.
     pub(super) fn for_connection() -> Self {
-        Self::new(BTreeSet::new())
+        Self::new(Style::Native, BTreeSet::new())
     }
 
     /// Creates an empty command line for the same command.
     pub(super) fn for_same_command(&self) -> Self {
-        Self::new(self.known_names.clone())
+        Self::new(self.style, self.known_names.clone())
     }
 
     /// Returns the client properties. Their files are read only once, because they may be pipes.
@@ -143,8 +146,16 @@ impl Options {
         let Some(value) = self.value(name) else { return Ok(None) };
         match value.parse() {
             Ok(number) => Ok(Some(number)),
-            Err(_) => Err(ToolError::Usage(format!("Cannot parse argument '{value}' of option {name}"))),
+            Err(_) => Err(ToolError::Usage(self.style.pick(
+                format!("Cannot parse argument '{value}' of option {name}"),
+                format!("invalid value '{value}' for --{name}: not a whole number, or out of range"),
+            ))),
         }
+    }
+
+    /// Returns the value to send for a config. Native commands accept units, as in `retention.ms=7d`.
+    pub(super) fn config_value(&self, name: &str, value: &str) -> String {
+        self.style.pick(value.into(), units::config_value(name, value)).into_owned()
     }
 
     fn assert_known(&self, name: &str) {

@@ -1,7 +1,7 @@
 //! The buffered output of a command.
 //!
 //! In text format, notices go to stdout along with the data, as in Kafka's tools. In CSV and JSON format, stdout has
-//! only the data and notices go to stderr.
+//! only the data and notices go to stderr. Native commands print all errors to stderr, after the name of the program.
 //!
 //! Messages and table cells are escaped here, because they contain names chosen by clients.
 
@@ -93,8 +93,11 @@ impl Output {
         self.format
     }
 
-    /// Prints a table after a blank line.
+    /// Prints a table after a blank line. A native command that has failed omits an empty table.
     pub(super) fn table_after_blank(&mut self, table: &Table) {
+        if self.style == Style::Native && self.has_failed && table.is_empty() {
+            return;
+        }
         if self.format == Format::Text {
             self.out.push('\n');
         }
@@ -128,15 +131,18 @@ impl Output {
         self.err += &line;
     }
 
-    /// Prints a notice prefixed with `Error:` and sets the exit code to 1.
+    /// Like [`Output::error`], with the prefix of Kafka's group tools.
     pub(super) fn failure(&mut self, text: impl Display) {
-        self.error(format_args!("\nError: {text}"));
+        self.error("\nError: ", text);
     }
 
-    /// Prints a notice without a prefix and sets the exit code to 1.
-    pub(super) fn error(&mut self, text: impl Display) {
+    /// Prints an error and sets the exit code to 1. Kafka's tools print it as a notice, after `kafka_prefix`.
+    pub(super) fn error(&mut self, kafka_prefix: &str, text: impl Display) {
         self.has_failed = true;
-        self.notice(abbreviated(&text.to_string(), MESSAGE_BYTES_MAX));
+        match self.style {
+            Style::Kafka => self.notice(abbreviated(&format!("{kafka_prefix}{text}"), MESSAGE_BYTES_MAX)),
+            Style::Native => self.stderr_error(kafka_prefix, text),
+        }
     }
 
     /// Sets the exit code to 1 without a message, for when the data already shows the error.
@@ -145,9 +151,9 @@ impl Output {
     }
 
     /// Prints an error to stderr and sets the exit code to 1.
-    pub(super) fn stderr_error(&mut self, text: impl Display) {
+    pub(super) fn stderr_error(&mut self, kafka_prefix: &str, text: impl Display) {
         self.has_failed = true;
-        self.warning(text);
+        self.warning(format_args!("{}{text}", self.style.pick(kafka_prefix, "streamkeeper: ")));
     }
 
     /// Sets the exit code for a command that was ended by a signal.
@@ -162,7 +168,7 @@ impl Output {
             self.out = printable_json(&format!("{:#}\n", Value::Array(std::mem::take(&mut self.rows))));
         }
         if let Err(error) = stdout::print(&self.out) {
-            self.stderr_error(format_args!("Error: {error}"));
+            self.stderr_error("Error: ", error);
             self.signal_exit_code = None;
         }
         // A failure to write to stderr cannot be reported.

@@ -3,12 +3,16 @@
 use super::ToolError;
 use super::options::Options;
 use super::spec::{Arity, CommandSpec, OptionSpec};
+use super::style::Style;
+use crate::config::similar;
+use crate::types::{duration, units};
 
 impl CommandSpec {
     /// Parses a command line. As in Kafka, an option may have one or two dashes, and its value may follow an `=`.
     /// Most Kafka tools also accept unambiguous abbreviations, but native commands do not. `--` ends the options.
-    pub(super) fn parse(&self, arguments: &[String]) -> Result<Options, ToolError> {
-        let mut options = Options::new(self.known_names());
+    pub(super) fn parse(&self, style: Style, arguments: &[String]) -> Result<Options, ToolError> {
+        let mut options = Options::new(style, self.known_names());
+        let dashes = style.pick("", "--");
         let mut rest = arguments.iter().peekable();
         while let Some(argument) = rest.next() {
             if argument == "--" {
@@ -22,26 +26,35 @@ impl CommandSpec {
 
             let has_one_dash = !argument.starts_with("--");
             let (name, inline) = split(option, has_one_dash);
-            let OptionSpec { name, arity, help } = *find(self, name)?;
+            let OptionSpec { name, arity, help, .. } = *find(self, style, name)?;
             let value = match (arity, inline) {
                 (Arity::Unsupported | Arity::Positional, _) => {
-                    return Err(ToolError::Usage(format!("Option {name} is not supported: {help}")));
+                    return Err(ToolError::Usage(format!("Option {dashes}{name} is not supported: {help}")));
                 }
                 (Arity::Flag, None) => None,
-                (Arity::Flag, Some(_)) => return Err(ToolError::Usage(format!("Option {name} takes no argument"))),
+                (Arity::Flag, Some(_)) => {
+                    return Err(ToolError::Usage(format!("Option {dashes}{name} takes no argument")));
+                }
                 (_, Some(value)) => Some(value.to_owned()),
                 // The next argument is the value even if it starts with a dash, so that `--shift-by -2` works.
                 (Arity::One(_) | Arity::Repeated(_), None) => match rest.next() {
                     Some(value) => Some(value.clone()),
-                    None => return Err(ToolError::Usage(format!("Option {name} requires an argument"))),
+                    None => return Err(ToolError::Usage(format!("Option {dashes}{name} requires an argument"))),
                 },
                 (Arity::Optional(_), None) => rest.next_if(|next| !next.starts_with('-')).cloned(),
             };
 
             if options.value(name).is_some() && !matches!(arity, Arity::Repeated(_)) {
-                let text = format!("Found multiple arguments for option {name}, but you asked for only one");
+                let text = style.pick(
+                    format!("Found multiple arguments for option {name}, but you asked for only one"),
+                    format!("--{name} can be given only once"),
+                );
                 return Err(ToolError::Usage(text));
             }
+            let value = match value {
+                Some(text) if style == Style::Native => Some(in_kafka_syntax(name, arity, text)?),
+                value => value,
+            };
             options.add(name, value);
             options.order.push(name);
         }
@@ -65,13 +78,34 @@ fn split(option: &str, has_one_dash: bool) -> (&str, Option<&str>) {
     }
 }
 
-fn find(spec: &CommandSpec, name: &str) -> Result<&'static OptionSpec, ToolError> {
-    if let Some(option) = spec.options().find(|exact| exact.name == name).or_else(|| spec.alias(name)) {
+/// Converts a duration such as `30s` to the syntax that Kafka's tools have for the option.
+fn in_kafka_syntax(name: &str, arity: Arity, text: String) -> Result<String, ToolError> {
+    let converted = match arity {
+        Arity::One("ms") if text.parse::<i128>().is_err() => units::duration_ms(&text).map(|ms| ms.to_string()),
+        Arity::One("duration") if duration::parse_ms(&text).is_none() => {
+            units::duration_ms(&text).map(|ms| format!("PT{}.{:03}S", ms / 1000, ms % 1000))
+        }
+        _ => return Ok(text),
+    };
+    let expected = "expected a duration such as 500ms, 30s or 2m";
+    converted.ok_or_else(|| ToolError::Usage(format!("invalid value '{text}' for --{name}: {expected}")))
+}
+
+fn find(spec: &CommandSpec, style: Style, name: &str) -> Result<&'static OptionSpec, ToolError> {
+    if let Some(option) = spec.options().find(|exact| exact.name == name).or_else(|| spec.alias(style, name)) {
         return Ok(option);
     }
     let mut candidates = spec.options().filter(|option| !name.is_empty() && option.name.starts_with(name));
     match (candidates.next(), candidates.next()) {
         (Some(option), None) if spec.accepts_abbreviations() => Ok(option),
+        (first, _) if style == Style::Native => {
+            let names = spec.sections.iter().flat_map(|section| section.visible_options()).map(|option| option.name);
+            let nearest = if name == "json" { Some("output json") } else { similar(name, names) };
+            let nearest = nearest.or(first.map(|option| option.name));
+            let suggestion = nearest.map(|name| format!(" (did you mean --{name}?)")).unwrap_or_default();
+            let dashes = if name.len() > 1 { "--" } else { "-" };
+            Err(ToolError::Usage(format!("unknown option {dashes}{name}{suggestion}")))
+        }
         // Do not guess: treating `--time` as `--timeout`, for example, could silently change the result.
         (Some(option), None) => {
             Err(ToolError::Usage(format!("{name} is not a recognized option. Did you mean --{}?", option.name)))
@@ -87,7 +121,7 @@ mod tests {
 
     fn read(line: &str) -> Result<Options, String> {
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        specs::groups::CONSUMER.parse(&arguments).map_err(|error| error.to_string())
+        specs::groups::CONSUMER.parse(Style::Kafka, &arguments).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -103,13 +137,13 @@ mod tests {
     fn native_commands_have_short_options_and_no_abbreviations() {
         let read = |line: &str| {
             let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            specs::records::PRODUCE.parse(&arguments).map_err(|error| error.to_string())
+            specs::records::PRODUCE.parse(Style::Native, &arguments).map_err(|error| error.to_string())
         };
         let options = read("-b=host -t orders -p0 -K= -k 42 -H a=1 -Z").unwrap();
         let values = ["bootstrap-server", "topic", "partition", "key-separator", "key", "header"];
         assert_eq!(values.map(|name| options.value(name).unwrap()), ["host", "orders", "0", "=", "42", "a=1"]);
         assert!(options.has("tombstone"));
-        assert_eq!(read("--time 5").unwrap_err(), "time is not a recognized option. Did you mean --timeout?");
+        assert_eq!(read("--time 5").unwrap_err(), "unknown option --time (did you mean --timeout?)");
     }
 
     #[test]

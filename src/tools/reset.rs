@@ -7,15 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, formulas, read_offsets, write_offsets};
-use super::group_lookup::not_found;
+use super::group_lookup::{self, not_found};
 use super::output::Format;
 use super::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, clamp_to_log, plan};
 use super::reset_scope::{CurrentOffsets, input_topics};
 use super::scope::{TopicArgument, parse_topics};
+use super::style::Style;
 use super::table::{Cell, Table, Width};
 use super::usage::Action;
 use super::{GroupTool, ToolError, internal_topics};
-use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, GroupState, TopicPartition};
+use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
 use crate::config::{read_bounded, unicode_text};
 use crate::memory::process_limit;
 
@@ -51,7 +52,8 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
     let options = &session.options;
     let is_execute = options.has("execute");
     // With `--from-file`, the file determines the partitions.
-    let topics = if options.has("from-file") { &[] } else { options.values(session.tool.topic_option()) };
+    let topic_option = if options.has("topic") { "topic" } else { "input-topic" };
+    let topics = if options.has("from-file") { &[] } else { options.values(topic_option) };
     let topics = parse_topics(topics)?;
     let target = ResetTarget::read(options, session.clock.wall())?;
     if options.has("export") {
@@ -134,15 +136,12 @@ pub(super) fn read_file(path: &str) -> Result<String, ToolError> {
 
 /// Returns whether the group has no members, which a reset requires. Prints an error otherwise.
 fn check_inactive(session: &mut Session, group_id: &str, details: Option<&GroupDetails>) -> bool {
-    let state = details.map_or(GroupState::Empty, |details| details.group.state);
-    if state == GroupState::Empty {
-        return true;
-    }
-    if session.tool == GroupTool::Share {
-        session.output.stderr_error(format_args!("Share group '{group_id}' is not empty."));
+    let Err(ToolError::Failed(failure)) = group_lookup::check_inactive(group_id, details) else { return true };
+    let style = session.options.style;
+    if session.tool == GroupTool::Share && style == Style::Kafka {
+        session.output.stderr_error("", format_args!("Share group '{group_id}' is not empty."));
     } else {
-        let message = format!("if the group '{group_id}' is inactive, but the current state is {state}.");
-        session.output.failure(format_args!("Assignments can only be reset {message}"));
+        session.output.failure(failure.text(style));
     }
     false
 }
@@ -182,6 +181,13 @@ async fn plan_groups(
             }
             None => named_partitions.clone(),
         };
+        // Only `groups reset-offsets` selects all topics by default.
+        let has_scope = !spec.selects_all_topics() || session.options.has_any(&["all-topics", "all-input-topics"]);
+        if !has_scope && partitions.is_empty() {
+            return Err(ToolError::failed(format!(
+                "group '{group_id}' has no offsets to reset; name a topic with --topic"
+            )));
+        }
         selected.push(SelectedGroup { group_id, partitions, current });
     }
 

@@ -1,9 +1,10 @@
-//! Command and option specifications, used both to parse a command line and to render `--help`.
+//! Command and option specifications, and the `--help` of Kafka's tools.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use super::rules::Rule;
+use super::style::Style;
 
 /// Maximum line width of the option descriptions in `--help`.
 const LINE_WIDTH: usize = 100;
@@ -59,27 +60,33 @@ pub(crate) struct OptionSpec {
     pub(crate) name: &'static str,
     pub(crate) arity: Arity,
     pub(crate) help: &'static str,
+    /// Replaces `help` in native commands.
+    pub(crate) native_help: Option<&'static str>,
 }
 
 impl OptionSpec {
     /// Defines an option without a value.
     pub(super) const fn flag(name: &'static str, help: &'static str) -> Self {
-        Self { name, arity: Arity::Flag, help }
+        Self::value(name, Arity::Flag, help)
     }
 
     /// Defines an option that takes a value.
     pub(super) const fn value(name: &'static str, arity: Arity, help: &'static str) -> Self {
-        Self { name, arity, help }
+        Self { name, arity, help, native_help: None }
     }
 
     /// Defines a Kafka option that is rejected with the given reason.
     pub(super) const fn unsupported(name: &'static str, reason: &'static str) -> Self {
-        Self { name, arity: Arity::Unsupported, help: reason }
+        Self::value(name, Arity::Unsupported, reason)
     }
 
     /// Defines a positional action that has no option.
     pub(super) const fn positional(name: &'static str) -> Self {
-        Self { name, arity: Arity::Positional, help: "" }
+        Self::value(name, Arity::Positional, "")
+    }
+
+    pub(super) const fn natively(self, help: &'static str) -> Self {
+        Self { native_help: Some(help), ..self }
     }
 
     fn is_visible(&self) -> bool {
@@ -135,32 +142,27 @@ impl CommandSpec {
         self.entries().chain(shared).map(|option| option.name).collect()
     }
 
-    /// Whether this is a native `streamkeeper` command, as opposed to a Kafka tool.
-    fn is_native(&self) -> bool {
-        !self.command.starts_with("kafka-")
-    }
-
     /// Whether long options may be abbreviated. Two Kafka tools are excluded, because a wrong guess is destructive.
     /// In `kafka-acls --remove`, taking `--user` for `--user-principal` would remove the ACLs of all users.
     pub(super) fn accepts_abbreviations(&self) -> bool {
-        !self.is_native() && !["kafka-acls", "kafka-configs"].contains(&self.command)
+        self.command.starts_with("kafka-") && !["kafka-acls", "kafka-configs"].contains(&self.command)
     }
 
     /// Iterates over the pairs of an alias and the name of its option.
-    fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        let short_options: &[_] = if self.is_native() { &SHORT_OPTIONS } else { &[] };
+    fn aliases(style: Style) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let short_options: &[_] = style.pick(&[][..], &SHORT_OPTIONS);
         ALIASES.into_iter().chain(short_options.iter().copied())
     }
 
     /// Returns the one-letter alias of an option.
-    pub(crate) fn short_name(&self, option: &OptionSpec) -> Option<char> {
-        let (alias, _) = self.aliases().find(|(alias, name)| alias.len() == 1 && *name == option.name)?;
+    pub(crate) fn short_name(style: Style, option: &OptionSpec) -> Option<char> {
+        let (alias, _) = Self::aliases(style).find(|(alias, name)| alias.len() == 1 && *name == option.name)?;
         alias.chars().next()
     }
 
     /// Finds an option by its short name or alias.
-    pub(super) fn alias(&self, name: &str) -> Option<&'static OptionSpec> {
-        self.options().find(|option| self.aliases().any(|alias| alias == (name, option.name)))
+    pub(super) fn alias(&self, style: Style, name: &str) -> Option<&'static OptionSpec> {
+        self.options().find(|option| Self::aliases(style).any(|alias| alias == (name, option.name)))
     }
 }
 
@@ -172,13 +174,13 @@ impl fmt::Display for CommandSpec {
                 writeln!(f, "\n{}:", section.title)?;
             }
             for option in section.visible_options() {
-                option.write_help(f, self.short_name(option))?;
+                option.write_help(f, Self::short_name(Style::Kafka, option))?;
             }
         }
 
         writeln!(f, "\nExamples:")?;
         // Kafka's tools have no default address.
-        let server = if self.is_native() { "" } else { " --bootstrap-server localhost:9092 \\\n   " };
+        let server = " --bootstrap-server localhost:9092 \\\n   ";
         for (description, arguments) in self.examples {
             writeln!(f, "  # {description}\n  {}{server} {arguments}", self.command)?;
         }

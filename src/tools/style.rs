@@ -2,9 +2,19 @@
 
 /// Whether a tool runs under the name of Kafka's script or as a `streamkeeper` command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Style {
+pub(crate) enum Style {
     /// Errors name Java exceptions, because scripts written for Kafka's tools expect them. There is no default broker
     /// address.
     Kafka,
     Native,
+}
+
+impl Style {
+    /// Selects the wording for this style.
+    pub(super) fn pick<T>(self, kafka: T, native: T) -> T {
+        match self {
+            Self::Kafka => kafka,
+            Self::Native => native,
+        }
+    }
 }

@@ -22,12 +22,13 @@ static DATETIME: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Parses a date and time into milliseconds since the Unix epoch. The error messages match Kafka's.
 pub(super) fn parse_datetime(text: &str) -> Result<i64, Failure> {
+    let native = format!("'{text}' is not a time such as 2026-01-31T12:00:00Z");
     if !text.contains('T') {
         let reason = "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
-        return Err(Failure::exception(PARSE, reason));
+        return Err(Failure::exception(PARSE, reason).natively(native));
     }
     let parsed = DATETIME.captures(text).and_then(|parts| datetime_ms(&parts));
-    parsed.ok_or_else(|| Failure::exception(PARSE, format!("Unparseable date: \"{text}\"")))
+    parsed.ok_or_else(|| Failure::exception(PARSE, format!("Unparseable date: \"{text}\"")).natively(native))
 }
 
 fn datetime_ms(parts: &Captures<'_>) -> Option<i64> {

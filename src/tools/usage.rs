@@ -1,5 +1,6 @@
 //! Selects the action of a group tool, and validates the values of its options.
 
+use super::advice::unknown_action;
 use super::command::no_positional;
 use super::options::Options;
 use super::scope::parse_topics;
@@ -46,17 +47,15 @@ pub(super) fn check(tool: GroupTool, options: &Options) -> Result<Action, ToolEr
     Ok(action)
 }
 
-/// Interprets positional arguments such as `describe billing`. The default action is `list`.
-pub(super) fn action_and_groups(options: &mut Options) -> Result<(), ToolError> {
+/// Interprets positional arguments such as `describe billing`. The default action is `list`. An error lists `names`.
+pub(super) fn action_and_groups(options: &mut Options, names: &[&str]) -> Result<(), ToolError> {
     if ACTIONS.iter().any(|(name, _)| options.has(name)) {
         return no_positional(options);
     }
     let mut arguments = std::mem::take(&mut options.positional).into_iter();
     let first = arguments.next().unwrap_or_else(|| "list".to_owned());
     let Some((action, _)) = ACTIONS.iter().find(|(name, _)| *name == first && *name != "validate-regex") else {
-        return Err(ToolError::Usage(format!(
-            "'{first}' is not a valid action; use one such as list, describe or delete"
-        )));
+        return Err(unknown_action(&first, names));
     };
     options.add(action, []);
     for group_id in arguments {

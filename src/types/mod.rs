@@ -22,6 +22,7 @@ mod rng;
 pub(crate) mod seeds;
 mod share;
 pub(crate) mod topic_names;
+pub(crate) mod units;
 
 pub(crate) use access::{AccessImage, Authorizer, Principal, ScramCredential, ScramMechanism};
 pub(crate) use checks::IS_CHECKED_BUILD;

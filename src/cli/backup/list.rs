@@ -2,22 +2,35 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use serde_json::{Value, json};
+
 use super::progress::{ProgressBar, format_bytes};
 use super::{describe, format_time, print_text};
 use crate::backup::{BackupDir, BackupError};
+use crate::cli::values::Output;
 use crate::runtime::StoredTopic;
-use crate::types::printable::printable;
+use crate::types::printable::{printable, printable_json};
 
-pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
+pub(super) fn backups(dir: &BackupDir, output: Output) -> Result<(), BackupError> {
     let row = |number: &str, time: &str, lsn: &str, size: &str| {
         print_text(format_args!("{number:<6}  {time:<20}  {lsn:>12}  {size:>10}\n"))
     };
     dir.warn_of_discarded(&mut ProgressBar::unlimited())?;
-    row("NUMBER", "TIME", "LSN", "SIZE")?;
+    if output == Output::Text {
+        row("NUMBER", "TIME", "LSN", "SIZE")?;
+    }
+    let mut objects = Vec::new();
     // An unreadable manifest fails the command, but only after the other backups have been listed.
     let mut result = Ok(());
     for number in dir.numbers()? {
         match dir.manifest(number) {
+            Ok(manifest) if output == Output::Json => objects.push(json!({
+                "number": number,
+                "time": format_time(&manifest),
+                "lsn": manifest.origin.lsn,
+                "bytes": manifest.bytes(),
+                "has_corrupt_batches": !manifest.corrupt.is_empty(),
+            })),
             Ok(manifest) => {
                 let lsn = manifest.origin.lsn.to_string();
                 let mark = if manifest.corrupt.is_empty() { "" } else { "  has corrupt batches" };
@@ -27,7 +40,9 @@ pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
             Err(error) => result = Err(error),
         }
     }
-    if io::stdout().is_terminal() {
+    if output == Output::Json {
+        print_json(&objects.into())?;
+    } else if io::stdout().is_terminal() {
         let _ = writeln!(
             io::stderr(),
             "Add --number N to see what a backup contains. `streamkeeper verify` checks the files."
@@ -36,33 +51,50 @@ pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
     result
 }
 
-pub(super) fn contents(dir: &BackupDir, number: u64) -> Result<(), BackupError> {
+pub(super) fn contents(dir: &BackupDir, number: u64, output: Output) -> Result<(), BackupError> {
     let manifest = dir.select(Some(number), &mut ProgressBar::unlimited())?;
     // The listing shows no committed offsets, so the filter selects none.
     let contents = dir.contents(&manifest, &|_, _| false, &mut ProgressBar::unlimited())?;
     let bytes = manifest.bytes_by_topic();
+    let bytes_of = |topic: &StoredTopic| bytes.get(&topic.id).copied().unwrap_or(0);
+    let groups = contents.groups.iter().flat_map(|(id, group)| {
+        group.partition_counts.iter().map(move |(topic, count)| (id.to_string(), topic.to_string(), count))
+    });
+    if output == Output::Json {
+        let topics = contents.topics.values().map(|topic| {
+            json!({
+                "topic": topic.name.to_string(),
+                "id": topic.id.to_string(),
+                "partitions": topic.partition_count,
+                "offsets": offset_count(topic),
+                "bytes": bytes_of(topic),
+            })
+        });
+        let groups = groups.map(|(id, topic, count)| json!({ "group": id, "topic": topic, "partitions": count }));
+        return print_json(&json!({ "topics": topics.collect::<Value>(), "groups": groups.collect::<Value>() }));
+    }
     print_text(format_args!("backup {number} ({})\n", describe(&manifest)))?;
 
-    let topic_rows = contents.topics.values().map(|topic| topic_row(topic, bytes.get(&topic.id).copied().unwrap_or(0)));
+    let topic_rows = contents.topics.values().map(|topic| topic_row(topic, bytes_of(topic)));
     print_table(["TOPIC", "ID", "PARTITIONS", "OFFSETS", "SIZE"], topic_rows)?;
+    print_table(["GROUP", "TOPIC", "PARTITIONS"], groups.map(|(id, topic, count)| [id, topic, count.to_string()]))
+}
 
-    let mut group_rows = Vec::new();
-    for (id, group) in &contents.groups {
-        for (topic, count) in &group.partition_counts {
-            group_rows.push([id.to_string(), topic.to_string(), count.to_string()]);
-        }
-    }
-    print_table(["GROUP", "TOPIC", "PARTITIONS"], group_rows.into_iter())
+fn print_json(value: &Value) -> Result<(), BackupError> {
+    print_text(printable_json(&format!("{value:#}\n")))
+}
+
+fn offset_count(topic: &StoredTopic) -> i64 {
+    let ranges = topic.partitions.values().map(|partition| &partition.offsets);
+    ranges.map(|range| range.end.0.saturating_sub(range.start.0)).fold(0, i64::saturating_add)
 }
 
 fn topic_row(topic: &StoredTopic, bytes: u64) -> [String; 5] {
-    let ranges = topic.partitions.values().map(|partition| &partition.offsets);
-    let offset_count = ranges.map(|range| range.end.0.saturating_sub(range.start.0)).fold(0, i64::saturating_add);
     [
         topic.name.to_string(),
         topic.id.to_string(),
         topic.partition_count.to_string(),
-        offset_count.to_string(),
+        offset_count(topic).to_string(),
         format_bytes(bytes),
     ]
 }

@@ -17,13 +17,15 @@ use super::http::{AuthArguments, Credentials, Endpoint};
 use super::serve::read_settings;
 use super::{environment, print};
 use crate::backup::{self, BackupDir, BackupError, LocalAccess, Manifest, Options, Progress, Scrub, Summary};
+use crate::cli::values::Output;
 use crate::config::{Config, Setting};
 use crate::platform::fs::{stdout_file, sync_as_supported};
 use crate::platform::permissions::owner_other_than_root;
 use crate::platform::system::missing_mount;
 use crate::runtime::Clock;
 use crate::storage::store::DataDir;
-use progress::{ProgressBar, format_bytes};
+use crate::types::units;
+use progress::{MIB, ProgressBar, format_bytes};
 pub(super) use restore::{note_retention_hold, restore, verify};
 use session::BackupSession;
 pub(super) use undo::{UndoArguments, undo};
@@ -36,8 +38,6 @@ const IMAGE_CONFIG_FILES: [&str; 3] = [
 ];
 /// The directories in which that script may start the broker, to put `./data` on a volume.
 const IMAGE_WORKING_DIRS: [&str; 2] = ["/bitnami/kafka", "/kafka"];
-/// In MiB per second.
-const RATE_DEFAULT: u32 = 50;
 
 /// Arguments of `backup`.
 #[derive(Args, Debug)]
@@ -52,7 +52,7 @@ pub(super) struct BackupArguments {
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
     /// The broker's properties file, for log.dirs and for the certificate if its HTTP listener uses TLS.
-    #[arg(long, value_name = "FILE.properties")]
+    #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Read the broker's settings from KAFKA_* environment variables, as `serve --env` does.
     #[arg(long)]
@@ -73,9 +73,10 @@ pub(super) struct BackupArguments {
     /// Read the whole backup back before it counts as complete. By default, each file is read back once a week.
     #[arg(long)]
     verify: bool,
-    /// The maximum rate in MiB per second, or 0 for no limit. The limit leaves bandwidth to clients.
-    #[arg(long, value_name = "MIB", default_value_t = RATE_DEFAULT)]
-    max_rate: u32,
+    /// The maximum rate per second, or 0 for no limit. The limit leaves bandwidth to clients. A number without a unit
+    /// is in MiB.
+    #[arg(long, value_name = "SIZE", default_value = "50MiB", value_parser = parse_rate)]
+    max_rate: u64,
     /// List the backups in the directory instead of taking one.
     #[arg(long, conflicts_with_all = [
         "data_dir", "config", "env", "http", "command_config", "keep", "full", "verify", "max_rate",
@@ -84,6 +85,15 @@ pub(super) struct BackupArguments {
     /// With --list: show the topics and groups in this backup.
     #[arg(long, value_name = "N")]
     number: Option<u64>,
+    /// With --list: the output format [default: text].
+    #[arg(long, value_name = "FORMAT")]
+    output: Option<Output>,
+}
+
+/// Returns bytes per second.
+fn parse_rate(text: &str) -> Result<u64, &'static str> {
+    let bytes = text.parse::<u32>().ok().map(|count| u64::from(count) * MIB).or_else(|| units::size_bytes(text));
+    bytes.filter(|bytes| *bytes == 0 || *bytes >= MIB).ok_or("expected a size of at least 1MiB, or 0 for no limit")
 }
 
 fn rejected(reason: &impl ToString) -> BackupError {
@@ -99,13 +109,16 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), BackupError> {
     let destination = &arguments.destination;
     if arguments.list {
         let dir = BackupDir::open(destination)?;
+        let output = arguments.output.unwrap_or(Output::Text);
         return match arguments.number {
-            Some(number) => list::contents(&dir, number),
-            None => list::backups(&dir),
+            Some(number) => list::contents(&dir, number, output),
+            None => list::backups(&dir, output),
         };
     }
-    if arguments.number.is_some() {
-        return Err(rejected(&"--number applies only with --list"));
+    for (option, is_set) in [("--number", arguments.number.is_some()), ("--output", arguments.output.is_some())] {
+        if is_set {
+            return Err(rejected(&format!("{option} applies only with --list")));
+        }
     }
 
     let is_archive = destination == Path::new("-");

@@ -12,7 +12,7 @@ use crate::types::printable::printable;
 
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 const BAR_WIDTH: usize = 20;
-const MIB: u64 = 1 << 20;
+pub(super) const MIB: u64 = 1 << 20;
 
 /// A progress bar on stderr. Dropping it erases the bar.
 pub(super) struct ProgressBar {
@@ -35,14 +35,13 @@ impl ProgressBar {
         Self::new(0)
     }
 
-    /// `rate_max` is in MiB per second, or 0 for no limit.
-    pub(super) fn new(rate_max: u32) -> Self {
+    /// `rate_max` is in bytes per second, or 0 for no limit.
+    pub(super) fn new(rate_max: u64) -> Self {
         let is_shown = io::stderr().is_terminal();
         let began = now();
         if is_shown {
             crate::platform::terminal::enable_escape_sequences();
         }
-        let rate_max = u64::from(rate_max) * MIB;
         Self {
             is_shown,
             rate_max,

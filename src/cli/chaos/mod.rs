@@ -26,9 +26,9 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::explain::parse_duration;
 use super::print;
 use super::signals::StopSignals;
+use super::values::parse_duration;
 use crate::server::chaos::ChaosKind;
 use crate::server::chaos::exploration::DIRECTORY_VARIABLE;
 use crate::server::chaos::plan::DURATION_MAX;
@@ -47,13 +47,9 @@ const SHOWN_BYTES_MAX: usize = 64 << 10;
 
 /// Arguments of `chaos`.
 #[derive(Args, Debug)]
-#[command(
-    after_help = "Exit codes: 0 if no fault that was tried broke a test, 1 if one did or the suite cannot be explored, 2 for a \
-    usage error, and 3 if a test fails without faults or has no verdict.\n\nExample: streamkeeper chaos -- pytest tests/"
-)]
 pub(super) struct ChaosArguments {
     /// Try no new faults after this time, such as 90s or 30m. Confirming a failure may take as long again, or one minute.
-    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "10m")]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "10m")]
     time: Duration,
     /// Stop searching after this many runs with faults [default: no limit].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -73,7 +69,7 @@ pub(super) struct ChaosArguments {
     kinds: Vec<ChaosKind>,
     /// Also fail all Produce requests for this long. Set it above the producer's delivery timeout, to find ignored send
     /// results.
-    #[arg(long, value_name = "TIME", value_parser = parse_outage)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_outage)]
     outage: Option<Duration>,
     /// How many runs may be in progress at once. The runs must not share ports or output files.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]

@@ -6,6 +6,7 @@ use clap::Args;
 
 use crate::config::{Address, DEV_SETTINGS, NewTopic, parse_address};
 use crate::embed::{ChaosIntensity, ChaosKind};
+use crate::types::units;
 
 const ENV_HELP: &str = "Read settings from KAFKA_* environment variables, as Kafka's container images do: KAFKA_NUM_PARTITIONS sets \
  num.partitions. They override --dev. Listens on all interfaces unless a listener is configured";
@@ -43,7 +44,7 @@ pub(in crate::cli) struct ServeArguments {
     pub(super) schema_registry: Option<Address>,
     /// Create a topic at startup if it does not exist. Examples: orders, orders:6 (six partitions),
     /// orders:6:cleanup.policy=compact,retention.ms=-1. Can be repeated.
-    #[arg(long, value_name = "NAME[:PARTITIONS[:KEY=VALUE,...]]")]
+    #[arg(long, value_name = "NAME[:PARTITIONS]")]
     pub(super) topic: Vec<NewTopic>,
     /// Create the topics listed in a file, one per line in the format of --topic. Comments start with #.
     #[arg(long, value_name = "FILE")]
@@ -71,7 +72,7 @@ pub(in crate::cli) struct ServeArguments {
     #[arg(long, value_name = "KIND,...", requires = "chaos", value_delimiter = ',', help = chaos_kinds_help())]
     pub(super) chaos_kinds: Option<Vec<ChaosKind>>,
     /// A configuration file with Kafka's setting names.
-    #[arg(long, value_name = "FILE.properties")]
+    #[arg(long, value_name = "FILE")]
     pub(super) config: Option<PathBuf>,
     #[arg(long, help = ENV_HELP)]
     pub(super) env: bool,
@@ -86,7 +87,7 @@ pub(in crate::cli) fn parse_host_port(text: &str) -> Result<Address, &'static st
 
 pub(in crate::cli) fn parse_key_value(text: &str) -> Result<(String, String), &'static str> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
-    Ok((key.to_owned(), value.to_owned()))
+    Ok((key.to_owned(), units::config_value(key, value).into_owned()))
 }
 
 fn chaos_kinds_help() -> String {

@@ -32,10 +32,6 @@ const CANNOT_RUN: i32 = 127;
 
 /// Arguments of `supervise`.
 #[derive(Args, Debug)]
-#[command(
-    after_help = "Prints one JSON line with the application's id and address. Kills the application and exits when \
-    stdin ends or has any input. Reads the broker's http.token from STREAMKEEPER_HTTP_TOKEN."
-)]
 pub(super) struct SuperviseArguments {
     /// The HTTP address of a broker on this host that has --test-control.
     #[arg(long, value_name = "HOST:PORT")]

@@ -14,9 +14,10 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::explain::{ExplainError, parse_duration};
+use super::explain::ExplainError;
 use super::http::{self, RequestFailed};
 use super::print;
+use super::values::{Output, parse_duration};
 use crate::http::ui::group::GroupView;
 use crate::http::ui::groups::GroupList;
 use crate::http::ui::listing::ROWS_MAX;
@@ -44,13 +45,16 @@ pub(super) struct TopArguments {
     #[arg(long, value_parser = SORT_ORDERS, default_value = "state", conflicts_with = "group")]
     sort: String,
     /// The refresh interval, such as 500ms or 5s.
-    #[arg(long, value_name = "TIME", value_parser = parse_interval, default_value = "1s")]
+    #[arg(long, value_name = "DURATION", value_parser = parse_interval, default_value = "1s")]
     interval: Duration,
     /// Print once and exit. This is the default when the output is not a terminal.
-    #[arg(long)]
+    #[arg(long, alias = "o")]
     once: bool,
-    /// Print once as JSON and exit.
-    #[arg(long)]
+    /// The output format. JSON is printed once.
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    output: Output,
+    /// Same as --output json.
+    #[arg(long, conflicts_with = "output")]
     json: bool,
 }
 
@@ -73,13 +77,14 @@ enum View {
 pub(super) fn run(arguments: TopArguments) -> Result<(), ExplainError> {
     let is_terminal = io::stdout().is_terminal() && io::stdin().is_terminal();
     let is_dumb = std::env::var("TERM").is_ok_and(|kind| kind == "dumb");
-    let prints_once = arguments.once || arguments.json;
+    let is_json = arguments.json || arguments.output == Output::Json;
+    let prints_once = arguments.once || is_json;
     if is_terminal && !is_dumb && !prints_once {
         return screen::run(arguments);
     }
 
     let view = fetch_view(&arguments, usize::MAX)?;
-    let text = if arguments.json {
+    let text = if is_json {
         let json = serde_json::to_string(&view).map_err(io::Error::from)?;
         printable_json(&json) + "\n"
     } else {

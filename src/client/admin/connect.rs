@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions};
-use crate::client::{API_VERSIONS_VERSION, Client, ClientError, Security, api_versions_request, with_timeout};
+use crate::client::{Client, ClientError, Security, with_timeout};
 use crate::protocol::Exchange;
 use crate::security::{Stream, tls};
 
@@ -52,7 +52,7 @@ impl BrokerConnection {
         client.set_client_id(Some(&options.client_id));
         client.set_numbering(options.numbering);
         client.set_timeout(timeout);
-        let response = client.call(&api_versions_request(), API_VERSIONS_VERSION).await.map_err(failed)?;
+        let response = client.api_versions().await.map_err(failed)?;
         check(response.error_code, None, || Subject::Request("ApiVersions"))?;
         let versions = response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
         Ok(Self {

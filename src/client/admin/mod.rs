@@ -209,7 +209,7 @@ impl Admin {
     /// Requests the API versions that one broker supports.
     pub(crate) async fn api_versions(&mut self, node_id: i32) -> Result<ApiVersionsResponse, AdminError> {
         self.cluster.begin_call();
-        let response = self.cluster.send(node_id, API_VERSIONS_VERSION, |_| api_versions_request()).await?;
+        let response = self.cluster.send(node_id, API_VERSIONS_VERSION, api_versions_request).await?;
         error::check(response.error_code, None, || Subject::Request("ApiVersions")).map(|()| response)
     }
 

@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use self::usage::Action;
 use super::ToolError;
 use super::admin_command::prints_table;
+use super::advice::unknown_action;
 use super::command::{self, Invocation, Runner, no_positional};
 use super::options::Options;
 use super::rules::reject_if;
@@ -43,10 +44,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             Err(ToolError::Failed(failure)) => (output, Err(failure.text(style))),
             Err(usage) => return Err(usage),
         };
-        match (result, style) {
-            (Ok(()), _) => {}
-            (Err(error), Style::Native) => output.stderr_error(format_args!("Error: {error}")),
-            (Err(error), Style::Kafka) => output.error(format_args!("Error while executing ACL command: {error}")),
+        if let Err(error) = result {
+            output.error("Error while executing ACL command: ", error);
         }
         Ok(output)
     })
@@ -73,7 +72,7 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
         "deny" => ("add", Some("deny-principal")),
         "add" => ("add", None),
         "remove" => ("remove", None),
-        _ => return Err(ToolError::Usage(format!("'{word}' is not a valid action; use list, allow, deny or remove"))),
+        _ => return Err(unknown_action(&word, &["list", "allow", "deny", "remove"])),
     };
     options.add(action, []);
     let principals = std::mem::take(&mut options.positional);

@@ -36,7 +36,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let request = match usage::read(style, &mut options, &mut output, Clock::system().wall()) {
             Ok(request) => request,
             Err(ToolError::Failed(failure)) => {
-                output.stderr_error(format_args!("ERROR: {}", failure.text(style)));
+                output.stderr_error("ERROR: ", failure.text(style));
                 return Ok(output);
             }
             Err(error) => return Err(error),
@@ -44,7 +44,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let (mut output, result) =
             runner.with_admin(GroupTool::Groups, options, output, async |session| reset(session, &request).await)?;
         if let Err(message) = result {
-            output.stderr_error(format_args!("ERROR: {message}"));
+            output.stderr_error("ERROR: ", message);
         }
         Ok(output)
     })
@@ -116,7 +116,10 @@ async fn check_group(session: &mut Session, group_id: &str) -> Result<Option<Gro
          from the group.",
         members.join(", ")
     );
-    Err(Failure::exception(ILLEGAL_STATE, message).into())
+    let native = format!(
+        "group '{group_id}' has members; stop all instances, then wait for their sessions to time out or use --force"
+    );
+    Err(Failure::exception(ILLEGAL_STATE, message).natively(native).into())
 }
 
 fn describe_member(member: &MemberDetails) -> String {

@@ -8,8 +8,10 @@ use super::usage::ResetRequest;
 use crate::client::admin::{Isolation, TopicDescription, TopicPartition};
 use crate::client::records::earliest_and_latest_offsets;
 use crate::tools::ToolError;
+use crate::tools::advice::Missing;
 use crate::tools::command::Session;
 use crate::tools::csv::GroupOffsets;
+use crate::tools::error::Failure;
 use crate::tools::reset::set_offsets;
 use crate::tools::reset_plan::{PartitionOffsets, ResetTarget, plan};
 use crate::tools::reset_scope::OffsetsByPartition;
@@ -109,7 +111,10 @@ fn partitions(
 ) -> Result<BTreeSet<TopicPartition>, ToolError> {
     let mut partitions = BTreeSet::new();
     for name in topics {
-        let missing = || ToolError::failed(format!("The {kind} topic '{name}' was not found. Nothing was changed."));
+        let missing = || {
+            Failure::new(format!("The {kind} topic '{name}' was not found. Nothing was changed."))
+                .lacking(Missing::Topic(name.clone()))
+        };
         let topic = existing.get(name).ok_or_else(missing)?;
         partitions.extend(topic.partitions.keys().map(|index| TopicPartition::new(name, *index)));
     }

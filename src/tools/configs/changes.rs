@@ -93,7 +93,7 @@ fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
 
     let deleted =
         options.values("delete-config").iter().flat_map(|list| list.split(',')).filter(|name| !name.is_empty());
-    let set = pairs.into_iter().map(|(name, value)| (name.to_owned(), Some(value.to_owned())));
+    let set = pairs.into_iter().map(|(name, value)| (name.to_owned(), Some(options.config_value(name, value))));
     Ok(deleted.map(|name| (name.trim().to_owned(), None)).chain(set).collect())
 }
 

@@ -39,10 +39,11 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         })?;
         match (result, style) {
             (Ok(()), _) => {}
-            (Err(error), Style::Native) => output.stderr_error(format_args!("Error: {error}")),
+            (Err(error), Style::Native) => output.stderr_error("", error),
             (Err(error), Style::Kafka) => {
-                output.stderr_error(format_args!("Error while executing config command with args '{command_line}'"));
-                output.stderr_error(error);
+                output
+                    .stderr_error("", format_args!("Error while executing config command with args '{command_line}'"));
+                output.stderr_error("", error);
             }
         }
         Ok(output)
@@ -148,7 +149,7 @@ async fn alter(session: &mut Session, entity: &Target, changes: &Changes) -> Res
     };
     let entity_type = entity.entity_type;
     match (rejection, name) {
-        (Some(text), _) => session.output.stderr_error(text),
+        (Some(text), _) => session.output.stderr_error("", text),
         (None, Some(name)) => {
             session.output.notice(format_args!("Completed updating config for {} {name}.", entity_type.singular()));
         }

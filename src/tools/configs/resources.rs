@@ -8,6 +8,8 @@ use crate::client::admin::{AdminError, ConfigResourceType, ListGroupsOptions};
 use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 use crate::tools::ToolError;
 use crate::tools::admin_command::{fitted_table, prints_table};
+use crate::tools::advice::Missing;
+use crate::tools::error::Failure;
 use crate::tools::style::Style;
 use crate::tools::table::Cell;
 use crate::types::ErrorCode;
@@ -92,7 +94,8 @@ pub(super) async fn describe(
 /// Reports an entity that does not exist. A native command fails, whereas Kafka's tool only prints a notice.
 fn report_missing(session: &mut Session, singular: &str, name: &str) -> Result<(), ToolError> {
     if session.tool == Style::Native {
-        return Err(ToolError::failed(format!("The {singular} '{name}' does not exist, or you may not describe it.")));
+        let failure = Failure::new(format!("The {singular} '{name}' does not exist, or you may not describe it."));
+        return Err(if singular == "topic" { failure.lacking(Missing::Topic(name.to_owned())) } else { failure }.into());
     }
     session.output.notice(format_args!("The {singular} '{name}' doesn't exist and doesn't have dynamic config."));
     Ok(())

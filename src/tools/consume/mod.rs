@@ -18,8 +18,10 @@ use self::group::GroupConsumer;
 use self::print::{Printer, StopReason};
 pub(super) use self::usage::console_group;
 use self::usage::{ConsumePlan, StartPosition};
+use super::advice::Missing;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
+use super::error::Failure;
 use super::signals::Signals;
 use super::style::Style;
 use super::{ToolError, output};
@@ -48,7 +50,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         };
         let (mut output, result) = runner.with_client(ClientKind::Consumer, plan, options, output, consume)?;
         if let Err(message) = result {
-            output.stderr_error(format_args!("Error: {message}"));
+            output.stderr_error("Error: ", message);
         }
         Ok(output)
     })
@@ -101,12 +103,28 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     }
 }
 
+/// Reports the missing topics for which the consumer would wait. It fails if it was not told to wait and has no topic.
+async fn check_topics(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
+    let missing = session.missing_topics().await?;
+    if let Some(name) = missing.first()
+        && missing.len() == session.options.values("topic").len()
+        && !session.options.has_any(&["follow", "timeout", "timeout-ms"])
+    {
+        return Err(Failure::new(name).lacking(Missing::Topic(name.clone())).into());
+    }
+    session.warn_if_mistyped(&missing).await;
+    Ok(())
+}
+
 /// Fetches and prints records until the end offsets, the record limit or the idle timeout is reached.
 async fn read(
     session: &mut Session<ConsumePlan>,
     plan: &ConsumePlan,
     state: &mut ConsumerState,
 ) -> Result<(), ToolError> {
+    if !plan.is_console && (plan.follows || plan.group.is_some()) {
+        check_topics(session).await?;
+    }
     let Session { admin, clock, .. } = session;
     let ConsumerState { printer, reader, group } = state;
     if group.is_none() {
@@ -218,13 +236,12 @@ fn on_idle_timeout(plan: &ConsumePlan, count: u64) -> Result<(), ToolError> {
 }
 
 fn admin_error(error: AdminError) -> ToolError {
-    ToolError::failed(match error {
-        AdminError::UnsupportedVersion { api: "ConsumerGroupHeartbeat" } => {
-            "--group requires the KIP-848 group protocol (Kafka 4.0 or later), which this broker does not support"
-                .to_owned()
-        }
-        other => other.to_string(),
-    })
+    match error {
+        AdminError::UnsupportedVersion { api: "ConsumerGroupHeartbeat" } => ToolError::failed(
+            "--group requires the KIP-848 group protocol (Kafka 4.0 or later), which this broker does not support",
+        ),
+        other => Failure::new(other.to_string()).caused_by(&other).into(),
+    }
 }
 
 fn read_error(error: ReadError) -> ToolError {

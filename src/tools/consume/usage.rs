@@ -14,7 +14,7 @@ use crate::tools::options::Options;
 use crate::tools::registry::{self, Part, Parts};
 use crate::tools::time::{parse_datetime, parse_duration};
 use crate::tools::{ToolError, output};
-use crate::types::TimestampMs;
+use crate::types::{TimestampMs, units};
 
 /// Maximum value of `--last`. It is limited because the records are held in memory.
 const LAST_MAX: usize = 1_000_000;
@@ -118,6 +118,7 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
 
     let group = options.value("group").map(str::to_owned);
     let follows = options.has("follow");
+    let timeout_option = if options.has("timeout-ms") { "timeout-ms" } else { "timeout" };
     let default_timeout = (group.is_some() && !follows).then_some(GROUP_IDLE_TIMEOUT);
     Ok(ConsumePlan {
         subscription: Subscription::Topics(options.values("topic").to_vec()),
@@ -125,7 +126,7 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
         start,
         follows,
         max_records: limit(options, "max-messages")?,
-        idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis).or(default_timeout),
+        idle_timeout: limit(options, timeout_option)?.map(Duration::from_millis).or(default_timeout),
         isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
         group,
         format,
@@ -218,8 +219,8 @@ fn offset_reset(client: &ClientProperties, now: TimestampMs) -> Result<Option<St
 
 /// Parses the value of `--from`.
 fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
-    let ago =
-        |duration: &str| parse_duration(duration).ok().map(|ms| StartPosition::Time(now.0.saturating_sub(ms).max(0)));
+    let before = |ms: i64| StartPosition::Time(now.0.saturating_sub(ms).max(0));
+    let ago = |duration: &str| parse_duration(duration).ok().map(before);
     let time = |text: &str| parse_datetime(text).ok().map(StartPosition::Time);
     let start = match text {
         "beginning" | "earliest" => Some(StartPosition::Beginning),
@@ -228,6 +229,7 @@ fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
         // A date alone means midnight. An age may omit the ISO 8601 prefix, as in `30m` or `2d`.
         _ => time(text)
             .or_else(|| time(&format!("{text}T00:00:00")))
+            .or_else(|| units::duration_ms(text)?.try_into().ok().map(before))
             .or_else(|| ago(text))
             .or_else(|| ago(&format!("PT{text}")))
             .or_else(|| ago(&format!("P{text}"))),

@@ -37,7 +37,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             Ok(offsets) => offsets,
             Err(lines) => {
                 for line in &lines {
-                    output.stderr_error(line);
+                    output.stderr_error("", line);
                 }
                 return Ok(output);
             }
@@ -45,25 +45,38 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let (mut output, result) =
             runner.with_admin((), options, output, async |session| delete(session, &offsets).await)?;
         if let Err(message) = result {
-            output.stderr_error(message);
+            output.stderr_error("", message);
         }
         Ok(output)
     })
 }
 
 async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), ToolError> {
-    session.output.data("Executing records delete operation\n");
-    let rejected = check(session, offsets).await?;
+    let is_native = session.options.style == Style::Native;
+    let checked = check(session, offsets).await;
+    // Kafka's tool announces the deletion even if it does not take place.
+    let is_announced = !is_native || checked.as_ref().is_ok_and(ByPartition::is_empty);
+    if is_announced {
+        session.output.data("Executing records delete operation\n");
+    }
+    let rejected = checked?;
     let results = if rejected.is_empty() {
         session.admin.delete_records(offsets).await?
     } else {
-        session.output.stderr_error("No records were deleted.");
+        session.output.stderr_error("", "No records were deleted.");
         rejected
     };
-    session.output.data("Records delete operation completed:\n");
+    if is_announced {
+        session.output.data("Records delete operation completed:\n");
+    }
     for (partition, result) in results {
         let (key, text, value) = match result {
             Ok(offset) => ("low_watermark", offset.to_string(), json!(offset)),
+            Err(error) if is_native => {
+                let reason = session.explain((&error).into()).await;
+                session.output.failure(format_args!("{partition}: {reason}"));
+                continue;
+            }
             Err(error) => {
                 session.output.fail();
                 let message = session.output.describe(&error);

@@ -42,7 +42,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         };
         let (mut output, result) = runner.with_client(ClientKind::Producer, plan, options, output, produce)?;
         if let Err(message) = result {
-            output.stderr_error(format_args!("Error: {message}"));
+            output.stderr_error("Error: ", message);
         }
         Ok(output)
     })
@@ -87,6 +87,10 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
 }
 
 async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) -> Result<(), ToolError> {
+    if session.options.style == Style::Native {
+        let missing = session.missing_topics().await?;
+        session.warn_if_mistyped(&missing).await;
+    }
     let Session { tool: plan, admin, clock, .. } = session;
     let Some(format) = plan.format.take() else { return Ok(()) };
     let mut chunks =

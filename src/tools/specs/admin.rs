@@ -59,7 +59,8 @@ const CONFIGS_SECTIONS: &[&Section] = &[
     &Section {
         title: "Configs",
         options: &[&[
-            OptionSpec::flag("all", "With --describe, also show inherited and default values."),
+            OptionSpec::flag("all", "With --describe, also show inherited and default values.")
+                .natively("Also show inherited and default values."),
             OptionSpec::value(
                 "add-config",
                 Arity::One("name=value,..."),
@@ -103,11 +104,7 @@ pub(in crate::tools) const CONFIGS: CommandSpec = CommandSpec {
     command: "streamkeeper configs",
     about: "Manage the configs and client quotas of any Kafka cluster.
 
-  configs describe TYPE [NAME]         Show the configs that are set
-  configs set TYPE NAME KEY=VALUE …    Set configs
-  configs unset TYPE NAME KEY …        Revert configs to their defaults
-
-TYPE is topic, group, broker, broker-logger, client-metrics, user, client or ip. An entity option can
+TYPE is topic, group, broker, broker-logger, client-metrics, user, client or ip. An entity option can \
 replace TYPE and NAME. The options are those of kafka-configs, whose syntax is also accepted.",
     sections: CONFIGS_SECTIONS,
     rules: &[
@@ -119,10 +116,10 @@ replace TYPE and NAME. The options are those of kafka-configs, whose syntax is a
     examples: &[
         (
             "Compact a topic and keep records for a day",
-            "set topic orders cleanup.policy=compact,delete retention.ms=86400000",
+            "set topic orders cleanup.policy=compact,delete retention.ms=1d",
         ),
         ("Show every config of a group", "describe group billing --all"),
-        ("Limit each user to 1 MiB per second", "set --user-defaults producer_byte_rate=1048576"),
+        ("Limit each user to 1 MiB per second", "set --user-defaults producer_byte_rate=1MiB"),
     ],
 };
 
@@ -233,12 +230,7 @@ pub(in crate::tools) const ACLS: CommandSpec = CommandSpec {
     command: "streamkeeper acls",
     about: "Manage the ACLs of any Kafka cluster.
 
-  acls [list [PRINCIPAL …]]   List ACLs
-  acls allow PRINCIPAL …      Add ACLs that allow operations on resources
-  acls deny PRINCIPAL …       Add ACLs that deny operations on resources
-  acls remove                 Remove the ACLs that the options describe
-
-A principal without a type is a user, and --operation accepts a comma-separated list. The options
+A principal without a type is a user, and --operation accepts a comma-separated list. The options \
 are those of kafka-acls, whose syntax is also accepted.",
     sections: ACLS_SECTIONS,
     rules: ACLS_RULES,
@@ -276,11 +268,6 @@ const USERS_RULES: &[Rule] = &[
 pub(in crate::tools) const USERS: CommandSpec = CommandSpec {
     command: "streamkeeper users",
     about: "Manage the SCRAM users of any Kafka cluster.
-
-  users [list [NAME]]    List users and their mechanisms
-  users create NAME      Create a user
-  users alter NAME       Change a user's password
-  users delete NAME      Delete a user's credentials
 
 The password is read from --password-file, or else from stdin. A terminal prompts for it twice.",
     sections: &[

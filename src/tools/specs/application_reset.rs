@@ -75,9 +75,6 @@ Before you restart an instance, delete its local state (state.dir) or call Kafka
 /// The spec of `streamkeeper groups reset-application`.
 pub(in crate::tools) const NATIVE: CommandSpec = CommandSpec {
     command: "streamkeeper groups reset-application",
-    about: "Reset a stopped Kafka Streams application to reprocess its input: reset-application ID.
-Resets the offsets of the input topics and deletes the internal topics. This cannot be undone.
-Before you restart an instance, delete its local state (state.dir) or call KafkaStreams#cleanUp().",
     examples: &[("Preview a reset", "word-count --input-topics lines --dry-run")],
     ..KAFKA
 };

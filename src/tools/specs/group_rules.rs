@@ -229,6 +229,15 @@ pub(super) const ANY_TYPE: &[Rule] = &[
     ONE_CONSUMER_ACTION,
 ];
 
+/// The rules of `streamkeeper groups reset-offsets`.
+pub(super) const RESET_OFFSETS: &[Rule] = &[
+    Required(&["group"], "Missing group. Example: streamkeeper groups reset-offsets billing --to-earliest --dry-run"),
+    Required(TARGETS, "Missing the new offset; use an option such as --to-earliest, --to-latest or --by-duration"),
+    Exclusive(TARGETS),
+    Exclusive(&["topic", "all-topics", "from-file"]),
+    ExactlyOne(&["dry-run", "execute"], "Use either --dry-run to preview the new offsets, or --execute to apply them"),
+];
+
 /// The rules of `streamkeeper groups copy-offsets`.
 pub(super) const COPY: &[Rule] = &[
     Requires(

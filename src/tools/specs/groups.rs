@@ -45,7 +45,8 @@ const INPUT_TOPICS: &[OptionSpec] = &[
 ];
 
 const VIEWS: &[OptionSpec] = &[
-    OptionSpec::flag("offsets", "Show the offset and lag of each partition (the default for --describe)."),
+    OptionSpec::flag("offsets", "Show the offset and lag of each partition (the default for --describe).")
+        .natively("Show the offset and lag of each partition (default)."),
     OptionSpec::flag("members", "Show the members and their assignments."),
     OptionSpec::value(
         "state",
@@ -61,7 +62,8 @@ const TYPES: &[OptionSpec] = &[OptionSpec::value(
 )];
 const TOPOLOGY: &[OptionSpec] =
     &[OptionSpec::flag("topology", "Show the application's topology description, if the broker stores it.")];
-const VERBOSE: &[OptionSpec] = &[OptionSpec::flag("verbose", "With --describe, show extra columns such as epochs.")];
+const VERBOSE: &[OptionSpec] = &[OptionSpec::flag("verbose", "With --describe, show extra columns such as epochs.")
+    .natively("Show extra columns such as epochs.")];
 
 const TARGETS: Section = Section {
     title: "Target offset for a reset or export (choose one)",
@@ -77,9 +79,11 @@ const TARGETS: Section = Section {
     ]],
 };
 
+const DRY_RUN: OptionSpec = OptionSpec::flag("dry-run", "Show the new offsets without applying them.");
+const EXECUTE: OptionSpec = OptionSpec::flag("execute", "Apply the new offsets.");
 const RESET: &[OptionSpec] = &[
-    OptionSpec::flag("dry-run", "Show the new offsets without applying them."),
-    OptionSpec::flag("execute", "Apply the new offsets."),
+    DRY_RUN,
+    EXECUTE,
     OptionSpec::flag(
         "export",
         "Print the new offsets as CSV. Deprecated (removed in Kafka 5.0): use --export-offsets.",
@@ -209,20 +213,9 @@ pub(in crate::tools) static KAFKA_GROUPS: CommandSpec = CommandSpec {
 /// The spec of `streamkeeper groups`.
 pub(in crate::tools) static NATIVE: CommandSpec = CommandSpec {
     command: "streamkeeper groups",
-    about: "Manage the groups of any Kafka cluster, using the same options as Kafka's tools.
+    about: "Manage the groups of any Kafka cluster.
 
-  groups                   List groups of all types, like kafka-groups
-  groups describe GROUP …  Show offsets and lag, members or state
-  groups delete GROUP …    Delete groups and their offsets
-  groups consumer …        Manage consumer groups, like kafka-consumer-groups
-  groups share …           Manage share groups, like kafka-share-groups
-  groups streams …         Manage streams groups, like kafka-streams-groups
-  groups copy-offsets …    Copy offsets to another group or cluster
-  groups import-offsets …  Import offsets from a CSV file
-  groups reset-application ID …
-                           Reset a Kafka Streams application, like kafka-streams-application-reset
-
-The options below apply to the first three commands. The others have their own --help.",
+The options below belong to list, describe and delete. Each command has its own --help.",
     sections: &[
         &KAFKA_GROUPS_ACTIONS,
         &FILTERS,
@@ -247,6 +240,37 @@ The options below apply to the first three commands. The others have their own -
     rules: group_rules::ANY_TYPE,
     shares_code_with: &ALL,
     examples: &[("List all groups", "list"), ("Show the lag of a group", "describe billing")],
+};
+
+/// The spec of `streamkeeper groups reset-offsets`.
+pub(in crate::tools) static RESET_OFFSETS: CommandSpec = CommandSpec {
+    command: "streamkeeper groups reset-offsets",
+    about: "Move the offsets of a consumer, share or streams group. It must exist and have no members.",
+    sections: &[
+        &Section {
+            title: "Options",
+            options: &[&[
+                OptionSpec::value("group", Arity::One("id"), "The group, instead of the GROUP argument."),
+                OptionSpec::value(
+                    "topic",
+                    TOPIC,
+                    "Reset this topic, optionally with partitions (orders:0,1). May be repeated [default: the input \
+                     partitions in which the group has an offset].",
+                ),
+                OptionSpec::flag("all-topics", "Reset the input partitions in which the group has an offset."),
+                DRY_RUN,
+                EXECUTE,
+            ]],
+        },
+        &Section { title: "New offset (choose one)", ..TARGETS },
+        &CONNECTION,
+    ],
+    rules: group_rules::RESET_OFFSETS,
+    shares_code_with: &ALL,
+    examples: &[
+        ("Preview reading a topic again", "billing --topic orders --to-earliest --dry-run"),
+        ("Reprocess the last hour", "billing --by-duration 1h --execute"),
+    ],
 };
 
 /// The spec of `streamkeeper groups copy-offsets`.
@@ -285,7 +309,7 @@ pub(in crate::tools) static COPY: CommandSpec = CommandSpec {
 /// The spec of `streamkeeper groups import-offsets`.
 pub(in crate::tools) static IMPORT: CommandSpec = CommandSpec {
     command: "streamkeeper groups import-offsets",
-    about: "Import offsets from a CSV file: import-offsets FILE. If any row is invalid, nothing is imported.",
+    about: "Import offsets from a CSV file. If any row is invalid, nothing is imported.",
     sections: &[
         &Section {
             title: "Options",
@@ -304,5 +328,5 @@ pub(in crate::tools) static IMPORT: CommandSpec = CommandSpec {
     ],
     rules: group_rules::IMPORT,
     shares_code_with: &ALL,
-    examples: &[("Restore a group's offsets from a file", "--file billing.csv --group billing")],
+    examples: &[("Restore a group's offsets from a file", "billing.csv --group billing")],
 };

@@ -1,7 +1,7 @@
 //! The options and `--help` texts of `kafka-get-offsets`, `kafka-delete-records` and their native forms.
 
 use super::CONNECTION;
-use crate::tools::rules::Rule::{Excludes, Required};
+use crate::tools::rules::Rule::{Conflicts, Excludes, Required};
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
 
 /// The spec of `kafka-get-offsets`.
@@ -55,7 +55,7 @@ pub(in crate::tools) const GET_OFFSETS: CommandSpec = CommandSpec {
 /// The spec of `streamkeeper topics offsets`.
 pub(in crate::tools) const NATIVE_OFFSETS: CommandSpec = CommandSpec {
     command: "streamkeeper topics offsets",
-    about: "Print an offset of each partition as TOPIC:PARTITION:OFFSET: offsets [TOPIC …].",
+    rules: &[Conflicts("topic-partitions", &["topic", "partitions"])],
     examples: &[
         ("Print the log end offsets of a topic", "orders"),
         ("Print the log start offsets of all topics", "--time earliest"),
@@ -87,8 +87,7 @@ pub(in crate::tools) const DELETE_RECORDS: CommandSpec = CommandSpec {
 /// The spec of `streamkeeper topics delete-records`.
 pub(in crate::tools) const NATIVE_DELETE_RECORDS: CommandSpec = CommandSpec {
     command: "streamkeeper topics delete-records",
-    about: "Delete the records before the offsets in a JSON file: delete-records FILE.
-If any entry is invalid, nothing is deleted.",
+    rules: &[Required(&["offset-json-file"], "Missing required FILE")],
     examples: &[("Delete the records that a file selects", "offsets.json")],
     ..DELETE_RECORDS
 };

@@ -28,22 +28,26 @@ const BY_DURATION: OptionSpec = OptionSpec::value(
     "by-duration",
     Arity::One("duration"),
     "Use the first record no older than this ISO 8601 duration, for example PT30M or P7D.",
-);
+)
+.natively("Use the first record no older than this, such as 30m or 7d.");
+const BOOTSTRAP_SERVER: OptionSpec =
+    OptionSpec::value("bootstrap-server", Arity::One("host:port"), "Comma-separated list of brokers to connect to.")
+        .natively("The broker to connect to. Accepts a comma-separated list [default: 127.0.0.1:9092].");
 
 /// The options that most commands have.
 pub(super) const CONNECTION: Section = Section {
     title: "Connection and output",
     options: &[&[
-        OptionSpec::value(
-            "bootstrap-server",
-            Arity::One("host:port"),
-            "Comma-separated list of brokers to connect to.",
-        ),
+        BOOTSTRAP_SERVER,
         OptionSpec::value("command-config", Arity::One("file"), "Read client properties from this file."),
         OptionSpec::value(
             "timeout",
             Arity::One("ms"),
             "Timeout for each operation, including retries (default: 30000).",
+        )
+        .natively(
+            "Timeout for each operation, such as 500ms or 2m. It includes retries. A number without a unit is in \
+             milliseconds [default: 30s].",
         ),
         OptionSpec::value("output", Arity::One("format"), "Output format: text (default) or json."),
         OptionSpec::flag("help", "Print help."),

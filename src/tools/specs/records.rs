@@ -7,7 +7,7 @@ use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
 use crate::tools::{ToolError, consume, produce};
 
 const CLIENT: &[OptionSpec] = &[
-    OptionSpec::value("bootstrap-server", Arity::One("host:port"), "Comma-separated list of brokers to connect to."),
+    super::BOOTSTRAP_SERVER,
     OptionSpec::value("command-config", Arity::One("file"), "Read client properties from this file."),
 ];
 const PROPERTIES: &[OptionSpec] =
@@ -54,7 +54,7 @@ fn single_topic(options: &Options) -> Result<(), ToolError> {
 /// The spec of `streamkeeper produce`.
 pub(in crate::tools) static PRODUCE: CommandSpec = CommandSpec {
     command: "streamkeeper produce",
-    about: "Write each line of stdin as a record to a topic in any Kafka cluster: produce TOPIC.
+    about: "Write each line of stdin as a record to a topic in any Kafka cluster.
 Exits with code 0 only if every record was acknowledged.",
     sections: &[
         &Section {
@@ -137,7 +137,8 @@ Exits with code 0 only if every record was acknowledged.",
                 OptionSpec::value(
                     "timeout",
                     Arity::One("ms"),
-                    "Timeout for each batch, including retries (default: 30000).",
+                    "Timeout for each batch, such as 500ms or 2m. It includes retries. A number without a unit is in \
+                     milliseconds [default: 30s].",
                 ),
             ]],
         },
@@ -241,12 +242,16 @@ const CONSUME_RULES: &[Rule] = &[
     Conflicts("from-beginning", &["from", "last"]),
     Conflicts("group", &["partition", "last"]),
     Conflicts("json", &["key-separator"]),
+    When(
+        "json",
+        &[Check(|options| reject_if(options.value("output") == Some("text"), "--json conflicts with --output text"))],
+    ),
 ];
 
 /// The spec of `streamkeeper consume`.
 pub(in crate::tools) const CONSUME: CommandSpec = CommandSpec {
     command: "streamkeeper consume",
-    about: "Print records from topics in any Kafka cluster, one per line: consume TOPIC …
+    about: "Print records from topics in any Kafka cluster, one per line.
 Exits after reading the existing records, unless --follow is given.",
     sections: &[
         &Section {
@@ -277,10 +282,12 @@ Exits after reading the existing records, unless --follow is given.",
                     "Exit after this many records (-1 for no limit).",
                 ),
                 OptionSpec::value(
-                    "timeout-ms",
+                    "timeout",
                     Arity::One("ms"),
-                    "Exit if no record arrives for this long. The exit code is 1 if expected records are missing.",
+                    "Exit if the broker or the next record takes this long, such as 10s. The exit code is 1 if expected \
+                     records are missing. A number without a unit is in milliseconds.",
                 ),
+                OptionSpec::value("timeout-ms", Arity::One("ms"), "Like --timeout, but only for the next record."),
                 OptionSpec::value(
                     "isolation-level",
                     Arity::One("level"),
@@ -297,10 +304,13 @@ Exits after reading the existing records, unless --follow is given.",
         &Section {
             title: "Output",
             options: &[&[
-                OptionSpec::flag(
-                    "json",
-                    "Print each record as a JSON object with all fields, as accepted by produce --json.",
+                OptionSpec::value(
+                    "output",
+                    Arity::One("format"),
+                    "Output format: text (default) or json. JSON has one object with all fields per line, as accepted \
+                     by produce --json.",
                 ),
+                OptionSpec::flag("json", "Same as --output json."),
                 OptionSpec::value(
                     "key-separator",
                     Arity::One("text"),
@@ -323,10 +333,8 @@ Exits after reading the existing records, unless --follow is given.",
     shares_code_with: &[],
     examples: &[
         ("Print the last ten records", "orders --last 10"),
-        (
-            "Wait for three records, with a timeout of ten seconds",
-            "orders --follow --max-messages 3 --timeout-ms 10000",
-        ),
+        ("Continue where a group left off, and commit the progress", "orders --group billing"),
+        ("Wait for three records, with a timeout of ten seconds", "orders --follow --max-messages 3 --timeout 10s"),
         ("Save a topic to a file", "orders --json > orders.jsonl"),
         ("Print Avro, Protobuf or JSON Schema records as JSON", "orders --schema-registry localhost:8081"),
     ],

@@ -23,10 +23,12 @@ const SELECTION: &[OptionSpec] = &[
         "The topic to act on. Except with --create, this may be a comma-separated list or a regex such as \
          'orders-.*'. --list and --describe default to all topics.",
     ),
-    OptionSpec::value("topic-id", Arity::One("id"), "With --describe, select the topic with this ID."),
+    OptionSpec::value("topic-id", Arity::One("id"), "With --describe, select the topic with this ID.")
+        .natively("Describe the topic with this ID."),
     OptionSpec::flag("exclude-internal", "Exclude Kafka's internal topics."),
     OptionSpec::flag("if-exists", "Do not fail if the topic does not exist."),
-    OptionSpec::flag("if-not-exists", "With --create, do nothing if the topic already exists."),
+    OptionSpec::flag("if-not-exists", "With --create, do nothing if the topic already exists.")
+        .natively("Do nothing if the topic already exists."),
 ];
 
 const PARTITIONS: &[OptionSpec] = &[
@@ -35,12 +37,14 @@ const PARTITIONS: &[OptionSpec] = &[
         Arity::One("count"),
         "The number of partitions. --alter can only increase it, which may change the partition that a key maps \
          to.",
-    ),
+    )
+    .natively("The number of partitions. It can only grow, which may change the partition that a key maps to."),
     OptionSpec::value(
         "replication-factor",
         Arity::One("count"),
         "With --create, the number of replicas of each partition.",
-    ),
+    )
+    .natively("The number of replicas of each partition of a new topic."),
 ];
 
 const DESCRIBE_FILTERS: Section = Section {
@@ -156,18 +160,7 @@ pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
 /// The spec of `streamkeeper topics`.
 pub(in crate::tools) const NATIVE: CommandSpec = CommandSpec {
     command: "streamkeeper topics",
-    about: "Manage the topics of any Kafka cluster.
-
-  topics                   List topics
-  topics create TOPIC …    Create topics: orders, orders:6 or orders:6:cleanup.policy=compact
-  topics describe TOPIC …  Show partitions and configs
-  topics alter TOPIC …     Alter topics with --partitions, --config or --delete-config
-  topics delete TOPIC …    Delete topics and all their records
-  topics offsets …         Print the offsets of partitions, like kafka-get-offsets
-  topics delete-records …  Delete the oldest records of partitions, like kafka-delete-records
-
-The options below are those of kafka-topics, whose syntax is also accepted.
-The last two commands have their own --help.",
+    about: "Manage the topics of any Kafka cluster. The syntax of kafka-topics is also accepted.",
     sections: &[
         &ACTIONS,
         &Section { title: "Topic selection", options: &[SELECTION] },
@@ -179,12 +172,12 @@ The last two commands have their own --help.",
                     OptionSpec::value(
                         "config",
                         Arity::Repeated("name=value"),
-                        "With --create or --alter, set a topic config. May be repeated.",
+                        "Set a topic config, such as retention.ms=7d or segment.bytes=64MiB. May be repeated.",
                     ),
                     OptionSpec::value(
                         "delete-config",
                         Arity::Repeated("name"),
-                        "With --alter, reset this topic config to the broker default. May be repeated.",
+                        "Reset this topic config to the broker default. May be repeated.",
                     ),
                 ],
             ],
@@ -193,10 +186,20 @@ The last two commands have their own --help.",
         &CONNECTION,
         &UNSUPPORTED,
     ],
-    rules: &[All(RULES), ALTER_NEEDS_CHANGE],
+    rules: &[
+        Requires("create", &["topic"], "Missing topic. Example: streamkeeper topics create orders"),
+        Requires("alter", &["topic"], "Missing topic. Example: streamkeeper topics alter orders --partitions 6"),
+        Requires("delete", &["topic"], "Missing topic. Example: streamkeeper topics delete orders"),
+        All(RULES),
+        Requires(
+            "alter",
+            &["partitions", "config", "delete-config"],
+            "Nothing to alter; use --partitions, --config or --delete-config",
+        ),
+    ],
     shares_code_with: &[],
     examples: &[
         ("Create two topics, one of them compacted", "create orders:6 prices:1:cleanup.policy=compact"),
-        ("Set the retention to one day", "alter orders --config retention.ms=86400000"),
+        ("Set the retention to one day", "alter orders --config retention.ms=1d"),
     ],
 };

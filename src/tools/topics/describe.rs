@@ -19,7 +19,11 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     if let Some(id) = options.value("topic-id") {
         topics.retain(|topic| Some(topic.topic_id) == TopicId::parse(id));
         if topics.is_empty() && !options.has("if-exists") {
-            return Err(ToolError::failed(format!("TopicId '{id}' does not exist as expected")));
+            return Err(ToolError::failed(
+                session
+                    .tool
+                    .pick(format!("TopicId '{id}' does not exist as expected"), format!("no topic has the id '{id}'")),
+            ));
         }
     }
     topics.retain(|topic| !(topic.is_internal && options.has("exclude-internal")));

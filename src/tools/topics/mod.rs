@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use super::ToolError;
+use super::advice::{Missing, unknown_action};
 use super::command::{self, Invocation, Runner, no_positional};
-use super::exceptions::message;
+use super::error::Failure;
+use super::exceptions::without_class;
 use super::options::Options;
 use super::scope::whole_name_regex;
 use super::style::Style;
@@ -39,7 +41,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let (mut output, result) =
             runner.with_admin(style, options, output, async |session| execute(session, action).await)?;
         if let Err(error) = result {
-            output.error(format_args!("Error while executing topic command : {error}"));
+            output.error("Error while executing topic command : ", error);
         }
         Ok(output)
     })
@@ -60,9 +62,7 @@ fn action_and_topics(options: &mut Options) -> Result<(), ToolError> {
     }
     let first = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
     let Some(action) = ACTIONS.into_iter().find(|action| *action == first) else {
-        return Err(ToolError::Usage(format!(
-            "'{first}' is not a valid action; use list, describe, create, alter, delete, offsets or delete-records"
-        )));
+        return Err(unknown_action(&first, &[&ACTIONS[..], &["offsets", "delete-records"]].concat()));
     };
     options.add(action, []);
     command::positional_topics(options)
@@ -118,7 +118,8 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
         report(session, altered, |_| None);
     }
     let options = &session.options;
-    let set = usage::configs(options)?.into_iter().map(|(name, value)| (name, Some(value)));
+    let values = usage::configs(options)?;
+    let set = values.iter().map(|(name, value)| (*name, Some(value.as_str())));
     let unset = options.values("delete-config").iter().map(|name| (name.trim(), None));
     let configs: BTreeMap<&str, Option<&str>> = unset.chain(set).collect();
     if !configs.is_empty() {
@@ -138,7 +139,9 @@ fn report(session: &mut Session, results: ByTopic<()>, on_success: impl Fn(&str)
             Ok(None) => {}
             Ok(Some(text)) => session.output.notice(text),
             Err(error) => {
-                session.output.error(format_args!("Error while executing topic command : {}", message(&error)));
+                session
+                    .output
+                    .error("Error while executing topic command : ", without_class(&error).text(session.tool));
             }
         }
     }
@@ -153,7 +156,8 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
         // The empty argument stands for all topics. A cluster without topics is not an error.
         let must_match = !argument.is_empty() && !session.options.has("if-exists");
         if must_match && matched.is_empty() {
-            return Err(ToolError::failed(format!("Topic '{argument}' does not exist as expected")));
+            let failure = Failure::new(format!("Topic '{argument}' does not exist as expected"));
+            return Err(failure.lacking(Missing::Topic(argument)).into());
         }
         topics.extend(matched.into_iter().map(|topic| (topic.name.clone(), topic)));
     }

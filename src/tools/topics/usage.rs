@@ -42,7 +42,7 @@ pub(super) fn new_topics(style: Style, options: &Options) -> Result<Vec<NewTopic
         };
         topic.partition_count = partitions.or(topic.partition_count);
         topic.replication_factor = factor;
-        topic.configs.extend(configs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        topic.configs.extend(configs.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));
         topics.push(topic);
     }
     Ok(topics)
@@ -59,14 +59,14 @@ pub(super) fn partitions(options: &Options) -> Result<Option<i32>, ToolError> {
 }
 
 /// Parses the `name=value` arguments of `--config`.
-pub(super) fn configs(options: &Options) -> Result<BTreeMap<&str, &str>, ToolError> {
+pub(super) fn configs(options: &Options) -> Result<BTreeMap<&str, String>, ToolError> {
     let mut configs = BTreeMap::new();
     for config in options.values("config") {
         let Some((name, value)) = config.split_once('=') else {
             let text = "Invalid topic config: all configs to be added must be in the format \"key=val\".";
             return Err(usage_error(text));
         };
-        configs.insert(name.trim(), value.trim());
+        configs.insert(name.trim(), options.config_value(name.trim(), value.trim()));
     }
     Ok(configs)
 }

@@ -41,7 +41,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             }
         })?;
         if let Err(error) = result {
-            output.stderr_error(format_args!("Error: {error}"));
+            output.stderr_error("Error: ", error);
         }
         Ok(output)
     })

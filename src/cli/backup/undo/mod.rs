@@ -16,14 +16,17 @@ mod topic;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 
 use super::progress::ProgressBar;
 use super::{print_text, rejected};
 use crate::backup::{BackupDir, BackupError, CommittedRecords, Manifest, Progress, RestoreOptions};
+use crate::cli::values::parse_timeout;
 use crate::client::admin::{Admin, AdminError, Isolation, TopicDescription, TopicPartition};
 use crate::client::records::earliest_and_latest_offsets;
+use crate::config::did_you_mean;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::tools;
 use crate::types::ErrorCode;
@@ -38,21 +41,24 @@ type Logs = BTreeMap<i32, Range<i64>>;
 #[command(group = ArgGroup::new("part").multiple(true))]
 pub(crate) struct UndoArguments {
     /// Bring back this topic with its configs, its records and the offsets that groups had committed in it.
-    #[arg(long, group = "part")]
+    #[arg(short, long, alias = "t", group = "part")]
     topic: Option<String>,
     /// Give the topic this name, and leave the groups unchanged.
     #[arg(long = "as", value_name = "NAME", requires = "topic", conflicts_with_all = ["group", "dir"])]
     new_name: Option<String>,
     /// Set this group's offsets to those in the backup. With --topic, set only those in that topic, and restore no
     /// records.
-    #[arg(long, group = "part")]
+    #[arg(short, long, group = "part")]
     group: Option<String>,
     /// The running broker [default: 127.0.0.1:9092].
-    #[arg(long, value_name = "HOST:PORT", requires = "part", conflicts_with = "dir")]
+    #[arg(short, long, value_name = "HOST:PORT", requires = "part", conflicts_with = "dir")]
     bootstrap_server: Option<String>,
     /// Read client properties from this file.
     #[arg(long, value_name = "FILE", requires = "part", conflicts_with = "dir")]
     command_config: Option<String>,
+    /// Timeout for each operation, such as 500ms or 2m. A number without a unit is in milliseconds [default: 30s].
+    #[arg(long, value_name = "DURATION", value_parser = parse_timeout, requires = "part", conflicts_with = "dir")]
+    timeout: Option<Duration>,
     /// Look for the records' schemas in this registry [default: the broker's own].
     #[arg(long, value_name = "URL", requires = "topic", conflicts_with_all = ["group", "dir"])]
     schema_registry: Option<String>,
@@ -79,8 +85,12 @@ pub(in crate::cli) fn undo(path: &Path, options: RestoreOptions, arguments: &Und
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| rejected(&error))?;
     runtime.block_on(async {
-        let connected =
-            tools::connect(arguments.bootstrap_server.as_deref(), arguments.command_config.as_deref()).await;
+        let connected = tools::connect(
+            arguments.bootstrap_server.as_deref(),
+            arguments.command_config.as_deref(),
+            arguments.timeout,
+        )
+        .await;
         let mut admin = connected.map_err(|error| rejected(&error))?;
         match (group, topic.and_then(|name| backup.contents.topics.get(name))) {
             (Some(group), _) => offsets::restore_group(&mut admin, &backup, group, arguments).await,
@@ -106,9 +116,13 @@ impl Backup {
         let contents = dir.contents(&manifest, &filter, &mut ProgressBar::unlimited())?;
         let has_offsets = |id: &str| contents.groups.get(id).is_some_and(|group| !group.offsets.is_empty());
         let missing = match (topic, group) {
-            (Some(name), _) if !contents.topics.contains_key(name) => format!("topic {name}"),
+            (Some(name), _) if !contents.topics.contains_key(name) => {
+                format!("topic {name}{}", did_you_mean(name, contents.topics.keys().map(|name| &**name)))
+            }
             (Some(name), Some(id)) if !has_offsets(id) => format!("offsets of group {id} in topic {name}"),
-            (None, Some(id)) if !has_offsets(id) => format!("offsets of group {id}"),
+            (None, Some(id)) if !has_offsets(id) => {
+                format!("offsets of group {id}{}", did_you_mean(id, contents.groups.keys().map(|id| &**id)))
+            }
             _ => return Ok(Self { dir, manifest, contents, gives_up: options.gives_up }),
         };
         Err(rejected(&format!(

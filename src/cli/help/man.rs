@@ -6,7 +6,7 @@ use std::io;
 use clap::{Arg, Command};
 use roff::{Inline, Roff, bold, italic, roman};
 
-use super::command_tree::{Actions, with_tools};
+use crate::stdout::print;
 
 const DESCRIPTION: &str = "The serve command runs a broker. The commands for topics, records and groups work with any \
 Kafka cluster, and connect to 127.0.0.1:9092 by default.
@@ -14,9 +14,9 @@ Kafka cluster, and connect to 127.0.0.1:9092 by default.
 When invoked under the name of one of Kafka's tools, such as kafka-topics or kafka-consumer-groups.sh, the binary \
 behaves as that tool. Every command and tool describes its options with --help.";
 
-/// Prints the page for `root` and its subcommands in roff format.
-pub(super) fn run(root: Command) -> io::Result<()> {
-    let mut root = with_tools(root, Actions::Omitted).disable_help_subcommand(true);
+/// Prints the page in roff format.
+pub(in crate::cli) fn run() -> io::Result<()> {
+    let mut root = super::tree().disable_help_subcommand(true);
     root.build();
     let mut page = Roff::new();
     let source = concat!("streamkeeper ", env!("CARGO_PKG_VERSION"));
@@ -37,7 +37,7 @@ pub(super) fn run(root: Command) -> io::Result<()> {
     }
     page.control("SH", ["COMMANDS"]);
     subcommands(&mut page, &root, "streamkeeper");
-    super::print(ascii(&page.render()))
+    print(ascii(&page.render()))
 }
 
 /// Adds a subsection for each command below `parent`.
@@ -45,6 +45,7 @@ fn subcommands(page: &mut Roff, parent: &Command, parent_path: &str) {
     for command in parent.get_subcommands().filter(|command| !command.is_hide_set()) {
         let path = format!("{parent_path} {}", command.get_name());
         page.control("SS", []).text([roman(&path)]);
+        page.text([roman(command.clone().render_usage().to_string())]).control("PP", []);
         if let Some(about) = command.get_long_about().or(command.get_about()) {
             paragraphs(page, &about.to_string(), "PP");
         }

@@ -5,21 +5,21 @@ use std::io;
 use clap::{Arg, Args, Command, ValueHint};
 use clap_complete::Shell;
 
-use super::command_tree::{Actions, with_tools};
+use crate::stdout::print;
 
 #[derive(Debug, Args)]
-pub(super) struct CompletionsArguments {
+pub(in crate::cli) struct CompletionsArguments {
     /// The shell to print the script for.
     shell: Shell,
 }
 
-/// Prints the script that completes the commands and options of `root`.
-pub(super) fn run(root: Command, arguments: &CompletionsArguments) -> io::Result<()> {
-    let mut command = without_colons(with_tools(root, Actions::AsSubcommands)).disable_help_subcommand(true);
+/// Prints the script that completes all commands and options.
+pub(in crate::cli) fn run(arguments: &CompletionsArguments) -> io::Result<()> {
+    let mut command = without_colons(super::tree()).disable_help_subcommand(true);
     // Generate into a buffer, because the generator would panic if a write to stdout failed.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut command, "streamkeeper", &mut script);
-    super::print(String::from_utf8_lossy(&script))
+    print(String::from_utf8_lossy(&script))
 }
 
 /// Renames values such as `HOST:PORT`. The generator does not escape value names, and zsh would run the text after the
