@@ -6,7 +6,7 @@ mod addresses;
 mod backup;
 #[cfg(unix)]
 mod chaos;
-mod completions;
+mod command_tree;
 #[cfg(target_os = "linux")]
 mod containers;
 mod control;

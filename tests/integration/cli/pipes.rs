@@ -68,13 +68,8 @@ impl Host {
 
     /// [`COMMANDS`], and `--help` of every subcommand.
     fn command_lines(&self) -> Vec<String> {
-        let help = self.command("streamkeeper --help").output().expect("the binary starts").stdout;
-        let help = String::from_utf8(help).expect("the help is text");
-        let rows = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-        let names = rows.filter_map(|row| row.strip_prefix("  ")?.split(' ').next());
-        let names = names.filter(|name| !["", "help"].contains(name));
-        let mut lines: Vec<String> = names.map(|name| format!("streamkeeper {name} --help")).collect();
-        assert!(lines.len() > 15, "{help}");
+        let names = super::command_tree::subcommands("");
+        let mut lines: Vec<String> = names.iter().map(|name| format!("streamkeeper {name} --help")).collect();
         lines.extend(COMMANDS.iter().map(|line| (*line).to_owned()));
         lines
     }

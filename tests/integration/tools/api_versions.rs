@@ -2,6 +2,10 @@
 
 use std::net::TcpListener;
 
+use streamkeeper::client::Client;
+use streamkeeper::protocol::ApiKey;
+use tokio::io::AsyncWriteExt;
+
 use super::{Broker, call};
 
 #[tokio::test]
@@ -39,4 +43,13 @@ async fn kafka_cluster_lists_api_versions_and_endpoints() {
         ("kafka-cluster unregister --id 1", unsupported),
         ("kafka-cluster", unsupported),
     ]);
+}
+
+#[tokio::test]
+async fn client_falls_back_to_version_0() {
+    let (stream, mut old_broker) = tokio::io::duplex(1024);
+    let unsupported_version = [0, 0, 0, 10, 0, 0, 0, 1, 0, 35, 0, 0, 0, 0];
+    let metadata_0_to_7 = [0, 0, 0, 16, 0, 0, 0, 2, 0, 0, 0, 0, 0, 1, 0, 3, 0, 0, 0, 7];
+    old_broker.write_all(&[&unsupported_version[..], &metadata_0_to_7].concat()).await.expect("the pipe is open");
+    assert_eq!(Client::over(stream).newest_version(ApiKey::Metadata).await.expect("there is a common version"), 7);
 }

@@ -13,6 +13,7 @@ mod log_offsets;
 mod mirror;
 mod native_commands;
 mod offsets;
+mod one_program;
 mod quotas;
 mod records;
 mod registry;
@@ -52,7 +53,11 @@ fn call_with_input(line: &str, input: &[u8]) -> String {
         let text = String::from_utf8(bytes.to_vec()).expect("the output is UTF-8");
         // Strip the hint that follows every usage error.
         let text = text.strip_suffix("For more information, try '--help'.\n").unwrap_or(&text);
-        text.lines().map(|line| format!("{prefix}| {line}").trim_end().to_owned() + "\n").collect()
+        // Strip the program's name before the errors of native commands, which `cli::command_tree` checks.
+        let lines = text
+            .lines()
+            .map(|line| line.strip_prefix("streamkeeper: ").filter(|_| name == "streamkeeper").unwrap_or(line));
+        lines.map(|line| format!("{prefix}| {line}").trim_end().to_owned() + "\n").collect()
     };
     let code = output.status.code().expect("the process was not killed by a signal");
     format!("{}{}exit code {code}", prefix_lines(&output.stdout, "out"), prefix_lines(&output.stderr, "err"))

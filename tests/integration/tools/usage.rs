@@ -275,15 +275,7 @@ fn export_requires_a_group_topics_and_a_target_and_rejects_other_options() {
 
 #[test]
 fn help_has_examples_and_fits_the_line_width() {
-    for line in [
-        "kafka-consumer-groups",
-        "kafka-share-groups",
-        "kafka-streams-groups",
-        "kafka-groups",
-        "streamkeeper groups",
-        "streamkeeper groups copy-offsets",
-        "streamkeeper groups import-offsets",
-    ] {
+    for line in ["kafka-consumer-groups", "kafka-share-groups", "kafka-streams-groups", "kafka-groups"] {
         let help = call(&format!("{line} --help"));
         assert!(help.ends_with("exit code 0") && !help.contains("err|"), "{help}");
         let (options, examples) = help.split_once("\nout| Examples:\n").expect("there are examples");

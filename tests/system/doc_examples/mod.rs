@@ -186,7 +186,7 @@ async fn documented_commands_work() {
             assert_eq!(server.terminate(), Some(0), "{location}: {command}");
             continue;
         }
-        let error = shown_output.lines().find(|line| line.starts_with("Error: "));
+        let error = shown_output.lines().find(|line| line.starts_with("streamkeeper: "));
         if error.is_some_and(|error| error.contains("line 3, column 3 (offset): 'x'")) {
             fs::write(fixture.path("offsets.csv"), "orders,0,0\norders,1,0\norders,2,x\n")
                 .expect("the file is written");
