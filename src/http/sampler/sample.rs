@@ -49,6 +49,8 @@ pub(in crate::http) struct GroupSample {
 pub(in crate::http) struct TopicLag {
     pub(in crate::http) topic: TopicName,
     pub(in crate::http) lag: i64,
+    /// The number of partitions whose committed offset is beyond the log end.
+    pub(in crate::http) beyond_end_count: usize,
     /// The partition with the highest lag. On a tie, the first one.
     pub(in crate::http) most_lagging: PartitionLag,
     /// Empty if the group exceeds `metrics.max.series` and was not viewed recently.
@@ -110,7 +112,7 @@ impl Sample {
             for mut stats in page.groups {
                 lookups::attribute_missing_topics(&mut stats.findings, lookups, image);
                 sample.weight += stats.weight();
-                let mut group = GroupSample::of(stats, &sample.topics, sample.now);
+                let mut group = GroupSample::of(stats, &sample.topics, handle.logs(), sample.now);
 
                 // A group that is still not ready for the same reason keeps its `not_ready_since`.
                 let reason = group.stats.health.not_ready;
@@ -143,7 +145,7 @@ impl Sample {
         self.weight > LARGE_WEIGHT
     }
 
-    fn group(&self, id: &GroupId) -> Option<&GroupSample> {
+    pub(in crate::http) fn group(&self, id: &GroupId) -> Option<&GroupSample> {
         let index = self.groups.binary_search_by(|group| group.stats.id.cmp(id)).ok()?;
         self.groups.get(index)
     }
@@ -154,13 +156,14 @@ impl GroupSample {
     pub(in crate::http) fn of(
         mut stats: GroupStats,
         topics: &BTreeMap<TopicName, TopicSample>,
+        logs: &Logs,
         now: TimestampMs,
     ) -> Self {
         let positions = std::mem::take(&mut stats.positions);
         let mut lags = Vec::new();
         for (topic, topic_positions) in &positions {
             if let Some(topic_sample) = topics.get(&topic.name) {
-                lags.push(TopicLag::of(&topic.name, topic_positions, topic_sample));
+                lags.push(TopicLag::of(topic, topic_positions, topic_sample, logs));
             }
         }
         Self { stats, topics: lags, not_ready_since: now, has_partition_series: false }
@@ -179,17 +182,26 @@ impl GroupSample {
 }
 
 impl TopicLag {
-    fn of(topic: &TopicName, positions: &[Position], logs: &TopicSample) -> Self {
+    fn of(topic: &TopicImage, positions: &[Position], sampled: &TopicSample, logs: &Logs) -> Self {
+        // The logs may have been sampled before the commit, so only the current log end is proof.
+        let current_end = |partition| {
+            let log = logs.get(TopicPartition { topic_id: topic.id, partition });
+            log.map_or(0, |log| log.bounds().high_watermark.0)
+        };
+        let is_beyond_end = |&&Position { partition, offset, .. }: &&Position| {
+            sampled.end(partition).is_some_and(|end| offset > end) && offset > current_end(partition)
+        };
         let lag = |&Position { partition, offset, completed_count }: &Position| {
-            let distance = logs.end(partition).unwrap_or(0).saturating_sub(offset);
+            let distance = sampled.end(partition).unwrap_or(0).saturating_sub(offset);
             PartitionLag { partition, offset, lag: distance.saturating_sub(completed_count).max(0) }
         };
         let partitions: Vec<PartitionLag> = positions.iter().map(lag).collect();
         // `max_by_key` returns the last maximum, so search in reverse to get the first.
         let most_lagging = partitions.iter().rev().max_by_key(|partition_lag| partition_lag.lag).copied();
         Self {
-            topic: topic.clone(),
+            topic: topic.name.clone(),
             lag: partitions.iter().map(|partition_lag| partition_lag.lag).fold(0, i64::saturating_add),
+            beyond_end_count: positions.iter().filter(is_beyond_end).count(),
             most_lagging: most_lagging.unwrap_or_default(),
             partition_count: partitions.len(),
             offset_sum: partitions.iter().map(|partition_lag| partition_lag.offset).fold(0, i64::saturating_add),

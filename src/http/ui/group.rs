@@ -99,7 +99,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
     let existing = names.into_iter().filter_map(|name| image.topic(name));
     let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect();
-    let group = GroupSample::of(stats, &topics, handle.now());
+    let group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
 
     let mut rows = partition_rows(&group, owners, &topics);
     let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();

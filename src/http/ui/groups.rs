@@ -80,6 +80,9 @@ pub(crate) struct GroupRow {
     pub(crate) is_troubled: bool,
     pub(crate) members: usize,
     pub(crate) lag: Option<i64>,
+    /// The number of partitions whose committed offset is beyond the log end. They add nothing to `lag`.
+    #[serde(default)]
+    pub(crate) beyond_end: usize,
     /// The change in lag per second over the last minute.
     pub(crate) trend: Option<f64>,
     /// The total lag at each history step, oldest first.
@@ -190,6 +193,7 @@ impl GroupRow {
             is_troubled: needs_attention(group, history),
             members: stats.membership.member_count,
             lag: group.lag(),
+            beyond_end: group.topics.iter().map(|topic| topic.beyond_end_count).sum(),
             trend: trend(&trail),
             trail,
             worst: highest_lag(group),

@@ -7,6 +7,7 @@ pub(super) mod files;
 pub(crate) mod group;
 pub(crate) mod groups;
 pub(crate) mod listing;
+mod readers;
 pub(super) mod records;
 pub(super) mod server;
 mod streams;
@@ -28,6 +29,7 @@ use crate::runtime::Unavailable;
 use crate::server::{ConnectionRegistry, Running, ServerState};
 pub(crate) use access::{TOOL_HEADER, UiAccess};
 use cache::ViewCache;
+use readers::Readers;
 
 /// How long a view may wait for the runtime and for other views being built.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(5);
@@ -43,7 +45,7 @@ pub(super) enum UiRule {
     Groups,
     /// Data that a gateway does not have.
     Broker,
-    /// Records, which may be hidden.
+    /// Records, which may be hidden, and data that is hidden with them.
     Records,
 }
 
@@ -53,11 +55,18 @@ pub(crate) struct WebUi {
     access: UiAccess,
     pub(super) connections: Arc<ConnectionRegistry>,
     cache: ViewCache,
+    readers: Readers,
 }
 
 impl WebUi {
     pub(crate) fn new(access: UiAccess, connections: Arc<ConnectionRegistry>) -> Self {
-        Self { sampler: Sampler::new(Arc::clone(&connections)), access, connections, cache: ViewCache::default() }
+        Self {
+            sampler: Sampler::new(Arc::clone(&connections)),
+            access,
+            connections,
+            cache: ViewCache::default(),
+            readers: Readers::default(),
+        }
     }
 
     /// Creates the web UI of a gateway, which shows only groups.

@@ -41,6 +41,7 @@ pub(in crate::http) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let list_query = ListQuery::of(call)?;
     let ui = &call.context.ui;
     let sample = ui.sample().await?;
+    ui.readers.refresh(&sample, &call.running()?.handle).await;
     let history = ui.sampler.history();
     let mut matching: Vec<_> = sample.topics.iter().filter(|(name, _)| list_query.matches(name)).collect();
     match call.get(&SORT)? {
@@ -52,9 +53,9 @@ pub(in crate::http) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
         }
     }
 
-    let mut group_counts = BTreeMap::<&TopicName, usize>::new();
-    for lag in sample.groups.iter().flat_map(|group| &group.topics) {
-        *group_counts.entry(&lag.topic).or_default() += 1;
+    let mut group_counts = BTreeMap::<TopicName, usize>::new();
+    for topic in sample.groups.iter().flat_map(|group| ui.readers.topics_of(group)) {
+        *group_counts.entry(topic).or_default() += 1;
     }
     let row = |(name, topic)| summary(name, topic, group_counts.get(name).copied().unwrap_or(0), &history);
     to_json(&json!({ "topics": list_query.paginate(matching, row) }))
@@ -69,17 +70,18 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let handle = &call.running()?.handle;
     let sample = ui.sample().await?;
+    ui.readers.refresh(&sample, handle).await;
     let image = handle.image();
     let topic = image.topic(&name).ok_or_else(|| HttpError::not_found(format!("topic {name} does not exist")))?;
     let logs = TopicSample::of(handle.logs(), topic);
 
     let mut group_lags = Vec::new();
     for group in &sample.groups {
-        if let Some(topic_lag) = group.topics.iter().find(|lag| lag.topic == topic.name) {
-            group_lags.push((&group.stats, topic_lag.lag));
+        if ui.readers.topics_of(group).contains(&topic.name) {
+            group_lags.push((&group.stats, group.topics.iter().find(|lag| lag.topic == topic.name)));
         }
     }
-    group_lags.sort_by_key(|(_, lag)| Reverse(*lag));
+    group_lags.sort_by_key(|(_, committed)| Reverse(committed.map(|committed| committed.lag)));
 
     let config = TopicConfig::from_metadata(handle.config(), &image, topic);
     let summary = summary(&topic.name, &logs, group_lags.len(), &ui.sampler.history());
@@ -91,8 +93,13 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
         "now_ms": handle.wall().0,
         "partitions": list_query.paginate(logs.partitions, |log| log),
         "configs": config_rows(topic, &config),
-        "readers": first_page.paginate(group_lags, |(stats, lag)| {
-            json!({ "id": stats.id, "state": stats.label.state_name(), "lag": lag })
+        "readers": first_page.paginate(group_lags, |(stats, committed)| {
+            json!({
+                "id": stats.id,
+                "state": stats.label.state_name(),
+                "lag": committed.map(|committed| committed.lag),
+                "beyond_end": committed.map_or(0, |committed| committed.beyond_end_count),
+            })
         }),
         "writers": first_page.paginate(ui.connections.producers.of(topic.id), |producer| producer),
         "no_records": ui.access.records_hidden_reason,

@@ -286,3 +286,40 @@ async fn group_list_names_the_pending_moves_of_a_stable_group() {
     }
     http::get_until(server.http(), "/api/groups", r#""state":"Stable","why":"Task moves are pending""#).await;
 }
+
+#[tokio::test]
+async fn topic_view_lists_groups_of_every_type_before_their_first_commit() {
+    let (_dir, server, mut client) = start().await;
+    join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;
+    join_consumer(&mut client, "modern", "m1", &["orders"], None).await;
+    join_consumer(&mut client, "other", "m1", &["payments"], None).await;
+    // A share group assigns partitions on the second heartbeat.
+    for _ in 0..2 {
+        let request = message!(ShareGroupHeartbeatRequest {
+            group_id: "queue".into(),
+            member_id: "m1".into(),
+            subscribed_topic_names: Some(vec!["orders".into()]),
+        });
+        assert_eq!(call!(client, ShareGroupHeartbeat 1, request).error_code, 0);
+    }
+    let member = Member::join(server.bootstrap(), "streams", "m1", "orders").await;
+
+    let readers = ["classic", "modern", "queue", "streams"]
+        .map(|id| json!({ "id": id, "state": "Stable", "lag": null, "beyond_end": 0 }));
+    http::get_until(server.http(), "/api/topic?name=orders", &json!(readers).to_string()).await;
+    http::get_until(server.http(), "/api/topics?q=orders", r#""groups":4"#).await;
+    member.leave().await;
+    http::get_until(server.http(), "/api/topic?name=orders", r#""groups":3"#).await;
+}
+
+#[tokio::test]
+async fn offset_beyond_the_log_end_is_counted_in_every_view() {
+    let (_dir, server, mut client) = start().await;
+    produce(&mut client, "orders", 0, 3).await;
+    for (offset, expected) in [(4, r#""beyond_end":1"#), (3, r#""beyond_end":0"#)] {
+        commit_offsets(&mut client, "audit", "orders", &[offset]).await;
+        for path in ["/api/groups", "/api/group?id=audit", "/api/topic?name=orders"] {
+            http::get_until(server.http(), path, expected).await;
+        }
+    }
+}
