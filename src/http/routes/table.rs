@@ -431,6 +431,12 @@ pub(super) static ROUTES: &[Route] = &[
     // Not cached, because a view that waits for the runtime may hold the cache's lock. Users need this view to diagnose
     // such stalls.
     Route::get("/api/server", UI_BROKER, Plain(ui::server::view)),
+    Route::get("/api/settings", UI_RECORDS, Async(|call| cached(call, async { ui::admin::settings(call) }).boxed()))
+        .parameters(&[&listing::SEARCH, &listing::SKIP]),
+    Route::get("/api/acls", UI_RECORDS, Async(|call| cached(call, async { ui::admin::acls(call) }).boxed()))
+        .parameters(&[&listing::SEARCH, &listing::SKIP]),
+    Route::get("/api/users", UI_RECORDS, Async(|call| cached(call, async { ui::admin::users(call) }).boxed()))
+        .parameters(&[&listing::SEARCH, &listing::SKIP]),
     Route::get("/api/browse", UI_RECORDS, Async(|call| records::browse(call).boxed())).parameters(&[
         &TOPIC,
         &records::ONLY_PARTITION,

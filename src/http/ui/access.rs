@@ -29,6 +29,8 @@ pub(crate) struct UiAccess {
     requires_auth: bool,
     /// The reason records are hidden, or `None` if they are shown.
     pub(super) records_hidden_reason: Option<&'static str>,
+    /// Whether the listener of the bootstrap address uses TLS or SASL. Always false in a gateway.
+    pub(super) is_bootstrap_secured: bool,
 }
 
 impl UiAccess {
@@ -59,7 +61,8 @@ impl UiAccess {
             ),
             Some(true) | None => None,
         };
-        Self { allowed_hosts, requires_auth, records_hidden_reason }
+        let is_bootstrap_secured = listeners.first().is_some_and(|listener| !listener.security.is_plaintext());
+        Self { allowed_hosts, requires_auth, records_hidden_reason, is_bootstrap_secured }
     }
 
     /// Whether `http.records.enable` is false.

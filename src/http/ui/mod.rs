@@ -2,6 +2,7 @@
 //! The requests that change something are part of [test control](super::control).
 
 mod access;
+pub(super) mod admin;
 mod cache;
 pub(super) mod files;
 pub(crate) mod group;

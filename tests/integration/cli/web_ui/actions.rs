@@ -41,8 +41,10 @@ fn actions_and_subjects_are_off_by_default_and_follow_the_access_rules_for_recor
     let hidden = ["--test-control", "--schema-registry", "127.0.0.1:0", "--override", "http.records.enable=false"];
     for (arguments, status) in [(&[][..], 404), (&hidden, 403)] {
         let server = arguments.iter().fold(Launcher::ephemeral(dir.path()), Launcher::argument).start();
-        let features = json!({ "has_actions": false, "has_registry": !arguments.is_empty() });
-        assert_eq!(http::json(server.http(), "GET", "/api/features", ""), (200, features));
+        let features = http::json(server.http(), "GET", "/api/features", "").1;
+        assert_eq!(features["has_actions"], false);
+        assert_eq!(features["has_registry"], !arguments.is_empty());
+        assert_eq!(features["has_test_control"], !arguments.is_empty());
         let response =
             http::send(server.http(), "POST", CREATE_PATH, &[JSON, ("Host", "localhost")], r#"{"topic":"t"}"#);
         assert_eq!(response.expect("a response").0, status);

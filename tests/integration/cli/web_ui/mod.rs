@@ -3,6 +3,7 @@
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
 
 mod actions;
+mod admin;
 mod decoding;
 mod harness;
 mod memory;
