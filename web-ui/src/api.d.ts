@@ -20,6 +20,7 @@ export interface GroupRow {
   is_troubled: boolean;
   members: number;
   lag: number | null;
+  beyond_end: number;
   trend: number | null;
   trail: number[];
   worst: HighestLag | null;
@@ -137,7 +138,7 @@ export interface Topic {
   now_ms: number;
   partitions: Listing<{ partition: number; start: number; end: number; last_stable: number; bytes: number }>;
   configs: { name: string; value: string | null; is_own: boolean }[];
-  readers: Listing<{ id: string; state: string; lag: number }>;
+  readers: Listing<{ id: string; state: string; lag: number | null; beyond_end: number }>;
   writers: Listing<{ client_id: string; host: string; at_ms: number }>;
   no_records: string | null;
 }
@@ -219,6 +220,29 @@ export interface Schema {
 export interface Features {
   has_registry: boolean;
   has_actions: boolean;
+  has_test_control: boolean;
+  no_records: string | null;
+  is_gateway: boolean;
+  bootstrap: string;
+  is_bootstrap_secured: boolean;
+}
+
+export interface Setting {
+  name: string;
+  value: string | null;
+  is_hidden: boolean;
+  source: 'dynamic' | 'static' | 'default';
+  doc: string | null;
+}
+
+export interface Acl {
+  principal: string;
+  host: string;
+  permission: 'Allow' | 'Deny';
+  operation: string;
+  resource_type: string;
+  pattern_type: 'Literal' | 'Prefixed';
+  resource_name: string;
 }
 
 export interface Durations {
@@ -261,4 +285,7 @@ export interface Responses {
   'topic-subjects': { key: string | null; value: string | null };
   features: Features;
   server: Server;
+  settings: { settings: Listing<Setting> };
+  acls: { has_authorizer: boolean; acls: Listing<Acl> };
+  users: { users: Listing<{ name: string; mechanisms: { name: string; iterations: number }[] }> };
 }

@@ -3,7 +3,7 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { html } from './html.js';
-import { number, short } from './format.js';
+import { number, readableSetting, short } from './format.js';
 import { change, link, route } from './route.js';
 /** @import { Features, Listing } from './api' */
 
@@ -173,3 +173,24 @@ export function CopyButton({ label, text }) {
     );
   return isSecureContext && html`<button onClick=${copy} onBlur=${() => setResult('')}>${result || label}</button>`;
 }
+
+/** A command that the user can copy. It wraps between words, not at hyphens. @param {string} text */
+export const commandLine = (text) =>
+  html`<div class="command">
+    <code>${text.split(/(\s+)/).map((part, index) => (index % 2 ? part : html`<span>${part}</span>`))}</code
+    ><${CopyButton} label="Copy" text=${() => text} />
+  </div>`;
+
+/** An identifier that wraps between its words. @param {string} name */
+export const wrappable = (name) => name.split(/(?<=[._:=,])|(?<=[a-z])(?=[A-Z])/).map((part) => html`${part}<wbr />`);
+
+/** A setting's value. A duration or a size is followed by the exact value. @type {(name: string, value: string | null) => unknown} */
+export function settingValue(name, value) {
+  if (!value) return html`<i class="muted">${value == null ? 'not set' : 'empty'}</i>`;
+  const readable = readableSetting(name, value);
+  return readable ? html`${readable} <small>(${value})</small>` : value;
+}
+
+/** A sum of lags, which cannot include offsets beyond the log end. @param {{ lag: number | null, beyond_end: number }} row */
+export const totalLag = ({ lag, beyond_end }) =>
+  beyond_end ? html`${lag ? number(lag) : '–'}<small class="line beyond">offset beyond log end</small>` : number(lag);

@@ -50,3 +50,36 @@ export function ranges(partitions) {
   }
   return runs.map(([from, to]) => (from === to ? from : `${from}–${to}`)).join(', ');
 }
+
+const SECOND_MS = 1000;
+const MINUTE_MS = 60 * SECOND_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
+/** The last words of the names of settings that hold a duration. */
+const TIME_SUFFIXES = new Map(Object.entries({ ms: 1, seconds: SECOND_MS, minutes: MINUTE_MS, hours: HOUR_MS }));
+const INT64_MAX = '9223372036854775807';
+
+/** Formats a duration without rounding, such as `1 day 12 h`. @param {number} ms */
+function exactDuration(ms) {
+  const parts = [];
+  for (const [unit, size] of Object.entries({ day: DAY_MS, h: HOUR_MS, min: MINUTE_MS, s: SECOND_MS, ms: 1 })) {
+    const whole = Math.floor(ms / size);
+    if (whole) parts.push(unit === 'day' ? count(whole, unit) : `${whole} ${unit}`);
+    ms %= size;
+  }
+  return parts.join(' ');
+}
+
+/**
+ * A setting's value as a duration or a size, if its name has a unit and the number alone is hard to read.
+ * @type {(name: string, value: string) => string | undefined}
+ */
+export function readableSetting(name, value) {
+  const unitMs = TIME_SUFFIXES.get(name.slice(name.lastIndexOf('.') + 1));
+  if (!unitMs && !/\.(bytes|buffer\.size|receive\.size)$/.test(name)) return undefined;
+  // In other settings, -1 can stand for a default.
+  if (value === INT64_MAX || (value === '-1' && /^(log\.)?retention\.\w+$/.test(name))) return 'unlimited';
+  const amount = Number(value) * (unitMs ?? 1);
+  if (!Number.isSafeInteger(amount) || amount < (unitMs ? SECOND_MS : 1024)) return undefined;
+  return unitMs ? exactDuration(amount) : bytes(amount);
+}

@@ -122,6 +122,12 @@ export const expectText = (page, selector, pattern) =>
 /** The selector of a table's rows. @param {string} label */
 export const rows = (label) => `table[aria-label=${label}] tbody tr`;
 
+/** Runs in the browser, and returns the start of each table, card or menu that is wider than its box. */
+const clippedElements = () =>
+  [...document.querySelectorAll('.scroll, .card:not(:has(.plot)), .tile, nav, dialog')]
+    .filter((element) => element.scrollWidth > element.clientWidth + 1)
+    .map((element) => element.textContent.slice(0, 80));
+
 /**
  * Checks that the view fits both viewports and passes axe's WCAG 2.1 AA rules in both themes.
  * @type {(page: Page, name: string) => Promise<void>}
@@ -140,6 +146,7 @@ export async function checkAppearance(page, name) {
           path: `${process.env.SCREENSHOTS}/${name}-${viewport}-${colorScheme}.png`,
           fullPage: true,
         });
+      assert.deepEqual(await page.evaluate(clippedElements), [], `${name}, ${viewport}`);
       if (viewport === 'narrow') continue;
       /** @type {axe.Result[]} */
       const violations = await page.evaluate(

@@ -238,7 +238,7 @@ test('a topic is created, and the offsets of a stopped group are reset', async (
   await fill('Configs', 'cleanup.policy=compact,delete\nretention.ms=5000');
   await click('Create');
   await clickLink('Partitions, clients and configs');
-  await expectText(page, 'dl > div', /^cleanup.policy compact,delete$[^]*^retention.ms 5000$/m);
+  await expectText(page, 'dl > div', /^cleanup.policy compact,delete$[^]*^retention.ms 5 s \(5000\)$/m);
 
   await wire.commit('audit', 'counts', [3]);
   await page.goto(`${url}#/group?id=audit`);

@@ -148,21 +148,21 @@ test('the topic view shows configs, consumer groups and producers, and the recor
   await clickLink('Topics');
   await expectText(page, 'h1', /Topics/);
   await clickButton('Size');
-  await expectText(page, rows('Topics'), /^orders 4 2 1,500 /);
+  await expectText(page, rows('Topics'), /^orders 4 3 1,500 /);
   await clickLink('orders');
   await clickLink('Partitions, clients and configs');
-  await expectText(page, 'dl > div', /^retention.ms 86400000$/m);
-  await expectText(page, rows('Consumers'), /^audit Empty 1,400\nmailer Empty 10$/);
+  await expectText(page, 'dl > div', /^retention.ms 1 day \(86400000\)$/m);
+  await expectText(page, rows('Consumers'), /^audit Empty 1,400\nmailer Empty 10\nanalytics Stable no commit$/);
   await expectText(page, rows('Producers'), /127.0.0.1/);
   await checkAppearance(page, 'topic');
   await clickButton('Show all');
-  await expectText(page, 'dl > div', /^segment.bytes \d+ default$/m);
+  await expectText(page, 'dl > div', /^segment.bytes [\d.]+ [MG]iB \(\d+\) default$/m);
   await page.getByRole('link', { name: 'Show newest' }).nth(2).click();
   await expectText(page, rows('Records'), /^1,499 2 .* null {"order":1499}(\n.*){49}$/);
   await page.goto(`${url}#/topic?name=orders&partition=2&before=1480`);
   await expectText(page, rows('Records'), /^1,479 /);
-  // This server has neither test control nor a schema registry.
-  assert.doesNotMatch(await page.locator('body').innerText(), /Produce|Subjects/);
+  // This server has no schema registry.
+  assert.doesNotMatch(await page.locator('body').innerText(), /Subjects/);
 });
 
 test('the server view shows requests, errors and journal statistics', async () => {

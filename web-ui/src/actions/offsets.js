@@ -9,11 +9,12 @@ import { ActionButton, Dialog, bind, post } from './dialog.js';
 
 const TARGETS = { earliest: 'Earliest', latest: 'Latest', offset: 'Offset', time: 'Time' };
 
-/** @param {{ group: api.Group }} props */
-export const ResetOffsetsButton = ({ group }) =>
+/** @param {{ group: api.Group, features?: api.Features }} props */
+export const ResetOffsetsButton = ({ group, features }) =>
   html`<${ActionButton}
     label="Reset offsets"
-    disabledReason=${group.summary.members > 0 && 'Stop the group’s members first'}
+    features=${features}
+    disabledReason=${features?.has_actions && group.summary.members > 0 && 'Stop the group’s members first'}
     form=${(/** @type {() => void} */ onClose) => html`<${ResetForm} group=${group} onClose=${onClose} />`}
   />`;
 

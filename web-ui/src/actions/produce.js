@@ -66,6 +66,7 @@ function resendProblem({ key, value, headers, header_count }) {
 /** @param {ProduceProps} props */
 export const ProduceButton = (props) =>
   html`<${ActionButton}
+    features=${props.features}
     label=${props.record ? 'Resend' : 'Produce'}
     disabledReason=${props.record && resendProblem(props.record)}
     form=${(/** @type {() => void} */ onClose) => html`<${ProduceForm} ...${props} onClose=${onClose} />`}

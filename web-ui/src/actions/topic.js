@@ -6,9 +6,11 @@ import { labelled } from '../components.js';
 import { link } from '../route.js';
 import { ActionButton, Dialog, bind, post } from './dialog.js';
 
-export const CreateTopicButton = () =>
+/** @param {{ features?: import('../api').Features }} props */
+export const CreateTopicButton = ({ features }) =>
   html`<${ActionButton}
     label="Create topic"
+    features=${features}
     form=${(/** @type {() => void} */ onClose) => html`<${CreateTopicForm} onClose=${onClose} />`}
   />`;
 

@@ -68,7 +68,7 @@ export function RecordBrowser(props) {
       Refresh ${newOffsets > 0 && html`<small>${count(newOffsets, 'new offset')}</small>`}
     </button>
     <button aria-pressed=${!!parameters.tail} onClick=${toggleTail}>Live tail</button>
-    ${features?.has_actions && html`<${ProduceButton} topic=${topic} features=${features} onDone=${refresh} />`}`;
+    ${features && html`<${ProduceButton} topic=${topic} features=${features} onDone=${refresh} />`}`;
   return html`<section class="card browser" aria-label="Record browser">
     <${Controls} parameters=${parameters} partitionCount=${partitionCount} tools=${tools} />
     ${scan.error && html`<p class="notice bad" role="alert">${scan.error}.</p>`} ${progress(scan, parameters)}

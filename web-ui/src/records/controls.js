@@ -105,7 +105,7 @@ export function Controls({ parameters, partitionCount, tools }) {
         class="query"
         aria-label="Search records"
         value=${q}
-        placeholder="Search keys, values and headers, such as 1884 or status:paid"
+        placeholder="Search, such as 1884 or status:paid"
         onCommit=${(/** @type {string} */ text) => text !== q && restart({ q: text || null })}
       />
       ${select(Object.entries(SCOPES), parameters.in ?? '', (value) => restart({ in: value || null }), 'Search in')}

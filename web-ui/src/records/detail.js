@@ -46,7 +46,7 @@ export function RecordDetail({ topic, partition, offset, parameters, features, w
       <span class="muted">${time(data.timestamp_ms)} · ${data.timestamp_ms} ms</span> ${transactionMark(data)}
       <div class="button-group end">
         <${CopyButton} label="Copy link" text=${() => url} />
-        ${features?.has_actions && html`<${ProduceButton} topic=${topic} features=${features} record=${data} />`}
+        ${features && html`<${ProduceButton} topic=${topic} features=${features} record=${data} />`}
       </div>
     </header>
     <${FieldDetail} name="Key" field=${data.key} words=${words} />

@@ -71,6 +71,14 @@ export const formatNote = ({ format, schema }) =>
 export const truncationNote = (field) =>
   field.is_cut && html`<small> … (truncated, ${bytes(field.bytes)} in total)</small>`;
 
+/** A part of a JSON text on one line. Property names are coloured, and it wraps before them. @type {(text: string, words?: RegExp) => unknown} */
+const jsonExcerpt = (text, words) =>
+  text
+    .split(/("[^"\\]*":)/)
+    .map((part, index) =>
+      index % 2 ? html`<wbr /><span class="property">${highlight(part, words)}</span>` : highlight(part, words),
+    );
+
 /** The start of a field, or the part around the first search match. @type {(field: api.Field | null, words?: RegExp) => unknown} */
 export function preview(field, words) {
   if (!field?.bytes) return html`<i class="muted">${field ? 'empty' : 'null'}</i>`;
@@ -78,7 +86,8 @@ export function preview(field, words) {
   const start = match > PREVIEW_CHARS / 3 ? match - 30 : 0;
   const end = start + PREVIEW_CHARS;
   const text = `${start ? '…' : ''}${field.text.slice(start, end)}${end < field.text.length || field.is_cut ? '…' : ''}`;
+  const body = /^\s*[{[]/.test(field.text) ? jsonExcerpt(text, words) : highlight(text, words);
   const tag = field.format !== 'text' && html`<small class="tag" title=${field.problem}>${formatNote(field)}</small> `;
-  return html`<div class="preview">${tag}${tag && ' '}<samp>${highlight(text, words)}</samp></div>
+  return html`<div class="preview">${tag}${tag && ' '}<samp>${body}</samp></div>
     ${windowNote(field)}`;
 }

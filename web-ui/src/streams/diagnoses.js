@@ -1,7 +1,7 @@
 // The diagnoses of a streams group: a topology change or a shutdown loop, with the steps that resolve it.
 
 import { html } from '../html.js';
-import { CopyButton } from '../components.js';
+import { commandLine } from '../components.js';
 /** @import * as api from '../api' */
 /** @import { Tracker } from './model.js' */
 
@@ -14,11 +14,7 @@ const section = (heading, lines) =>
     </ul>`;
 
 /** @param {api.Diagnosis['steps'][number]} step */
-const stepItem = ({ text, command }) =>
-  html`<li>
-    ${text}
-    ${command && html`<div class="command"><code>${command}</code><${CopyButton} label="Copy" text=${() => command} /></div>`}
-  </li>`;
+const stepItem = ({ text, command }) => html`<li>${text} ${command && commandLine(command)}</li>`;
 
 /** An accepted change needs no action, so it starts collapsed. @type {(diagnosis: api.Diagnosis, tracker: Tracker) => unknown} */
 export function diagnosis({ kind, title, summary, differences, state_changes, steps }, tracker) {

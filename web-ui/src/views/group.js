@@ -4,7 +4,7 @@ import { useMemo } from 'preact/hooks';
 import { html } from '../html.js';
 import { ago, count, duration, number, ranges, time } from '../format.js';
 import { useLive } from '../live.js';
-import { card, paged, pager, search, spark, state, table, tile, topicLink, trend } from '../components.js';
+import { card, paged, pager, search, spark, state, table, tile, topicLink, totalLag, trend } from '../components.js';
 import { ResetOffsetsButton } from '../actions/offsets.js';
 import { Plot } from '../plots.js';
 import { diagnosis } from '../streams/diagnoses.js';
@@ -26,7 +26,7 @@ export function Group({ parameters, features }) {
   const title = html`<div class="title">
     <h1>${id}</h1>
     ${data && [state(data.summary.state), html`<span class="muted">${data.summary.type} group</span>`]}
-    ${features?.has_actions && data && hasOffsets(data) && html`<div class="end"><${ResetOffsetsButton} group=${data} /></div>`}
+    ${data && hasOffsets(data) && html`<div class="end"><${ResetOffsetsButton} group=${data} features=${features} /></div>`}
   </div>`;
   if (!data) return [title, notice];
   return html`
@@ -49,10 +49,12 @@ const hasOffsets = (group) => group.summary.type !== 'share' && Object.keys(grou
 
 /** Renders the same explanation as `streamkeeper explain`. @type {(group: api.Group, tracker: Tracker) => unknown} */
 function explanationNotice({ summary, explanation: { why, warnings = [], waits, refused_join } }, tracker) {
-  const hasFindings = warnings.length > 0 || waits.length > 0 || refused_join;
+  const hasFindings = warnings.length > 0 || waits.length > 0 || summary.beyond_end > 0 || refused_join;
   const tone = summary.state === 'NotReady' ? 'bad' : summary.is_troubled || hasFindings ? 'warn' : 'neutral';
   const lines = [
     ...warnings,
+    summary.beyond_end > 0 &&
+      `The committed offset is beyond the log end in ${count(summary.beyond_end, 'partition')}. Consumers can skip records unless it is reset.`,
     ...waits.slice(0, WAITS_MAX).map((wait) => `Waiting for ${wait}`),
     waits.length > WAITS_MAX && `and ${waits.length - WAITS_MAX} more (run streamkeeper explain to list all)`,
     refused_join,
@@ -77,7 +79,7 @@ function tiles({ summary, uncommitted_partitions }, app) {
   return html`<div class="tiles">
     ${app ? tile('Instances', number(app.instances.length), count(summary.members, 'member')) : tile('Members', number(summary.members))}
     ${tile('Last rebalance', ago(summary.rebalanced_ms_ago), unstable_ms != null && `unstable for ${duration(unstable_ms)}`)}
-    ${tile('Lag', number(summary.lag), summary.lag == null ? excluded || 'no known offsets' : [trend(summary.trend), excluded])}
+    ${tile('Lag', totalLag(summary), summary.lag == null ? excluded || 'no known offsets' : [!summary.beyond_end && trend(summary.trend), excluded])}
     ${tile('Partition with highest lag', worst ? `${shortTopicName(summary.id, worst.topic)}-${worst.partition}` : '–', worst && `lag ${number(worst.lag)}`, 'text')}
   </div>`;
 }
@@ -90,9 +92,14 @@ function partitions({ summary, explanation, partitions }, app, sort) {
       explanation.deliveries?.find(({ topic, partition }) => topic === row.topic && partition === row.partition)
         ?.in_flight,
     );
-  /** @param {{ lag: number | null, end: number }} row */
-  const lag = (row) =>
-    row.lag == null && row.end > 0 ? html`<span class="muted">no commit</span>` : html`<b>${number(row.lag)}</b>`;
+  /** @param {{ offset: number | null, lag: number | null, end: number }} row */
+  const lag = (row) => {
+    if (row.offset != null && row.offset > row.end)
+      return html`<span class="beyond">${number(row.offset - row.end)} beyond log end</span>`;
+    return row.lag == null && row.end > 0
+      ? html`<span class="muted">no commit</span>`
+      : html`<b>${number(row.lag)}</b>`;
+  };
   /** @param {number[]} indexes */
   const assignees = (indexes) =>
     app

@@ -3,7 +3,20 @@
 import { html } from '../html.js';
 import { ago, count, duration, number } from '../format.js';
 import { useLive } from '../live.js';
-import { groupLink, pager, search, lowDiskNotice, spark, state, table, tile, topicLink, trend } from '../components.js';
+import {
+  groupLink,
+  pager,
+  search,
+  lowDiskNotice,
+  spark,
+  state,
+  table,
+  tile,
+  topicLink,
+  totalLag,
+  trend,
+} from '../components.js';
+import { bootstrapAddress, getStarted } from '../connect.js';
 import { change } from '../route.js';
 /** @import { Column, ViewProps } from '../components.js' */
 /** @import { GroupRow } from '../api' */
@@ -22,13 +35,13 @@ const COLUMNS = [
       </div>`,
   },
   { title: 'Members', sort: 'members', kind: 'number wide', cell: (row) => number(row.members) },
-  { title: 'Lag', sort: 'lag', kind: 'number', cell: (row) => number(row.lag) },
+  { title: 'Lag', sort: 'lag', kind: 'number', cell: totalLag },
   { title: 'Trend', kind: 'wide tight', cell: (row) => [spark(row.trail), trend(row.trend)] },
   { title: 'Last rebalance', sort: 'rebalance', kind: 'number wide muted', cell: (row) => ago(row.rebalanced_ms_ago) },
 ];
 
 /** @param {ViewProps} props */
-export function Groups({ parameters: { q, type, skip, sort = 'state' } }) {
+export function Groups({ parameters: { q, type, skip, sort = 'state' }, features }) {
   const { data, notice } = useLive('groups', { q, type, skip, sort });
   if (!data) return notice;
   const { worst, troubled } = data;
@@ -39,13 +52,15 @@ export function Groups({ parameters: { q, type, skip, sort = 'state' } }) {
         ${name ?? 'all'} <small>${number(name ? data.by_type[name] : total)}</small>
       </button>`,
   );
-  const empty = total
-    ? 'No matching groups.'
-    : html`No groups yet. Start an application, or try <code>streamkeeper consume TOPIC --group demo</code>.`;
+  const empty = total ? 'No matching groups.' : 'No groups yet.';
   return html`
-    <div class="title"><h1>Groups</h1></div>
+    <div class="title">
+      <h1>Groups</h1>
+      ${bootstrapAddress(features)}
+    </div>
     ${notice} ${lowDiskNotice(data.shortage)}
     ${data.sample_age_ms > STALE_MS && html`<p class="notice warn">This data is ${duration(data.sample_age_ms)} old.</p>`}
+    ${!total && getStarted(features)}
     <div class="tiles">
       ${tile('Groups', number(total), count(data.members, 'member'))}
       ${tile('Need attention', number(troubled), troubled ? 'see the State column for the reason' : 'all groups are stable or empty', troubled ? 'warn' : '')}

@@ -1,11 +1,15 @@
-// The server view: resource usage, requests, errors, journal and checkpoints.
+// The server view: resource usage, requests, errors, journal and checkpoints, and the tabs of admin.js.
 
 import { html } from '../html.js';
 import { bytes, duration, latency, number, short } from '../format.js';
 import { useLive } from '../live.js';
-import { card, lowDiskNotice, table, tile } from '../components.js';
+import { card, lowDiskNotice, table, tile, wrappable } from '../components.js';
 import { Plot } from '../plots.js';
+import { bootstrapAddress } from '../connect.js';
+import { link } from '../route.js';
+import { Acls, Settings, Users } from './admin.js';
 /** @import * as api from '../api' */
+/** @import { ViewProps } from '../components.js' */
 
 /** @type {[string, string, (value: number) => string][]} */
 const PLOTS = [
@@ -34,17 +38,45 @@ const list = (entries) =>
     )}
   </dl>`;
 
-export function Server() {
+const TABS = [
+  { title: 'Health', view: Health },
+  { title: 'Settings', view: Settings, name: 'settings' },
+  { title: 'ACLs', view: Acls, name: 'acls' },
+  { title: 'Users', view: Users, name: 'users' },
+];
+
+/** @param {ViewProps} props */
+export function Server({ parameters, features }) {
+  const current = TABS.find(({ name }) => name === parameters.tab) ?? TABS[0];
+  const tabs = TABS.map(
+    (tab) =>
+      html`<a href=${link('server', { tab: tab.name })} aria-current=${tab === current ? 'page' : null}
+        >${tab.title}</a
+      >`,
+  );
+  const isShown = current.view === Health || (features && !features.no_records);
+  const body = isShown
+    ? html`<${current.view} parameters=${parameters} />`
+    : features
+      ? html`<p class="notice neutral">
+          Settings, ACLs and users require access to records, and ${features.no_records}.
+        </p>`
+      : html`<p class="placeholder">Loading…</p>`;
+  return html`<div class="title">
+      <h1>Server</h1>
+      ${bootstrapAddress(features)}
+    </div>
+    ${!features?.is_gateway && html`<nav class="tabs" aria-label="Server">${tabs}</nav>`} ${body}`;
+}
+
+function Health() {
   const { data, notice } = useLive('server');
   if (!data) return notice;
   const { values, memory } = data.figures;
   /** @param {'used_bytes' | 'limit_bytes'} field */
   const total = (field) => memory.reduce((sum, pool) => sum + pool[field], 0);
   return html`
-    <div class="title">
-      <h1>Server</h1>
-      <span class="muted">version ${data.version} · node ${data.node_id} of cluster ${data.cluster_id}</span>
-    </div>
+    <p class="muted">Version ${data.version} · node ${data.node_id} of cluster ${data.cluster_id}</p>
     ${notice} ${lowDiskNotice(data.shortage)}
     ${values.streamkeeper_dump_failed > 0 && html`<p class="notice warn">The last state dump failed. See the server log for the cause.</p>`}
     <div class="tiles">
@@ -57,8 +89,8 @@ export function Server() {
       ${PLOTS.map(([name, label, format]) => html`<${Plot} label=${label} format=${format} values=${data.rates[name] ?? []} />`)}
     </div>
     <div class="columns">
-      <div>${requests(data.figures)}</div>
-      <div>${pools(memory)}${storage(data.figures)}</div>
+      <div>${pools(memory)}${requests(data.figures)}</div>
+      <div>${storage(data.figures)}</div>
     </div>
   `;
 }
@@ -68,7 +100,7 @@ function requests({ requests, errors }) {
   const requestTable = table(
     Object.entries(requests),
     [
-      { title: 'API', cell: ([name]) => name },
+      { title: 'API', cell: ([name]) => wrappable(name) },
       { title: 'Count', kind: 'number', cell: ([, durations]) => number(durations.count) },
       { title: 'Mean', kind: 'number wide', cell: ([, durations]) => mean(durations) },
       { title: 'p99', kind: 'number', cell: ([, durations]) => p99(durations) },
@@ -78,8 +110,8 @@ function requests({ requests, errors }) {
   const errorTable = table(
     errors,
     [
-      { title: 'API', cell: (row) => row.api },
-      { title: 'Error', cell: (row) => html`<samp>${row.error}</samp>` },
+      { title: 'API', kind: 'words', cell: (row) => wrappable(row.api) },
+      { title: 'Error', kind: 'words', cell: (row) => html`<samp>${wrappable(row.error)}</samp>` },
       { title: 'Count', kind: 'number', cell: (row) => number(row.count) },
     ],
     { label: 'Errors', empty: 'No errors.' },
@@ -92,10 +124,10 @@ function pools(memory) {
   const usage = table(
     memory,
     [
-      { title: 'Pool', cell: (row) => row.pool.replace('_', ' ') },
+      { title: 'Pool', kind: 'words', cell: (row) => row.pool.replaceAll('_', ' ') },
       { title: 'Used', kind: 'number', cell: (row) => bytes(row.used_bytes) },
       { title: 'Limit', kind: 'number', cell: (row) => bytes(row.limit_bytes) },
-      { title: 'Waiting now', kind: 'number', cell: (row) => number(row.waiting) },
+      { title: 'Waiting', kind: 'number', cell: (row) => number(row.waiting) },
       { title: 'Waits', kind: 'number wide', cell: (row) => number(row.waits) },
       { title: 'Wait time', kind: 'number wide', cell: (row) => (row.waits ? latency(row.wait_seconds) : '–') },
     ],

@@ -1,9 +1,24 @@
 // The topic list and the detail view of a topic.
 
+import { useRef } from 'preact/hooks';
 import { html } from '../html.js';
 import { ago, bytes, number, short } from '../format.js';
 import { useLive } from '../live.js';
-import { card, groupLink, pager, search, spark, state, table, tile, topicLink } from '../components.js';
+import {
+  card,
+  groupLink,
+  pager,
+  search,
+  settingValue,
+  spark,
+  state,
+  table,
+  tile,
+  topicLink,
+  totalLag,
+  wrappable,
+} from '../components.js';
+import { bootstrapAddress, getStarted } from '../connect.js';
 import { Plot } from '../plots.js';
 import { change, link } from '../route.js';
 import { CreateTopicButton } from '../actions/topic.js';
@@ -17,10 +32,11 @@ const MAIN_CONFIGS = ['cleanup.policy', 'retention.ms', 'retention.bytes'];
 /** @param {ViewProps} props */
 export function Topics({ parameters: { q, skip, sort = 'name' }, features }) {
   const { data, notice } = useLive('topics', { q, skip, sort });
+  // The first command creates a topic, and the other commands must stay visible.
+  const wasEmpty = useRef(/** @type {boolean | undefined} */ (undefined));
   if (!data) return notice;
-  const empty = q
-    ? 'No matching topics.'
-    : html`No topics yet. Try <code>echo hello | streamkeeper produce greetings</code>.`;
+  wasEmpty.current ??= !q && !data.topics.total;
+  const empty = q ? 'No matching topics.' : 'No topics yet.';
   const rows = table(
     data.topics.rows,
     [
@@ -41,9 +57,9 @@ export function Topics({ parameters: { q, skip, sort = 'name' }, features }) {
   );
   return html`<div class="title">
       <h1>Topics</h1>
-      ${features?.has_actions && html`<div class="end"><${CreateTopicButton} /></div>`}
+      <${CreateTopicButton} features=${features} /> ${bootstrapAddress(features)}
     </div>
-    ${notice}
+    ${notice} ${wasEmpty.current && getStarted(features)}
     ${card(`${number(data.topics.total)} ${q ? 'found' : 'total'}`, [rows, pager(data.topics)], search('Search topics'))}`;
 }
 
@@ -70,7 +86,7 @@ export function Topic({ parameters, features }) {
     <div class="tiles">
       ${tile('Partitions', number(summary.partitions))} ${tile('Size', bytes(summary.bytes))}
       ${tile('Offsets', number(summary.offsets), 'between log start and log end')}
-      ${tile('Groups', number(summary.groups), 'with committed offsets')}
+      ${tile('Groups', number(summary.groups), 'with assignments or commits')}
     </div>
     ${hasRecords && tabs}
     ${
@@ -132,9 +148,17 @@ function consumers({ readers }) {
     [
       { title: 'Group', cell: (row) => groupLink(row.id) },
       { title: 'State', cell: (row) => state(row.state) },
-      { title: 'Lag', kind: 'number', cell: (row) => number(row.lag) },
+      {
+        title: 'Lag',
+        kind: 'number',
+        cell: (row) => (row.lag == null ? html`<span class="muted">no commit</span>` : totalLag(row)),
+      },
     ],
-    { label: 'Consumers', empty: 'No group has committed offsets for this topic.', key: (row) => row.id },
+    {
+      label: 'Consumers',
+      empty: 'No group has assigned partitions or committed offsets in this topic.',
+      key: (row) => row.id,
+    },
   );
   const note = readers.total > 0 && html`<footer><span>Lag excludes partitions without a commit.</span></footer>`;
   return card('Consumer groups', [rows, omittedRows(readers), note]);
@@ -160,8 +184,8 @@ function settings({ configs }, isAll) {
   const items = shown.map(
     ({ name, value, is_own }) =>
       html`<div>
-        <dt>${name}</dt>
-        <dd>${value} ${!is_own && html`<small>default</small>`}</dd>
+        <dt>${wrappable(name)}</dt>
+        <dd>${settingValue(name, value)} ${!is_own && html`<small class="tag">default</small>`}</dd>
       </div>`,
   );
   const all = html`<button aria-pressed=${isAll} onClick=${() => change({ configs: isAll ? null : 'all' })}>
