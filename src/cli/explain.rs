@@ -42,7 +42,7 @@ pub(super) struct ExplainArguments {
     /// With --wait, also wait until the group has exactly this many members and has finished rebalancing.
     #[arg(long, requires = "wait", value_name = "N")]
     members: Option<usize>,
-    /// How long to wait, such as 500ms, 30s or 2m. A number without a unit is in milliseconds.
+    /// How long to wait, such as 500ms or 2m, and at most 10m. A number without a unit is in milliseconds.
     #[arg(long, requires = "wait", value_name = "DURATION", value_parser = parse_timeout, default_value = "30s")]
     timeout: Duration,
     /// The output format.

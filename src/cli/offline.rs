@@ -50,12 +50,16 @@ pub(crate) enum OfflineCommand {
         state_only: bool,
     },
     /// Create a data directory from a backup or a dump, or bring one topic or group back into a running broker.
+    #[command(override_usage = "streamkeeper restore [OPTIONS] <SOURCE> <DIR>\n       \
+        streamkeeper restore [OPTIONS] <SOURCE> <--topic <TOPIC>|--group <GROUP>>")]
     Restore {
         /// A backup directory, a backup archive, - for an archive on stdin, or a file written by `dump`.
         #[arg(value_name = "SOURCE")]
         file: PathBuf,
         /// The data directory to create. It must be empty or not exist.
-        #[arg(required_unless_present = "part", conflicts_with = "part")]
+        #[arg(conflicts_with = "part", required_unless_present_any = [
+            "part", "new_name", "bootstrap_server", "command_config", "timeout", "schema_registry", "dry_run",
+        ])]
         dir: Option<PathBuf>,
         /// Restore this backup of a backup directory instead of the newest. `backup --list` shows the numbers.
         #[arg(long, value_name = "N")]

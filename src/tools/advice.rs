@@ -1,5 +1,7 @@
 //! The wording of errors in native commands: plain words, the nearest name and the next step.
 
+use std::io::{self, IsTerminal};
+
 use super::ToolError;
 use super::command::Session;
 use super::error::Failure;
@@ -34,7 +36,7 @@ impl Missing {
             Self::Topic(name) => ("topic", name),
             Self::Group(id) => ("group", id),
         };
-        format!("{kind} '{name}' was not found{suggestion}; `streamkeeper {kind}s list` shows the {kind}s")
+        format!("{kind} '{name}' was not found{suggestion}; `streamkeeper {kind}s list` shows those you may see")
     }
 }
 
@@ -55,14 +57,19 @@ impl<T> Session<T> {
         Ok(described.into_keys().collect())
     }
 
-    /// Warns before a command creates or waits for a topic whose name may be mistyped.
-    pub(super) async fn warn_if_mistyped(&mut self, missing_topics: &[String]) {
-        for name in missing_topics {
+    /// Warns before a command creates or waits for a topic whose name may be mistyped. It warns only on a terminal,
+    /// because scripts use similar names on purpose.
+    pub(super) async fn warn_if_mistyped(&mut self) -> Result<(), ToolError> {
+        if self.options.style == Style::Kafka || !io::stderr().is_terminal() {
+            return Ok(());
+        }
+        for name in self.missing_topics().await? {
             let suggestion = self.suggestion(&Missing::Topic(name.clone())).await;
             if !suggestion.is_empty() {
                 eprint_now(format_args!("WARN Topic '{name}' does not exist yet{suggestion}"));
             }
         }
+        Ok(())
     }
 
     /// A failed lookup gives no suggestion, so that it cannot hide the original error.
@@ -83,14 +90,20 @@ impl<T> Session<T> {
 /// Describes an error of the admin client.
 pub(super) fn admin_error(error: &AdminError) -> String {
     match error {
-        AdminError::Refused { subject, code, .. } => match code {
-            ErrorCode::UnknownTopicOrPartition => format!("{subject} does not exist"),
+        AdminError::Refused { subject, code, message: reason } => match code {
+            ErrorCode::SecurityDisabled => {
+                "the broker has no authorizer; set authorizer.class.name to use ACLs".to_owned()
+            }
+            ErrorCode::UnknownTopicOrPartition if reason.is_none() => format!("{subject} does not exist"),
             ErrorCode::NonEmptyGroup => format!("{subject} has members; stop them first"),
             ErrorCode::GroupSubscribedToTopic => format!("{subject}: a member reads the topic; stop it first"),
             ErrorCode::TopicAuthorizationFailed
             | ErrorCode::GroupAuthorizationFailed
             | ErrorCode::ClusterAuthorizationFailed => {
                 format!("{subject}: not authorized; check the user in --command-config and its ACLs")
+            }
+            _ if reason.is_some() && matches!(subject, Subject::Partition(_)) => {
+                format!("{subject}: {}", message(error))
             }
             _ => message(error),
         },
@@ -107,7 +120,7 @@ pub(super) fn admin_error(error: &AdminError) -> String {
 fn suggests_wrong_address(error: &ClientError) -> bool {
     match error {
         // A broker that requires TLS or SASL closes the connection, and that error has its own advice.
-        ClientError::Io(error) => error.kind() != std::io::ErrorKind::UnexpectedEof,
+        ClientError::Io(error) => error.kind() != io::ErrorKind::UnexpectedEof,
         ClientError::TimedOut(_) | ClientError::Length(_) => true,
         _ => false,
     }

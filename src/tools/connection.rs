@@ -14,6 +14,8 @@ use crate::client::admin::{Admin, AdminError, AdminOptions, bootstrap_addresses}
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 /// Kafka's default for `--timeout`.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// `consume --timeout` also limits the wait for a record, so it can be shorter than a fetch or a commit.
+const CONSUMER_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 /// The port for an address that has none, as in kcat and rpk.
 const DEFAULT_PORT: u16 = 9092;
 
@@ -71,6 +73,9 @@ fn timeout(style: Style, kind: ClientKind, options: &Options) -> Result<Duration
         let delivery_timeout = client.millis("delivery.timeout.ms")?;
         let max_block = client.millis("max.block.ms")?;
         timeout = delivery_timeout.or(max_block).or(timeout);
+    }
+    if kind == ClientKind::Consumer && options.has(option) {
+        timeout = timeout.max(Some(CONSUMER_TIMEOUT_MIN));
     }
     Ok(timeout.unwrap_or(TIMEOUT))
 }

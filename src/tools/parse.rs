@@ -4,6 +4,7 @@ use super::ToolError;
 use super::options::Options;
 use super::spec::{Arity, CommandSpec, OptionSpec};
 use super::style::Style;
+use super::time::parse_datetime;
 use crate::config::similar;
 use crate::types::{duration, units};
 
@@ -78,12 +79,15 @@ fn split(option: &str, has_one_dash: bool) -> (&str, Option<&str>) {
     }
 }
 
-/// Converts a duration such as `30s` to the syntax that Kafka's tools have for the option.
+/// Converts a duration such as `30s`, or a date, to the syntax that Kafka's tools have for the option.
 fn in_kafka_syntax(name: &str, arity: Arity, text: String) -> Result<String, ToolError> {
     let converted = match arity {
         Arity::One("ms") if text.parse::<i128>().is_err() => units::duration_ms(&text).map(|ms| ms.to_string()),
         Arity::One("duration") if duration::parse_ms(&text).is_none() => {
             units::duration_ms(&text).map(|ms| format!("PT{}.{:03}S", ms / 1000, ms % 1000))
+        }
+        _ if name == "to-datetime" && parse_datetime(&format!("{text}T00:00:00")).is_ok() => {
+            Some(format!("{text}T00:00:00"))
         }
         _ => return Ok(text),
     };

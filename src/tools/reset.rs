@@ -7,15 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, formulas, read_offsets, write_offsets};
+use super::error::Failure;
 use super::group_lookup::{self, not_found};
 use super::output::Format;
-use super::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, clamp_to_log, plan};
+use super::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, clamp_to_log, only_older_records, plan};
 use super::reset_scope::{CurrentOffsets, input_topics};
 use super::scope::{TopicArgument, parse_topics};
 use super::style::Style;
 use super::table::{Cell, Table, Width};
 use super::usage::Action;
-use super::{GroupTool, ToolError, internal_topics};
+use super::{GroupTool, ToolError, advice, internal_topics};
 use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
 use crate::config::{read_bounded, unicode_text};
 use crate::memory::process_limit;
@@ -233,7 +234,11 @@ fn plan_offset(
     }
     let planned = match (partition_offsets, row, spec.target) {
         (Some(partition_offsets), Some((_, row)), _) => clamp_to_log(row.offset, partition, partition_offsets),
-        (Some(partition_offsets), None, Some(target)) => self::plan(target, partition, partition_offsets)?,
+        (Some(log), None, Some(target)) => {
+            let PlannedOffset { offset, notice } = self::plan(target, partition, log)?;
+            let corrected = only_older_records(session.options.style, target, partition, log);
+            PlannedOffset { offset, notice: corrected.map(Notice::Adjusted).or(notice) }
+        }
         (None, Some((file, row)), _) => {
             let message = format!("{file}, line {}: partition {partition} does not exist", row.line);
             return Err(ToolError::failed(message));
@@ -274,7 +279,8 @@ pub(super) fn check_altered(results: &ByPartition<()>) -> Result<(), ToolError> 
     let failed = results.iter().filter(|(_, result)| result.is_err());
     let partitions: Vec<String> = failed.map(|(partition, _)| partition.to_string()).collect();
     let message = format!("Failed altering group offsets for the following partitions: [{}]", partitions.join(", "));
-    Err(ToolError::failed(format!("{} {message}", super::exceptions::message(error))))
+    let native = format!("cannot set the offsets of {}: {}", partitions.join(", "), advice::admin_error(error));
+    Err(Failure::new(format!("{} {message}", super::exceptions::message(error))).natively(native).into())
 }
 
 /// Prints the new offsets as a table.

@@ -2,6 +2,7 @@
 
 use super::ToolError;
 use super::options::Options;
+use super::style::Style;
 use super::time::{parse_datetime, parse_duration};
 use crate::client::admin::TopicPartition;
 use crate::types::TimestampMs;
@@ -104,6 +105,18 @@ pub(super) fn plan(
             Ok(PlannedOffset { offset: latest, notice: Some(Notice::NoRecordAtTime(message)) })
         }
     }
+}
+
+/// Replaces the notice of Kafka's tools, which call a partition empty if it has no record at or after the target time.
+pub(super) fn only_older_records(
+    style: Style,
+    target: ResetTarget,
+    partition: &TopicPartition,
+    log: PartitionOffsets,
+) -> Option<String> {
+    let applies = matches!(target, ResetTarget::Time(_)) && log.at_time.is_none() && log.earliest < log.latest;
+    (applies && style == Style::Native)
+        .then(|| format!("{partition} has no record at or after that time, so it gets its latest offset."))
 }
 
 /// Clamps an offset to the range between the earliest and latest offset.

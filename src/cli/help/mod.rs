@@ -66,6 +66,7 @@ pub(super) fn add_address_tip(error: &mut clap::Error, command: &str) {
         "backup" => "use --data-dir for a broker on this host, or --http for one on another host",
         "serve" => "use --listen to set the broker's address",
         "gateway" => "use --upstream for the cluster's address",
+        "-b" | "--bootstrap-server" => "put the option after the command",
         _ => return,
     };
     let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
@@ -127,6 +128,9 @@ fn argument(option: &OptionSpec) -> Arg {
     let (argument, value_name) = match option.arity {
         Arity::Flag | Arity::Unsupported | Arity::Positional => return argument.action(ArgAction::SetTrue),
         Arity::Optional(value_name) => (argument.num_args(0..=1), value_name),
+        Arity::One("format") => {
+            return argument.value_name("FORMAT").value_parser(["text", "json"]).hide_possible_values(true);
+        }
         Arity::One("ms") => (argument, "duration"),
         Arity::One(value_name) => (argument, value_name),
         Arity::Repeated(value_name) => (argument.action(ArgAction::Append), value_name),

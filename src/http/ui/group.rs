@@ -11,7 +11,9 @@ use super::listing::{ListQuery, Listing};
 pub(crate) use super::streams::StreamsView;
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{Commands, Explanation, diagnoses, to_explanation, warnings};
+use crate::http::explain::{
+    Commands, Explanation, diagnoses, nearest_group, to_explanation, warnings, with_suggestion,
+};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample, query_stats};
@@ -82,7 +84,8 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let handle = &running.handle;
     let mut page = query_stats(handle, StatsQuery::Group(id.as_str().into())).await?;
     let (Some(mut stats), Some(GroupDetails { explained, streams })) = (page.groups.pop(), page.details) else {
-        return Err(HttpError::not_found(format!("group {id} does not exist")));
+        let nearest = nearest_group(handle, &id).await?;
+        return Err(HttpError::not_found(with_suggestion(format!("group {id} does not exist"), nearest.as_deref())));
     };
     ui.sampler.mark_viewed(&stats.id);
     let mut explanation = to_explanation(handle, &id, &explained).ok_or(Unavailable::Panicked)?;

@@ -13,8 +13,9 @@ use crate::tools::command::Session;
 use crate::tools::csv::GroupOffsets;
 use crate::tools::error::Failure;
 use crate::tools::reset::set_offsets;
-use crate::tools::reset_plan::{PartitionOffsets, ResetTarget, plan};
+use crate::tools::reset_plan::{PartitionOffsets, ResetTarget, only_older_records, plan};
 use crate::tools::reset_scope::OffsetsByPartition;
+use crate::tools::style::Style;
 
 /// The new offsets, and the lines that Kafka's tool prints for them.
 pub(super) struct OffsetPlan {
@@ -61,7 +62,7 @@ impl OffsetPlan {
             for (partition, log) in inputs {
                 let target = target(request, &partition, log)?;
                 let offset = plan(target, &partition, log)?.offset;
-                report.extend(notice(target, &partition, log));
+                report.extend(notice(session.options.style, target, &partition, log));
                 offsets.insert(partition, offset);
             }
             for (TopicPartition { topic, partition }, offset) in &offsets {
@@ -174,7 +175,10 @@ fn target(request: &ResetRequest, partition: &TopicPartition, log: PartitionOffs
 }
 
 /// Returns the notice for a target outside the log. Kafka's tool also prints it for a target at either end of the log.
-fn notice(target: ResetTarget, partition: &TopicPartition, log: PartitionOffsets) -> Option<String> {
+fn notice(style: Style, target: ResetTarget, partition: &TopicPartition, log: PartitionOffsets) -> Option<String> {
+    if let Some(text) = only_older_records(style, target, partition, log) {
+        return Some(text);
+    }
     let TopicPartition { topic, partition } = partition;
     match target {
         ResetTarget::Offset(offset) if offset >= log.latest => {

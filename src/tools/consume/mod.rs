@@ -103,17 +103,15 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     }
 }
 
-/// Reports the missing topics for which the consumer would wait. It fails if it was not told to wait and has no topic.
+/// Reports missing topics for which the consumer would wait. It fails if it was not told to wait and has no topic.
 async fn check_topics(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
-    let missing = session.missing_topics().await?;
-    if let Some(name) = missing.first()
-        && missing.len() == session.options.values("topic").len()
-        && !session.options.has_any(&["follow", "timeout", "timeout-ms"])
-    {
-        return Err(Failure::new(name).lacking(Missing::Topic(name.clone())).into());
+    if !session.options.has_any(&["follow", "timeout", "timeout-ms"]) {
+        let missing = session.missing_topics().await?;
+        if let Some(name) = missing.first().filter(|_| missing.len() == session.options.values("topic").len()) {
+            return Err(Failure::new(name).lacking(Missing::Topic(name.clone())).into());
+        }
     }
-    session.warn_if_mistyped(&missing).await;
-    Ok(())
+    session.warn_if_mistyped().await
 }
 
 /// Fetches and prints records until the end offsets, the record limit or the idle timeout is reached.

@@ -20,9 +20,9 @@ use super::command::{Invocation, Runner, Session, no_positional, positional_topi
 use super::json_record::{InputRecord, InputSchema};
 use super::signals::Signals;
 use super::style::Style;
-use super::{ToolError, output};
-use crate::client::Admin;
+use super::{ToolError, advice, output};
 use crate::client::records::Producer;
+use crate::client::{Admin, AdminError};
 use crate::protocol::batch::Compression;
 use crate::types::topic_names;
 
@@ -87,10 +87,8 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
 }
 
 async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) -> Result<(), ToolError> {
-    if session.options.style == Style::Native {
-        let missing = session.missing_topics().await?;
-        session.warn_if_mistyped(&missing).await;
-    }
+    session.warn_if_mistyped().await?;
+    let style = session.options.style;
     let Session { tool: plan, admin, clock, .. } = session;
     let Some(format) = plan.format.take() else { return Ok(()) };
     let mut chunks =
@@ -101,19 +99,19 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
     let mut refreshed_at = Instant::now();
     while let Some(chunk) = chunks.recv().await {
         if refreshed_at.elapsed() >= plan.metadata_max_age && !chunk.lines.is_empty() {
-            producer.refresh(admin).await.map_err(|error| ToolError::failed(error.to_string()))?;
+            producer.refresh(admin).await.map_err(|error| ToolError::failed(describe(style, &error)))?;
             refreshed_at = Instant::now();
         }
         let mut error = chunk.error;
         for (number, line) in chunk.lines {
-            let added = add(&mut producer, admin, plan, encoder.as_mut(), line).await;
+            let added = add(style, &mut producer, admin, plan, encoder.as_mut(), line).await;
             if let Err(message) = added {
                 error = Some(format!("line {number}: {message}"));
                 break;
             }
             progress.pending += 1;
             if producer.buffered_bytes() >= FLUSH_BYTES {
-                flush(&mut producer, admin, progress).await?;
+                flush(style, &mut producer, admin, progress).await?;
             }
         }
         // Send the topic's limit to the reader only if there is no encoder, because a line's length says little about
@@ -129,7 +127,7 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
         }
         // Flush when no more input is pending, so that slow input is sent immediately and fast input in large batches.
         if chunks.is_empty() || error.is_some() {
-            flush(&mut producer, admin, progress).await?;
+            flush(style, &mut producer, admin, progress).await?;
         }
         if let Some(error) = error {
             let summary = match progress.acknowledged {
@@ -139,7 +137,7 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
             return Err(ToolError::failed(format!("{error}; {summary}")));
         }
     }
-    flush(&mut producer, admin, progress).await
+    flush(style, &mut producer, admin, progress).await
 }
 
 /// Returns the topic's `max.message.bytes`, which bounds the line length if records are not compressed. Returns `None`
@@ -157,6 +155,7 @@ async fn topic_limit(admin: &mut Admin, plan: &ProducePlan) -> Option<usize> {
 }
 
 async fn add(
+    style: Style,
     producer: &mut Producer,
     admin: &mut Admin,
     plan: &ProducePlan,
@@ -201,13 +200,22 @@ async fn add(
     {
         return Err(format!("the record is {} bytes, but max.request.size is {max}", record.size_estimate()));
     }
-    producer.add(admin, topic, partition, record).await.map_err(|error| error.to_string())
+    producer.add(admin, topic, partition, record).await.map_err(|error| describe(style, &error))
 }
 
-async fn flush(producer: &mut Producer, admin: &mut Admin, progress: &mut Progress) -> Result<(), ToolError> {
+async fn flush(
+    style: Style,
+    producer: &mut Producer,
+    admin: &mut Admin,
+    progress: &mut Progress,
+) -> Result<(), ToolError> {
     if progress.pending > 0 {
-        producer.flush(admin).await.map_err(|error| ToolError::failed(error.to_string()))?;
+        producer.flush(admin).await.map_err(|error| ToolError::failed(describe(style, &error)))?;
         progress.acknowledged += std::mem::take(&mut progress.pending);
     }
     Ok(())
+}
+
+fn describe(style: Style, error: &AdminError) -> String {
+    style.pick(error.to_string(), advice::admin_error(error))
 }

@@ -75,7 +75,8 @@ const TARGETS: Section = Section {
         SHIFT_BY,
         TO_DATETIME,
         BY_DURATION,
-        OptionSpec::value("from-file", Arity::One("file"), "Read the offsets from a CSV file (--reset-offsets only)."),
+        OptionSpec::value("from-file", Arity::One("file"), "Read the offsets from a CSV file (--reset-offsets only).")
+            .natively("Reset to the offsets in a CSV file with TOPIC,PARTITION,OFFSET rows."),
     ]],
 };
 
@@ -245,7 +246,9 @@ The options below belong to list, describe and delete. Each command has its own 
 /// The spec of `streamkeeper groups reset-offsets`.
 pub(in crate::tools) static RESET_OFFSETS: CommandSpec = CommandSpec {
     command: "streamkeeper groups reset-offsets",
-    about: "Move the offsets of a consumer, share or streams group. It must exist and have no members.",
+    about: "Move the offsets of a consumer, share or streams group. It must exist and have no members.
+
+A Kafka Streams application keeps its state. To clear that too, use `groups reset-application`.",
     sections: &[
         &Section {
             title: "Options",

@@ -48,7 +48,10 @@ const PRODUCE_RULES: &[Rule] = &[
 const KEYS: &[&str] = &["key", "key-separator", "json"];
 
 fn single_topic(options: &Options) -> Result<(), ToolError> {
-    reject_if(options.values("topic").len() > 1, "Only one topic is allowed; use --json to set a topic per record")
+    reject_if(
+        options.values("topic").len() > 1,
+        "Only one topic is allowed; records are read from stdin, as in: echo hello | streamkeeper produce orders",
+    )
 }
 
 /// The spec of `streamkeeper produce`.
@@ -284,10 +287,11 @@ Exits after reading the existing records, unless --follow is given.",
                 OptionSpec::value(
                     "timeout",
                     Arity::One("ms"),
-                    "Exit if the broker or the next record takes this long, such as 10s. The exit code is 1 if expected \
-                     records are missing. A number without a unit is in milliseconds.",
+                    "Exit if no record arrives for this long, such as 10s. The exit code is 1 if expected \
+                     records are missing. It also limits each operation, but to no less than 3s. A number without a unit \
+                     is in milliseconds.",
                 ),
-                OptionSpec::value("timeout-ms", Arity::One("ms"), "Like --timeout, but only for the next record."),
+                OptionSpec::value("timeout-ms", Arity::One("ms"), "Like --timeout, but does not limit the operations."),
                 OptionSpec::value(
                     "isolation-level",
                     Arity::One("level"),

@@ -88,7 +88,8 @@ fn check_examples(command: &str, help: &str, address: &str) {
         assert!(arguments.starts_with(command), "{example}");
         run(&format!("{arguments} --help"));
         if options(help).contains(&"--bootstrap-server") && command != "restore" {
-            let error = fail(&format!("{arguments} -b {address} --timeout 1ms"));
+            let timeout = if command == "consume" { "-X default.api.timeout.ms=1" } else { "--timeout 1ms" };
+            let error = fail(&format!("{arguments} -b {address} {timeout}"));
             assert!(!error.contains(USAGE_HINT), "{example}: {error}");
         }
     }

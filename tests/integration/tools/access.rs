@@ -142,7 +142,7 @@ fn created_user_authenticates_and_is_subject_to_acls() {
             "streamkeeper users delete ann",
             "out| Deleted the credentials of user ann (SCRAM-SHA-256, SCRAM-SHA-512).\nexit code 0",
         ),
-        ("streamkeeper users delete ann", "err| Error: User 'ann' does not exist.\nexit code 1"),
+        ("streamkeeper users delete ann", "err| User 'ann' does not exist.\nexit code 1"),
         ("streamkeeper users delete ann --if-exists", "exit code 0"),
     ]);
     assert!(!broker.accepts("SCRAM-SHA-512", new));
@@ -199,7 +199,7 @@ fn acls_report_a_broker_without_an_authorizer() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).quiet().start();
     let printed = call(&format!("streamkeeper acls -b {}", server.bootstrap()));
-    assert_eq!(printed, "err| Error: No Authorizer is configured on the broker\nexit code 1");
+    assert_eq!(printed, "err| the broker has no authorizer; set authorizer.class.name to use ACLs\nexit code 1");
 }
 
 #[test]

@@ -192,7 +192,7 @@ async fn missing_permission_changes_nothing() {
     let before = state(&broker);
     broker.check(&[(
         "streamkeeper groups reset-application app --input-topics open,closed",
-        "err| ERROR: Not authorized to access topics: [closed, app-counts-changelog]\nexit code 1",
+        "err| Not authorized to access topics: [closed, app-counts-changelog]\nexit code 1",
     )]);
     assert_eq!(state(&broker), before);
 }

@@ -131,11 +131,11 @@ async fn configs_has_short_forms_and_prints_tables() {
         ("streamkeeper configs set user ann producer_byte_rate=20971520", USER_UPDATED),
         (
             "streamkeeper configs describe topic none",
-            "err| Error: The topic 'none' does not exist, or you may not describe it.\nexit code 1",
+            "err| topic 'none' was not found; `streamkeeper topics list` shows those you may see\nexit code 1",
         ),
         (
             "streamkeeper configs set broker 7 log.retention.ms=1",
-            "err| Error: Broker 7 is not in the cluster. The live brokers are: 1\nexit code 1",
+            "err| Broker 7 is not in the cluster. The live brokers are: 1\nexit code 1",
         ),
     ]);
     let printed = broker.call("streamkeeper configs describe users --output json").replace("out| ", "");

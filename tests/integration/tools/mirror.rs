@@ -127,7 +127,7 @@ async fn nothing_is_copied_unless_every_partition_is_safe() {
     assert!(clusters.copy("--from a --dry-run").ends_with("exit code 0"));
 
     let member = Member::join(target.server.bootstrap(), "app", "m1", "orders").await;
-    clusters.assert_rejected("--from a --to app", "target cluster: Assignments can only be reset if the group 'app'");
+    clusters.assert_rejected("--from a --to app", "target cluster: group 'app' has members");
     member.leave().await;
     clusters.assert_rejected("--from a --to app", "target cluster: group app is not a consumer group");
     let _member = Member::join(source.server.bootstrap(), "app", "m1", "orders").await;
@@ -224,7 +224,7 @@ async fn target_has_its_own_client_properties() {
     let accepted = copy("secret");
     let rejected = copy("wrong");
     assert!(accepted.ends_with("exact\nexit code 0"), "{accepted}");
-    assert!(rejected.contains("failed due to target cluster: ") && rejected.ends_with("exit code 1"), "{rejected}");
+    assert!(rejected.contains("err| target cluster: ") && rejected.ends_with("exit code 1"), "{rejected}");
 }
 
 #[test]
@@ -232,7 +232,7 @@ fn target_options_are_validated_before_connecting() {
     for (options, error) in [
         ("--from a --to b --target-topic-prefix x.", "--target-topic-prefix requires --target-bootstrap-server"),
         ("--from a --to b --scan-limit 5", "--scan-limit requires --target-bootstrap-server"),
-        ("--to b --target-bootstrap-server 127.0.0.1:1", "Missing required option(s) [from]"),
+        ("--to b --target-bootstrap-server 127.0.0.1:1", "Missing required option(s) --from"),
         (
             "--from a --target-bootstrap-server 127.0.0.1:1 --scan-limit 0",
             "--scan-limit must be from 1 to 100000000, not 0",

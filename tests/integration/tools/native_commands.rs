@@ -14,12 +14,12 @@ async fn produce_sets_a_key_headers_and_tombstones() {
     let records = "a:1,url:x=y,null:null\t42\t{\"id\":42}\na:1,url:x=y,null:null\t42\tnull\n";
     assert_eq!(pipe(&server, consume, ""), printed(&format!("{records}Processed a total of 2 messages\n")));
     for (options, error) in [
-        ("--key 1 --key-separator :", "Option \"[key]\" can't be used with option \"[key-separator]\""),
-        ("--key-sep :", "key-sep is not a recognized option. Did you mean --key-separator?"),
+        ("--key 1 --key-separator :", "Option --key can't be used with option --key-separator"),
+        ("--key-sep :", "unknown option --key-sep (did you mean --key-separator?)"),
         ("--header =1", "The header '=1' has no name"),
     ] {
         let (exit_code, output) = pipe(&server, &format!("streamkeeper produce t {options}"), "a:b\n");
-        assert!(exit_code == 1 && output.starts_with(error), "{options}: {output}");
+        assert!(exit_code == 1 && output.starts_with(&format!("streamkeeper: {error}")), "{options}: {output}");
     }
 }
 
@@ -51,7 +51,10 @@ async fn groups_accepts_a_positional_action() {
     assert!(broker.call("streamkeeper groups delete billing").ends_with("was successful.\nexit code 0"));
     for line in ["groups describe billing", "groups consumer --describe --group billing"] {
         let output = broker.call(&format!("streamkeeper {line}"));
-        assert!(output.ends_with("failed due to Group billing not found.\nexit code 1"), "{output}");
+        assert!(
+            output.starts_with("err| group 'billing' was not found") && output.ends_with("exit code 1"),
+            "{output}"
+        );
     }
 }
 

@@ -35,14 +35,14 @@ async fn mistyped_topic_or_group_gets_the_nearest_name() {
         "groups consumer --delete-offsets -g biling -t tour-in",
     ] {
         let expected = if line.contains("biling") {
-            "group 'biling' was not found (did you mean billing?); `streamkeeper groups list` shows the groups"
+            "group 'biling' was not found (did you mean billing?); `streamkeeper groups list` shows those you may see"
         } else {
-            "topic 'tour-ni' was not found (did you mean tour-in?); `streamkeeper topics list` shows the topics"
+            "topic 'tour-ni' was not found (did you mean tour-in?); `streamkeeper topics list` shows those you may see"
         };
         broker.check(&[(&format!("streamkeeper {line}"), &format!("err| {expected}\nexit code 1"))]);
     }
     let produced = call_with_input(&format!("streamkeeper produce tour-ni -b {}", broker.server.bootstrap()), b"a\n");
-    assert_eq!(produced, "err| WARN Topic 'tour-ni' does not exist yet (did you mean tour-in?)\nexit code 0");
+    assert_eq!(produced, "exit code 0", "only a terminal gets a warning");
 }
 
 #[test]
@@ -55,6 +55,7 @@ fn usage_errors_name_options_as_users_type_them() {
         ("groups share --describe", "Option --describe takes one of these options: --all-groups, --group"),
         ("groups reset", "'reset' is not a valid action (did you mean reset-offsets?)"),
         ("groups reset-offsets g --to-latest", "Use either --dry-run to preview the new offsets, or --execute"),
+        ("restore backups", "provided:\nerr|   <--topic <TOPIC>|--group <GROUP>>\nerr|\n"),
         ("explain g", "tip: use --http"),
     ] {
         let printed = call(&format!("streamkeeper {line} -b 127.0.0.1:0"));
@@ -67,6 +68,7 @@ async fn only_native_commands_accept_units() {
     let broker = Broker::start().await;
     broker.call("streamkeeper topics create a:1:segment.ms=1h --config retention.ms=7d");
     broker.call("streamkeeper configs set topic a retention.bytes=1GiB");
+    assert_eq!(broker.call("streamkeeper consume a --follow --timeout 100ms"), "exit code 0");
     let described = broker.call("streamkeeper topics describe a --timeout 1m");
     for config in ["segment.ms=3600000", "retention.ms=604800000", "retention.bytes=1073741824"] {
         assert!(described.contains(config), "{described}");
@@ -88,12 +90,17 @@ async fn reset_offsets_finds_the_type_of_a_stopped_group() {
         let table = reset(&format!("{group} --to-current --dry-run"));
         table.lines().nth(2).and_then(|row| row.rsplit(' ').next()).expect(&table).to_owned()
     };
-    let mut member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
+    let member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
     assert!(reset("app -t tour-in --to-latest --execute").starts_with("err| group 'app' has members"));
     member.leave().await;
     assert!(reset("app --to-latest --execute").starts_with("err| group 'app' has no offsets"));
     broker.call("kafka-share-groups --reset-offsets --group queue --topic tour-in:0 --to-earliest --execute");
 
+    let printed = reset("billing --to-datetime 2021-01-01 --dry-run");
+    assert!(
+        printed.contains("err| WARN tour-in-0 has no record at or after") && !printed.contains("empty"),
+        "{printed}"
+    );
     for group in ["billing", "app", "queue"] {
         reset(&format!("{group} -t tour-in:0 --to-offset 2 --execute"));
         reset(&format!("{group} --to-latest --dry-run"));
@@ -119,7 +126,7 @@ async fn monitoring_and_backup_commands_take_the_common_options() {
     for (line, pointer, expected) in [
         ("explain billing --http HTTP", "/state", Value::from("Empty")),
         ("explain billing --wait empty --timeout 5000 --http HTTP", "/members", 0.into()),
-        ("top --http HTTP", "/groups/0/id", "billing".into()),
+        ("top billing --http HTTP", "/explanation/group", "billing".into()),
         ("backup backups --list", "/0/number", 1.into()),
         ("backup backups --list --number 1", "/groups/0/topic", "orders".into()),
     ] {

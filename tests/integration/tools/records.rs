@@ -125,27 +125,27 @@ async fn unwritten_and_missing_records_are_reported() {
         (
             "--key-separator :",
             "a:1\nb:2\nc\n",
-            "Error: No key separator found on line number 3: 'c'; the 2 record(s) before it were written\n",
+            "streamkeeper: No key separator found on line number 3: 'c'; the 2 record(s) before it were written\n",
         ),
         (
             "--json",
             "{\"value\":1}\n{\"value\":2,\"partition\":2}\n",
-            "Error: line 2: partition tour-in-2: UNKNOWN_TOPIC_OR_PARTITION: the topic has 2 partitions, numbered from 0; the 1 \
+            "streamkeeper: line 2: partition tour-in-2: the topic has 2 partitions, numbered from 0; the 1 \
              record(s) before it were written\n",
         ),
         (
             "--json",
             "value\n",
-            "Error: line 1 is not a valid JSON record: column 1: expected value; nothing was written\n",
+            "streamkeeper: line 1 is not a valid JSON record: column 1: expected value; nothing was written\n",
         ),
-        ("--partition 0", &format!("1\n{oversized_value}\n"), "Error: partition tour-in-0: MESSAGE_TOO_LARGE"),
+        ("--partition 0", &format!("1\n{oversized_value}\n"), "streamkeeper: partition tour-in-0: MESSAGE_TOO_LARGE"),
     ] {
         let (exit_code, output) = pipe(&server, &format!("streamkeeper produce tour-in {options}"), input);
         assert!(exit_code == 1 && output.starts_with(expected), "{options}: {output}");
     }
     let too_few =
         pipe(&server, "streamkeeper consume tour-in --from end --follow --max-messages 2 --timeout-ms 100", "");
-    assert_eq!(too_few, (1, "Error: no records received for 100ms; read 0 of 2 records\n".to_owned()));
+    assert_eq!(too_few, (1, "streamkeeper: no records received for 100ms; read 0 of 2 records\n".to_owned()));
 }
 
 #[cfg(unix)]

@@ -109,7 +109,8 @@ fn json_records_round_trip_byte_for_byte() {
     assert_eq!(broker.consume("mixed --json"), printed(&lines));
     let raw = broker.pipe("streamkeeper consume mixed --json -n 1", "").1;
     assert!(raw.ends_with("\"value\":\"\\u0000\\u0000\\u0000\\u0000\\u0001\\u0002\"}\n"), "{raw}");
-    let error = "Error: line 1: the record names a schema, which requires --schema-registry; nothing was written\n";
+    let error =
+        "streamkeeper: line 1: the record names a schema, which requires --schema-registry; nothing was written\n";
     assert_eq!(broker.pipe("streamkeeper produce copy --json", &lines), (1, error.to_owned()));
 }
 
@@ -130,14 +131,14 @@ fn undecodable_record_is_reported_with_its_offset_and_not_committed() {
     let unknown = "value of orders-0, offset 1: schema 99 does not exist in the registry at URL";
     for options in ["", " --group g", " --group g"] {
         let (exit_code, output) = broker.consume(&format!("orders{options}"));
-        assert!(exit_code == 1 && output.contains(&format!("Error: {unknown}")), "{output}");
+        assert!(exit_code == 1 && output.contains(&format!("streamkeeper: {unknown}")), "{output}");
     }
     let (exit_code, output) = broker.consume("orders --skip-message-on-error");
     assert!(exit_code == 0 && output.starts_with(&format!("{{\"id\":1}}\n{{\"id\":2}}\n{unknown}")), "{output}");
     assert!(output.contains("value of orders-0, offset 2: cannot decode it with schema 1: "), "{output}");
 
     broker.produce("plain --plain-value", "text\n");
-    let error = "Error: value of plain-0, offset 0: it does not start with a schema id\n";
+    let error = "streamkeeper: value of plain-0, offset 0: it does not start with a schema id\n";
     assert_eq!(broker.consume("plain --value-as schema"), (1, error.to_owned()));
 }
 
@@ -146,7 +147,10 @@ fn invalid_lines_and_options_are_reported() {
     let broker = Broker::start();
     let input = "{\"id\":1,\"note\":\"\"}\n\n{\"id\":\"x\",\"note\":\"\"}\n";
     let (exit_code, output) = broker.pipe("streamkeeper produce orders --schema-registry URL", input);
-    assert!(exit_code == 1 && output.starts_with("Error: line 3: cannot encode the value: schema 2: "), "{output}");
+    assert!(
+        exit_code == 1 && output.starts_with("streamkeeper: line 3: cannot encode the value: schema 2: "),
+        "{output}"
+    );
     assert!(output.ends_with("; the 1 record(s) before it were written\n"), "{output}");
     for (line, expected) in [
         ("produce other --schema-registry URL", "subject 'other-value' does not exist in the registry at URL; nothing"),
@@ -157,7 +161,7 @@ fn invalid_lines_and_options_are_reported() {
         ("produce orders --schema-registry URL --value-message A", "only a Protobuf schema has messages"),
         ("produce orders --schema-registry URL/wrong", "check the URL and its path"),
         ("produce orders --schema-registry URL --key-subject a", "--key-subject requires keys"),
-        ("produce orders --value-schema-id 1 --value-subject a", "can't be used with option \"[value-subject]\""),
+        ("produce orders --value-schema-id 1 --value-subject a", "can't be used with option --value-subject"),
         ("produce orders --value-subject a", "--value-subject requires --schema-registry"),
         ("consume orders --value-as schema", "--value-as schema requires --schema-registry"),
     ] {
@@ -255,7 +259,7 @@ fn rejected_credentials_are_fatal_and_never_printed() {
         format!("--value-as schema -X schema.registry.url={address} -X bearer.auth.token=secret"),
     ] {
         let error = format!(
-            "Error: value of orders-0, offset 0: the request to http://{address} for schema 1 failed: the \
+            "streamkeeper: value of orders-0, offset 0: the request to http://{address} for schema 1 failed: the \
              credentials were rejected\n"
         );
         assert_eq!(

@@ -10,7 +10,6 @@ async fn offsets_are_copied_between_groups() {
     let _member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
     let copied = "out|\nout| GROUP           TOPIC           PARTITION  NEW-OFFSET\n\
                   out| b               tour-in         0          9\nexit code 0";
-    let failed = "out|\nout| Error: Executing groups command failed due to";
     broker.check(&[
         ("streamkeeper groups copy-offsets --from a --to b --topic tour-in:0 --dry-run", copied),
         ("kafka-consumer-groups --list", "out| a\nexit code 0"),
@@ -21,25 +20,22 @@ async fn offsets_are_copied_between_groups() {
         ),
         (
             "streamkeeper groups copy-offsets --from a --to app",
-            &format!("{failed} Group app is not a consumer group. It is a streams group.\nexit code 1"),
+            "err| Group app is not a consumer group. It is a streams group.\nexit code 1",
         ),
         (
             "streamkeeper groups copy-offsets --from none --to b",
-            &format!("{failed} Group none not found.\nexit code 1"),
+            "err| group 'none' was not found; `streamkeeper groups list` shows those you may see\nexit code 1",
         ),
-        (
-            "streamkeeper groups copy-offsets --from app --to new",
-            &format!("{failed} Group app has no offsets to copy\nexit code 1"),
-        ),
+        ("streamkeeper groups copy-offsets --from app --to new", "err| Group app has no offsets to copy\nexit code 1"),
         (
             "streamkeeper groups copy-offsets --from a --to b --topic none",
-            &format!("{failed} This server does not host this topic-partition.\nexit code 1"),
+            "err| topic 'none' was not found; `streamkeeper topics list` shows those you may see\nexit code 1",
         ),
         (
             "streamkeeper groups copy-offsets --from a --to a",
             "err| --from and --to must be different groups\nexit code 1",
         ),
-        ("streamkeeper groups copy-offsets --from a", "err| Missing required option(s) [from], [to]\nexit code 1"),
+        ("streamkeeper groups copy-offsets --from a", "err| Missing required option(s) --from, --to\nexit code 1"),
     ]);
 }
 
@@ -47,7 +43,6 @@ async fn offsets_are_copied_between_groups() {
 async fn import_is_all_or_nothing() {
     let broker = Broker::start().await;
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let failed = "out|\nout| Error: Executing groups command failed due to";
     for (text, error) in [
         ("a,tour-in,0,1\nb,tour-in,0,10\n", "line 2: partition tour-in-0 has offsets 0 to 9, not 10"),
         ("a,tour-in,0,1\nb,tour-in,5,1\n", "line 2: partition tour-in-5 does not exist"),
@@ -58,13 +53,13 @@ async fn import_is_all_or_nothing() {
     ] {
         let invalid_file = write_file(dir.path(), "bad.csv", text);
         let printed = broker.call(&format!("streamkeeper groups import-offsets {invalid_file}"));
-        assert_eq!(printed, format!("{failed} {invalid_file}, {error}\nexit code 1"));
+        assert_eq!(printed, format!("err| {invalid_file}, {error}\nexit code 1"));
     }
     let mut member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
     let active_group_file = write_file(dir.path(), "active.csv", "a,tour-in,0,1\napp,tour-in,0,1\n");
-    let error = "Assignments can only be reset if the group 'app' is inactive, but the current state is";
+    let error = "group 'app' has members, so its offsets cannot be changed";
     let printed = broker.call(&format!("streamkeeper groups import-offsets {active_group_file}"));
-    assert!(printed.starts_with(&format!("{failed} {error}")) && printed.ends_with("\nexit code 1"), "{printed}");
+    assert!(printed.starts_with(&format!("err| {error}")) && printed.ends_with("\nexit code 1"), "{printed}");
     assert_eq!(member.heartbeat().await.error_code, 0);
     assert_eq!(broker.call("kafka-consumer-groups --list"), "exit code 0");
 

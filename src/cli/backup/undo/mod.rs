@@ -95,7 +95,7 @@ pub(in crate::cli) fn undo(path: &Path, options: RestoreOptions, arguments: &Und
         match (group, topic.and_then(|name| backup.contents.topics.get(name))) {
             (Some(group), _) => offsets::restore_group(&mut admin, &backup, group, arguments).await,
             (None, Some(topic)) => topic::restore(&mut admin, &backup, topic, arguments).await,
-            (None, None) => unreachable!("clap requires a topic or a group, and the backup has the topic"),
+            (None, None) => Err(rejected(&"restoring into a running broker needs --topic or --group")),
         }
     })
 }
