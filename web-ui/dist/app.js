@@ -405,40 +405,40 @@ uses `)}
     ${i&&[go(i.summary.state),_`<span class="muted">${i.summary.type} group</span>`]}
     ${i&&h0(i)&&_`<div class="end"><${Na} group=${i} features=${t} /></div>`}
   </div>`;return i?_`
-    ${u} ${l} ${m0(i,c)}
-    ${i.explanation.diagnoses?.map(f=>iu(f,c))} ${g0(i,a)}
+    ${u} ${l} ${g0(i,c)}
+    ${i.explanation.diagnoses?.map(f=>iu(f,c))} ${_0(i,a)}
     ${!!a?.subtopologies.length&&_`<${sd} app=${a} parameters=${e} />`}
     <div class="columns">
-      <div>${a&&od(a,e.task)} ${_0(i,a,s)} ${!a&&b0(i)}</div>
+      <div>${a&&od(a,e.task)} ${b0(i,a,s)} ${!a&&v0(i)}</div>
       <div>
         ${a&&rd(a)}
-        ${i.summary.trail.length>0&&_`<${Lo} label="Lag" values=${i.summary.trail} />`}
-        ${v0(i,c)}
+        ${m0(i.summary)&&_`<${Lo} label="Lag" values=${i.summary.trail} />`}
+        ${w0(i,c)}
       </div>
     </div>
-  `:[u,l]}var h0=e=>e.summary.type!=="share"&&Object.keys(e.lag_by_topic).length>0;function m0({summary:e,explanation:{why:t,warnings:n=[],waits:o,refused_join:r}},s){let i=n.length>0||o.length>0||e.beyond_end>0||r,l=e.state==="NotReady"?"bad":e.is_troubled||i?"warn":"neutral",c=[...n,e.beyond_end>0&&`The committed offset is beyond the log end in ${$e(e.beyond_end,"partition")}. Consumers can skip records unless it is reset.`,...o.slice(0,rl).map(u=>`Waiting for ${u}`),o.length>rl&&`and ${o.length-rl} more (run streamkeeper explain to list all)`,r].flatMap(u=>u?_`<li>${s.withNames(u)}</li>`:[]),a=e.is_troubled&&e.state==="Stable"&&`${e.why}.`;return _`<div class="notice ${l}">
+  `:[u,l]}var h0=e=>e.summary.type!=="share"&&Object.keys(e.lag_by_topic).length>0,m0=({trail:e,lag:t,beyond_end:n})=>e.length>0&&!(n&&!t);function g0({summary:e,explanation:{why:t,warnings:n=[],waits:o,refused_join:r}},s){let i=n.length>0||o.length>0||e.beyond_end>0||r,l=e.state==="NotReady"?"bad":e.is_troubled||i?"warn":"neutral",c=[...n,e.beyond_end>0&&`The committed offset is beyond the log end in ${$e(e.beyond_end,"partition")}. Consumers can skip records unless it is reset.`,...o.slice(0,rl).map(u=>`Waiting for ${u}`),o.length>rl&&`and ${o.length-rl} more (run streamkeeper explain to list all)`,r].flatMap(u=>u?_`<li>${s.withNames(u)}</li>`:[]),a=e.is_troubled&&e.state==="Stable"&&`${e.why}.`;return _`<div class="notice ${l}">
     <b>${a||t}</b> ${a&&t}${c.length>0&&_`<ul>
         ${c}
       </ul>`}
-  </div>`}function g0({summary:e,uncommitted_partitions:t},n){let{worst:o,unstable_ms:r}=e,s=t>0&&_`<div>excludes ${$e(t,"partition")} without a commit</div>`;return _`<div class="tiles">
+  </div>`}function _0({summary:e,uncommitted_partitions:t},n){let{worst:o,unstable_ms:r}=e,s=t>0&&_`<div>excludes ${$e(t,"partition")} without a commit</div>`;return _`<div class="tiles">
     ${n?ve("Instances",B(n.instances.length),$e(e.members,"member")):ve("Members",B(e.members))}
     ${ve("Last rebalance",mo(e.rebalanced_ms_ago),r!=null&&`unstable for ${on(r)}`)}
     ${ve("Lag",vo(e),e.lag==null?s||"no known offsets":[!e.beyond_end&&Rr(e.trend),s])}
     ${ve("Partition with highest lag",o?`${Io(e.id,o.topic)}-${o.partition}`:"\u2013",o&&`lag ${B(o.lag)}`,"text")}
-  </div>`}function _0({summary:e,explanation:t,partitions:n},o,r){let s=a=>B(t.deliveries?.find(({topic:u,partition:f})=>u===a.topic&&f===a.partition)?.in_flight),i=a=>a.offset!=null&&a.offset>a.end?_`<span class="beyond">${B(a.offset-a.end)} beyond log end</span>`:a.lag==null&&a.end>0?_`<span class="muted">no commit</span>`:_`<b>${B(a.lag)}</b>`,l=a=>o?a.map(u=>Ro(o.memberInstances[u])):a.length>3?$e(a.length,"member"):a.map(u=>t.members[u].client_id).join(", "),c=Ne(n.rows,[{title:"Partition",sort:"name",cell:a=>zt(a.topic,`${Io(e.id,a.topic)}-${a.partition}`)},{title:"Assigned to",cell:a=>a.members.length?l(a.members):_`<span class="muted">unassigned</span>`},{title:e.type==="share"?"Start offset":"Committed offset",kind:"number wide",cell:a=>B(a.offset)},{title:"End offset",kind:"number wide",cell:a=>B(a.end)},...t.deliveries?[{title:"In flight",kind:"number wide",cell:s}]:[],{title:"Lag",sort:"lag",kind:"number",cell:i},{title:"Trend",kind:"wide tight",cell:a=>_o(a.trail)}],{label:"Partitions",empty:"No partitions.",sort:r,key:a=>`${a.topic}-${a.partition}`});return ie("Offsets and lag",[c,Ke(n)],ht("Search partitions"))}function b0({summary:e,explanation:t}){let n=Pn(t.members,"members"),o=s=>t.partitions?.filter(({member:i})=>i===s).map(({topic:i,partitions:l})=>_`<div>${zt(i)} ${va(l)}</div>`),r=Ne(n.rows,[{title:"Client ID",cell:s=>_`${s.client_id}<small class="line">${s.id}</small>`},{title:"Host",kind:"wide",cell:s=>s.host},{title:e.type==="classic"?"Generation":"Epoch",kind:"number wide",cell:s=>s.epoch},{title:"Partitions",cell:s=>o(s.id)}],{label:"Members",empty:"No members."});return ie("Members",[r,Ke(n,"members")])}function v0({summary:e,explanation:{decisions:t}},n){let o=e.type==="classic"?"generation":"epoch",r=t.map(s=>_`<li>
+  </div>`}function b0({summary:e,explanation:t,partitions:n},o,r){let s=a=>B(t.deliveries?.find(({topic:u,partition:f})=>u===a.topic&&f===a.partition)?.in_flight),i=a=>a.offset!=null&&a.offset>a.end?_`<span class="beyond">${B(a.offset-a.end)} beyond log end</span>`:a.lag==null&&a.end>0?_`<span class="muted">no commit</span>`:_`<b>${B(a.lag)}</b>`,l=a=>o?a.map(u=>Ro(o.memberInstances[u])):a.length>3?$e(a.length,"member"):a.map(u=>t.members[u].client_id).join(", "),c=Ne(n.rows,[{title:"Partition",sort:"name",cell:a=>zt(a.topic,`${Io(e.id,a.topic)}-${a.partition}`)},{title:"Assigned to",cell:a=>a.members.length?l(a.members):_`<span class="muted">unassigned</span>`},{title:e.type==="share"?"Start offset":"Committed offset",kind:"number wide",cell:a=>B(a.offset)},{title:"End offset",kind:"number wide",cell:a=>B(a.end)},...t.deliveries?[{title:"In flight",kind:"number wide",cell:s}]:[],{title:"Lag",sort:"lag",kind:"number",cell:i},{title:"Trend",kind:"wide tight",cell:a=>_o(a.trail)}],{label:"Partitions",empty:"No partitions.",sort:r,key:a=>`${a.topic}-${a.partition}`});return ie("Offsets and lag",[c,Ke(n)],ht("Search partitions"))}function v0({summary:e,explanation:t}){let n=Pn(t.members,"members"),o=s=>t.partitions?.filter(({member:i})=>i===s).map(({topic:i,partitions:l})=>_`<div>${zt(i)} ${va(l)}</div>`),r=Ne(n.rows,[{title:"Client ID",cell:s=>_`${s.client_id}<small class="line">${s.id}</small>`},{title:"Host",kind:"wide",cell:s=>s.host},{title:e.type==="classic"?"Generation":"Epoch",kind:"number wide",cell:s=>s.epoch},{title:"Partitions",cell:s=>o(s.id)}],{label:"Members",empty:"No members."});return ie("Members",[r,Ke(n,"members")])}function w0({summary:e,explanation:{decisions:t}},n){let o=e.type==="classic"?"generation":"epoch",r=t.map(s=>_`<li>
         <small class="line" title=${wt(s.at_ms)}>${s.ago} ago · ${o} ${s.epoch}</small
         >${n.withNames(s.text)}
       </li>`);return ie("Recent decisions",r.length?_`<ol class="timeline" tabindex="0">
           ${r}
-        </ol>`:_`<p class="placeholder">No decisions since the server started.</p>`)}var w0=e=>/^[\w.:-]+$/.test(e)?e:`'${e.replaceAll("'","'\\''")}'`,Do=e=>e?.bootstrap&&_`<div class="bootstrap end">
+        </ol>`:_`<p class="placeholder">No decisions since the server started.</p>`)}var y0=e=>/^[\w.:-]+$/.test(e)?e:`'${e.replaceAll("'","'\\''")}'`,Do=e=>e?.bootstrap&&_`<div class="bootstrap end">
     <span class="muted">Bootstrap address</span> <code>${e.bootstrap}</code>
     <${bo} label="Copy" text=${()=>e.bootstrap} />
-  </div>`,us=e=>e?.bootstrap&&ie("Get started",_`<div class="guide">${(e.is_gateway?y0:x0)(e)}</div>`),y0=({bootstrap:e})=>_`<p>Add these properties to a Kafka Streams application, with any TLS and SASL settings that it needs:</p>
+  </div>`,us=e=>e?.bootstrap&&ie("Get started",_`<div class="guide">${(e.is_gateway?x0:$0)(e)}</div>`),x0=({bootstrap:e})=>_`<p>Add these properties to a Kafka Streams application, with any TLS and SASL settings that it needs:</p>
     ${In(`bootstrap.servers=${e}
-group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n}=e,o=`-b ${w0(t)}${n?" --command-config client.properties":""}`;return[n&&_`<p>
+group.protocol=streams`)}`;function $0(e){let{bootstrap:t,is_bootstrap_secured:n}=e,o=`-b ${y0(t)}${n?" --command-config client.properties":""}`;return[n&&_`<p>
         This listener uses TLS or SASL. First save your client’s <code>security.protocol</code>, trust store and
         credentials in <code>client.properties</code>. If the broker enforces ACLs, they must allow these steps.
-      </p>`,_`<p>Create a topic, produce a record, and consume it in a group:</p>`,In(`streamkeeper topics create greetings --if-not-exists ${o}`),In(`echo hello | streamkeeper produce greetings ${o}`),In(`streamkeeper consume greetings --group demo ${o}`),_`<p>In an application, set <code>bootstrap.servers=${t}</code>.</p>`,ei(e)]}var $0=1e4,k0=[{title:"Group",sort:"name",cell:e=>_`${Qo(e.id)}<small class="line">${e.type}</small>`},{title:"State",sort:"state",cell:e=>_`<div class="reason">
+      </p>`,_`<p>Create a topic, produce a record, and consume it in a group:</p>`,In(`streamkeeper topics create greetings --if-not-exists ${o}`),In(`echo hello | streamkeeper produce greetings ${o}`),In(`streamkeeper consume greetings --group demo ${o}`),_`<p>In an application, set <code>bootstrap.servers=${t}</code>.</p>`,ei(e)]}var k0=1e4,S0=[{title:"Group",sort:"name",cell:e=>_`${Qo(e.id)}<small class="line">${e.type}</small>`},{title:"State",sort:"state",cell:e=>_`<div class="reason">
         ${go(e.state)}<span class=${e.is_troubled?"":"muted wide"}>${e.why}</span>
       </div>`},{title:"Members",sort:"members",kind:"number wide",cell:e=>B(e.members)},{title:"Lag",sort:"lag",kind:"number",cell:vo},{title:"Trend",kind:"wide tight",cell:e=>[_o(e.trail),Rr(e.trend)]},{title:"Last rebalance",sort:"rebalance",kind:"number wide muted",cell:e=>mo(e.rebalanced_ms_ago)}];function sl({parameters:{q:e,type:t,skip:n,sort:o="state"},features:r}){let{data:s,notice:i}=ke("groups",{q:e,type:t,skip:n,sort:o});if(!s)return i;let{worst:l,troubled:c}=s,a=Object.values(s.by_type).reduce((h,m)=>h+m,0),u=[void 0,...Object.keys(s.by_type)].map(h=>_`<button aria-pressed=${h===t} onClick=${()=>je({type:h,skip:null})}>
         ${h??"all"} <small>${B(h?s.by_type[h]:a)}</small>
@@ -448,7 +448,7 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
       ${Do(r)}
     </div>
     ${i} ${Ir(s.shortage)}
-    ${s.sample_age_ms>$0&&_`<p class="notice warn">This data is ${on(s.sample_age_ms)} old.</p>`}
+    ${s.sample_age_ms>k0&&_`<p class="notice warn">This data is ${on(s.sample_age_ms)} old.</p>`}
     ${!a&&us(r)}
     <div class="tiles">
       ${ve("Groups",B(a),$e(s.members,"member"))}
@@ -461,16 +461,16 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
         <div class="button-group">${u}</div>
         ${ht("Search by group or topic")}
       </header>
-      ${Ne(s.groups.rows,k0,{label:"Groups",empty:f,sort:o,key:h=>h.id})} ${Ke(s.groups)}
+      ${Ne(s.groups.rows,S0,{label:"Groups",empty:f,sort:o,key:h=>h.id})} ${Ke(s.groups)}
     </section>
-  `}var hr=(e,t)=>t.map(n=>({kind:e,text:n})),ds=(e,t)=>e!=null&&t!=null&&(e===t||`${e},`===t||e===`${t},`);function S0(e,t){if(e.length*t.length>4e6)return[...hr("removed",e),...hr("added",t)];let n=t.length+1,o=new Uint16Array((e.length+1)*n);for(let s=e.length-1;s>=0;s--)for(let i=t.length-1,l=s*n+i;i>=0;i--,l--)o[l]=ds(e[s],t[i])?o[l+n+1]+1:Math.max(o[l+n],o[l+1]);let r=[];for(let s=0,i=0;s<e.length||i<t.length;)ds(e[s],t[i])?(r.push({kind:"same",text:t[i++]}),s++):i===t.length||s<e.length&&o[(s+1)*n+i]>=o[s*n+i+1]?r.push({kind:"removed",text:e[s++]}):r.push({kind:"added",text:t[i++]});return r}function ad(e,t){let[n,o]=[e.split(`
+  `}var hr=(e,t)=>t.map(n=>({kind:e,text:n})),ds=(e,t)=>e!=null&&t!=null&&(e===t||`${e},`===t||e===`${t},`);function E0(e,t){if(e.length*t.length>4e6)return[...hr("removed",e),...hr("added",t)];let n=t.length+1,o=new Uint16Array((e.length+1)*n);for(let s=e.length-1;s>=0;s--)for(let i=t.length-1,l=s*n+i;i>=0;i--,l--)o[l]=ds(e[s],t[i])?o[l+n+1]+1:Math.max(o[l+n],o[l+1]);let r=[];for(let s=0,i=0;s<e.length||i<t.length;)ds(e[s],t[i])?(r.push({kind:"same",text:t[i++]}),s++):i===t.length||s<e.length&&o[(s+1)*n+i]>=o[s*n+i+1]?r.push({kind:"removed",text:e[s++]}):r.push({kind:"added",text:t[i++]});return r}function ad(e,t){let[n,o]=[e.split(`
 `),t.split(`
-`)],[r,s]=[0,0];for(;ds(n[r],o[r]);)r++;for(;r+s<Math.min(n.length,o.length)&&ds(n.at(-s-1),o.at(-s-1));)s++;let i=S0(n.slice(r,n.length-s),o.slice(r,o.length-s));if(!i.length)return[];let l=[...hr("same",o.slice(0,r)),...i,...hr("same",o.slice(o.length-s))],c=a=>l.slice(Math.max(0,a-5),a+5+1).some(({kind:u})=>u!=="same");return l.flatMap((a,u)=>c(u)?[a]:!u||c(u-1)?hr("skipped",["\u2026"]):[])}var ll={AVRO:"Avro",PROTOBUF:"Protobuf",JSON:"JSON Schema"},E0={same:"  ",removed:"- ",added:"+ ",skipped:"  "},al=({is_deleted:e})=>e&&_`<span class="state idle">deleted</span>`,il=({subject:e,version:t})=>_`<a class="name" href=${me("subject",{name:e,version:t})}>${e}, version ${t}</a>`;function ud({parameters:{q:e,skip:t}}){let{data:n,notice:o}=ke("subjects",{q:e,skip:t});if(!n)return o;let r=e?"No matching subjects.":"No subjects yet. A serializer registers its schema when it first sends a record.",s=Ne(n.subjects.rows,[{title:"Subject",cell:i=>_`<a class="name" href=${me("subject",{name:i.name})}>${i.name}</a> ${al(i)}`},{title:"Type",cell:i=>ll[i.type]},{title:"Compatibility",kind:"wide",cell:i=>i.compatibility},{title:"Latest version",kind:"number",cell:i=>i.version},{title:"Schema ID",kind:"number wide",cell:i=>i.id}],{label:"Subjects",empty:r,key:i=>i.name});return _`<div class="title"><h1>Subjects</h1></div>
+`)],[r,s]=[0,0];for(;ds(n[r],o[r]);)r++;for(;r+s<Math.min(n.length,o.length)&&ds(n.at(-s-1),o.at(-s-1));)s++;let i=E0(n.slice(r,n.length-s),o.slice(r,o.length-s));if(!i.length)return[];let l=[...hr("same",o.slice(0,r)),...i,...hr("same",o.slice(o.length-s))],c=a=>l.slice(Math.max(0,a-5),a+5+1).some(({kind:u})=>u!=="same");return l.flatMap((a,u)=>c(u)?[a]:!u||c(u-1)?hr("skipped",["\u2026"]):[])}var ll={AVRO:"Avro",PROTOBUF:"Protobuf",JSON:"JSON Schema"},T0={same:"  ",removed:"- ",added:"+ ",skipped:"  "},al=({is_deleted:e})=>e&&_`<span class="state idle">deleted</span>`,il=({subject:e,version:t})=>_`<a class="name" href=${me("subject",{name:e,version:t})}>${e}, version ${t}</a>`;function ud({parameters:{q:e,skip:t}}){let{data:n,notice:o}=ke("subjects",{q:e,skip:t});if(!n)return o;let r=e?"No matching subjects.":"No subjects yet. A serializer registers its schema when it first sends a record.",s=Ne(n.subjects.rows,[{title:"Subject",cell:i=>_`<a class="name" href=${me("subject",{name:i.name})}>${i.name}</a> ${al(i)}`},{title:"Type",cell:i=>ll[i.type]},{title:"Compatibility",kind:"wide",cell:i=>i.compatibility},{title:"Latest version",kind:"number",cell:i=>i.version},{title:"Schema ID",kind:"number wide",cell:i=>i.id}],{label:"Subjects",empty:r,key:i=>i.name});return _`<div class="title"><h1>Subjects</h1></div>
     ${o}
     ${ie(`${B(n.subjects.total)} ${e?"found":"total"}`,[s,Ke(n.subjects)],ht("Search subjects"))}`}function dd({parameters:{name:e="",version:t,compare:n}}){let{data:o,notice:r}=ke("subject",{name:e}),s=_`<div class="title">
     <h1>${e}</h1>
     <span class="muted">subject</span> ${o&&al(o.summary)}
-  </div>`;if(!o)return[s,r];let{summary:i,versions:l}=o,c=t??String(i.version),[a,u]=[c,n].map(v=>l.find($=>String($.version)===v)),f=l.filter(v=>v!==a).map(v=>[String(v.version),`Version ${v.version}`]),h=f.length>0&&ze("Compare with",Ft([["","Nothing"],...f],n??"",v=>je({compare:v||null}))),m=T0(e,l,a);return _`${s} ${r}
+  </div>`;if(!o)return[s,r];let{summary:i,versions:l}=o,c=t??String(i.version),[a,u]=[c,n].map(v=>l.find($=>String($.version)===v)),f=l.filter(v=>v!==a).map(v=>[String(v.version),`Version ${v.version}`]),h=f.length>0&&ze("Compare with",Ft([["","Nothing"],...f],n??"",v=>je({compare:v||null}))),m=O0(e,l,a);return _`${s} ${r}
     <div class="tiles">
       ${ve("Type",ll[i.type],o.topic&&_`topic ${zt(o.topic)}`,"text")}
       ${ve("Latest version",i.version,`schema ID ${i.id}`,"text")}
@@ -484,7 +484,7 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
             tools=${h}
             side=${m}
             otherId=${u?.id}
-          />`:[_`<p class="notice bad" role="alert">This subject has no version ${c}.</p>`,m]}`}function T0(e,t,n){let o=Pn(t,"versions"),r=i=>{let l=t[t.indexOf(i)+1];return l&&_`<a
+          />`:[_`<p class="notice bad" role="alert">This subject has no version ${c}.</p>`,m]}`}function O0(e,t,n){let o=Pn(t,"versions"),r=i=>{let l=t[t.indexOf(i)+1];return l&&_`<a
         class="name"
         href=${me("subject",{name:e,version:i.version,compare:l.version,versions:o.skip||null})}
         >Changes</a
@@ -495,7 +495,7 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
               >Version ${i.version}</a
             >
             ${al(i)}`},{title:"Schema ID",kind:"number",cell:i=>i.id},{title:"Difference",kind:"number",cell:r}],{label:"Versions",empty:"No versions."});return ie("Versions",[s,Ke(o,"versions")])}var fd=({parameters:{id:e=""}})=>_`<div class="title"><h1>Schema ${e}</h1></div>
-    <${pd} id=${e} />`;function pd({id:e,title:t,tools:n,side:o,otherId:r}){let{data:s,notice:i}=ke("schema",{id:e},{isOnce:!0}),l=pt(()=>s&&Fr(s.text),[s]);if(!s)return i;let c=r==null?_`<pre tabindex="0"><samp>${l}</samp></pre>`:_`<${O0} key=${r} schema=${s} otherId=${r} />`,a=(u,f)=>f.length>0&&ie(u,_`<ul class="instances">
+    <${pd} id=${e} />`;function pd({id:e,title:t,tools:n,side:o,otherId:r}){let{data:s,notice:i}=ke("schema",{id:e},{isOnce:!0}),l=pt(()=>s&&Fr(s.text),[s]);if(!s)return i;let c=r==null?_`<pre tabindex="0"><samp>${l}</samp></pre>`:_`<${M0} key=${r} schema=${s} otherId=${r} />`,a=(u,f)=>f.length>0&&ie(u,_`<ul class="instances">
         ${f.map(h=>_`<li>${h}</li>`)}
       </ul>`);return _`<div class="columns">
     <div>
@@ -508,7 +508,7 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
       ${(!o||s.used_by.length>1)&&a("Registered as",s.used_by.map(il))}
     </div>
   </div>`}var cd=({text:e,references:t})=>[gn(e).trimEnd(),...t.map(({name:n,subject:o,version:r})=>`reference ${n}: ${o}, version ${r}`)].join(`
-`);function O0({schema:e,otherId:t}){let{data:n,notice:o}=ke("schema",{id:t},{isOnce:!0}),r=pt(()=>n&&ad(cd(n),cd(e)).map(({kind:s,text:i})=>_`<samp class=${s}>${E0[s]}${i}</samp>`),[n,e]);return r?r.length?_`<pre class="diff" tabindex="0">${r}</pre>`:_`<p class="placeholder">No differences.</p>`:o}function hd({parameters:{q:e,skip:t}}){let{data:n,notice:o}=ke("settings",{q:e,skip:t});if(!n)return o;let r=n.settings.rows.map(({name:i,value:l,is_hidden:c,source:a,doc:u})=>{let f=c&&a!=="default"?_`<i class="muted">hidden</i>`:Dr(i,l),h=u?.split("`").map((m,v)=>v%2?_`<code>${m}</code>`:m);return _`<div key=${i}>
+`);function M0({schema:e,otherId:t}){let{data:n,notice:o}=ke("schema",{id:t},{isOnce:!0}),r=pt(()=>n&&ad(cd(n),cd(e)).map(({kind:s,text:i})=>_`<samp class=${s}>${T0[s]}${i}</samp>`),[n,e]);return r?r.length?_`<pre class="diff" tabindex="0">${r}</pre>`:_`<p class="placeholder">No differences.</p>`:o}function hd({parameters:{q:e,skip:t}}){let{data:n,notice:o}=ke("settings",{q:e,skip:t});if(!n)return o;let r=n.settings.rows.map(({name:i,value:l,is_hidden:c,source:a,doc:u})=>{let f=c&&a!=="default"?_`<i class="muted">hidden</i>`:Dr(i,l),h=u?.split("`").map((m,v)=>v%2?_`<code>${m}</code>`:m);return _`<div key=${i}>
       <dt>${sn(i)}</dt>
       <dd>${f} <small class="tag">${a}</small></dd>
       <dd class="description"><small>${h}</small></dd>
@@ -516,7 +516,7 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
               >${s.resource_type}, ${s.pattern_type.toLowerCase()}</small
             >`}],{label:"ACLs",empty:e?"No matching ACLs.":_`No ACLs. See <code>streamkeeper acls --help</code>.`});return[o,!n.has_authorizer&&_`<p class="notice neutral">
         ACLs are not enforced. To enforce them, set <code>authorizer.class.name=StandardAuthorizer</code>.
-      </p>`,ie($e(n.acls.total,"ACL"),[r,Ke(n.acls)],ht("Search by principal or resource"))]}function gd({parameters:{q:e,skip:t}}){let{data:n,notice:o}=ke("users",{q:e,skip:t});if(!n)return o;let r=Ne(n.users.rows,[{title:"User",cell:s=>s.name},{title:"Mechanisms",kind:"tight",cell:s=>s.mechanisms.map(({name:i,iterations:l})=>_`<div>${i} <small>${B(l)} iterations</small></div>`)}],{label:"Users",empty:e?"No matching users.":_`No SCRAM users. See <code>streamkeeper users --help</code>.`});return[o,ie($e(n.users.total,"SCRAM user"),[r,Ke(n.users)],ht("Search users"))]}var M0=[["requests","Requests per second",Nt],["errors","Errors per second",Nt],["cpu_seconds","CPU (% of one core)",e=>`${Nt(e*100)} %`],["received_bytes","Bytes in per second",Me],["sent_bytes","Bytes out per second",Me],["journal_bytes","Journal bytes written per second",Me]],ul=({count:e,seconds:t})=>e?Zo(t/e):"\u2013",dl=({count:e,p99_seconds:t})=>e?t?`\u2264 ${Zo(t)}`:"> 5 s":"\u2013",_d=e=>_`<dl>
+      </p>`,ie($e(n.acls.total,"ACL"),[r,Ke(n.acls)],ht("Search by principal or resource"))]}function gd({parameters:{q:e,skip:t}}){let{data:n,notice:o}=ke("users",{q:e,skip:t});if(!n)return o;let r=Ne(n.users.rows,[{title:"User",cell:s=>s.name},{title:"Mechanisms",kind:"tight",cell:s=>s.mechanisms.map(({name:i,iterations:l})=>_`<div>${i} <small>${B(l)} iterations</small></div>`)}],{label:"Users",empty:e?"No matching users.":_`No SCRAM users. See <code>streamkeeper users --help</code>.`});return[o,ie($e(n.users.total,"SCRAM user"),[r,Ke(n.users)],ht("Search users"))]}var N0=[["requests","Requests per second",Nt],["errors","Errors per second",Nt],["cpu_seconds","CPU (% of one core)",e=>`${Nt(e*100)} %`],["received_bytes","Bytes in per second",Me],["sent_bytes","Bytes out per second",Me],["journal_bytes","Journal bytes written per second",Me]],ul=({count:e,seconds:t})=>e?Zo(t/e):"\u2013",dl=({count:e,p99_seconds:t})=>e?t?`\u2264 ${Zo(t)}`:"> 5 s":"\u2013",_d=e=>_`<dl>
     ${Object.entries(e).map(([t,n])=>_`<div>
           <dt>${t}</dt>
           <dd>${n}</dd>
@@ -540,17 +540,17 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
       ${ve("Connections",B(n.streamkeeper_connections),`${B(n.process_open_fds)} of ${B(n.process_max_fds)} files open`)}
     </div>
     <div class="plots">
-      ${M0.map(([s,i,l])=>_`<${Lo} label=${i} format=${l} values=${e.rates[s]??[]} />`)}
+      ${N0.map(([s,i,l])=>_`<${Lo} label=${i} format=${l} values=${e.rates[s]??[]} />`)}
     </div>
     <div class="columns">
-      <div>${C0(o)}${N0(e.figures)}</div>
-      <div>${j0(e.figures)}</div>
+      <div>${j0(o)}${C0(e.figures)}</div>
+      <div>${L0(e.figures)}</div>
     </div>
-  `}function N0({requests:e,errors:t}){let n=Ne(Object.entries(e),[{title:"API",cell:([r])=>sn(r)},{title:"Count",kind:"number",cell:([,r])=>B(r.count)},{title:"Mean",kind:"number wide",cell:([,r])=>ul(r)},{title:"p99",kind:"number",cell:([,r])=>dl(r)}],{label:"Requests",empty:"No requests."}),o=Ne(t,[{title:"API",kind:"words",cell:r=>sn(r.api)},{title:"Error",kind:"words",cell:r=>_`<samp>${sn(r.error)}</samp>`},{title:"Count",kind:"number",cell:r=>B(r.count)}],{label:"Errors",empty:"No errors."});return[ie("Errors since startup",o),ie("Requests since startup",n)]}function C0(e){let t=Ne(e,[{title:"Pool",kind:"words",cell:n=>n.pool.replaceAll("_"," ")},{title:"Used",kind:"number",cell:n=>Me(n.used_bytes)},{title:"Limit",kind:"number",cell:n=>Me(n.limit_bytes)},{title:"Waiting",kind:"number",cell:n=>B(n.waiting)},{title:"Waits",kind:"number wide",cell:n=>B(n.waits)},{title:"Wait time",kind:"number wide",cell:n=>n.waits?Zo(n.wait_seconds):"\u2013"}],{label:"Memory budget",empty:"No memory pools."});return ie("Memory budget",t)}function j0({values:e,durations:t}){let n=t.streamkeeper_journal_sync_duration_seconds,o=t.streamkeeper_checkpoint_duration_seconds;return[ie("Journal",_d({"To replay on restart":Me(e.streamkeeper_journal_live_bytes),Written:Me(e.streamkeeper_journal_written_bytes_total),Entries:B(e.streamkeeper_journal_entries_total),Fsyncs:B(n.count),"Mean fsync time":ul(n),"p99 fsync time":dl(n),"Fsync in progress":e.streamkeeper_journal_sync_running?"yes":"no"})),ie("Checkpoints",_d({Completed:B(o.count),"Mean duration":ul(o),"p99 duration":dl(o),"In progress":e.streamkeeper_checkpoint_running?"yes":"no"}))]}var wd=({features:e})=>_`<${yo}
+  `}function C0({requests:e,errors:t}){let n=Ne(Object.entries(e),[{title:"API",cell:([r])=>sn(r)},{title:"Count",kind:"number",cell:([,r])=>B(r.count)},{title:"Mean",kind:"number wide",cell:([,r])=>ul(r)},{title:"p99",kind:"number",cell:([,r])=>dl(r)}],{label:"Requests",empty:"No requests."}),o=Ne(t,[{title:"API",kind:"words",cell:r=>sn(r.api)},{title:"Error",kind:"words",cell:r=>_`<samp>${sn(r.error)}</samp>`},{title:"Count",kind:"number",cell:r=>B(r.count)}],{label:"Errors",empty:"No errors."});return[ie("Errors since startup",o),ie("Requests since startup",n)]}function j0(e){let t=Ne(e,[{title:"Pool",kind:"words",cell:n=>n.pool.replaceAll("_"," ")},{title:"Used",kind:"number",cell:n=>Me(n.used_bytes)},{title:"Limit",kind:"number",cell:n=>Me(n.limit_bytes)},{title:"Waiting",kind:"number",cell:n=>B(n.waiting)},{title:"Waits",kind:"number wide",cell:n=>B(n.waits)},{title:"Wait time",kind:"number wide",cell:n=>n.waits?Zo(n.wait_seconds):"\u2013"}],{label:"Memory budget",empty:"No memory pools."});return ie("Memory budget",t)}function L0({values:e,durations:t}){let n=t.streamkeeper_journal_sync_duration_seconds,o=t.streamkeeper_checkpoint_duration_seconds;return[ie("Journal",_d({"To replay on restart":Me(e.streamkeeper_journal_live_bytes),Written:Me(e.streamkeeper_journal_written_bytes_total),Entries:B(e.streamkeeper_journal_entries_total),Fsyncs:B(n.count),"Mean fsync time":ul(n),"p99 fsync time":dl(n),"Fsync in progress":e.streamkeeper_journal_sync_running?"yes":"no"})),ie("Checkpoints",_d({Completed:B(o.count),"Mean duration":ul(o),"p99 duration":dl(o),"In progress":e.streamkeeper_checkpoint_running?"yes":"no"}))]}var wd=({features:e})=>_`<${yo}
     label="Create topic"
     features=${e}
-    form=${t=>_`<${L0} onClose=${t} />`}
-  />`;function L0({onClose:e}){let[t,n]=ee(""),[o,r]=ee(""),[s,i]=ee("");return _`<${Rn} title="Create a topic" action="Create" onSubmit=${async()=>{if(t.includes(":"))throw new Error('a topic name may contain only ASCII letters, digits, ".", "_" and "-"');let c=`${t}:${o}:${s.replaceAll(`
+    form=${t=>_`<${A0} onClose=${t} />`}
+  />`;function A0({onClose:e}){let[t,n]=ee(""),[o,r]=ee(""),[s,i]=ee("");return _`<${Rn} title="Create a topic" action="Create" onSubmit=${async()=>{if(t.includes(":"))throw new Error('a topic name may contain only ASCII letters, digits, ".", "_" and "-"');let c=`${t}:${o}:${s.replaceAll(`
 `,",")}`;location.hash=me("topic",await wo("create-topic",{topic:c}))}} onClose=${e}>
     <div class="controls">
       ${ze("Name",_`<input required ...${lt(t,n)} />`)}
@@ -562,12 +562,12 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
       placeholder="Configs, one per line, such as cleanup.policy=compact"
       ...${lt(s,i)}
     />
-  <//>`}var A0=400,P0={"":"Anywhere",key:"In keys",value:"In values",headers:"In headers"},I0={"":"Newest",oldest:"Oldest",offset:"Offset",time:"Time"},yd={"":"Detect",schema:"Schema",text:"Text",hex:"Hex",int32:"int32",int64:"int64",float:"float",double:"double"},R0={"":"Detect",plain:"No window",time:"Time window",session:"Session window",store:"Window store changelog"},D0={"":"Detect",plain:"No timestamp",timestamped:"Timestamped"},Xt=e=>je({cursor:null,direction:null,before:null,...e});function fl({value:e,onCommit:t,...n}){let o=it(null),r=it(0);ft(()=>{let i=o.current?.type!=="search"&&document.activeElement===o.current;o.current&&!i&&(o.current.value=e)},[e]),jn(()=>()=>clearTimeout(r.current),[]);let s=i=>{clearTimeout(r.current),r.current=window.setTimeout(()=>o.current&&t(o.current.value),i)};return _`<input
+  <//>`}var P0=400,I0={"":"Anywhere",key:"In keys",value:"In values",headers:"In headers"},R0={"":"Newest",oldest:"Oldest",offset:"Offset",time:"Time"},yd={"":"Detect",schema:"Schema",text:"Text",hex:"Hex",int32:"int32",int64:"int64",float:"float",double:"double"},D0={"":"Detect",plain:"No window",time:"Time window",session:"Session window",store:"Window store changelog"},z0={"":"Detect",plain:"No timestamp",timestamped:"Timestamped"},Xt=e=>je({cursor:null,direction:null,before:null,...e});function fl({value:e,onCommit:t,...n}){let o=it(null),r=it(0);ft(()=>{let i=o.current?.type!=="search"&&document.activeElement===o.current;o.current&&!i&&(o.current.value=e)},[e]),jn(()=>()=>clearTimeout(r.current),[]);let s=i=>{clearTimeout(r.current),r.current=window.setTimeout(()=>o.current&&t(o.current.value),i)};return _`<input
     ref=${o}
     ...${n}
-    onInput=${()=>s(A0)}
+    onInput=${()=>s(P0)}
     onKeyDown=${i=>i.key==="Enter"&&s(0)}
-  />`}function z0(e,t=""){if(e==="offset")return ze("Offset",_`<${fl}
+  />`}function F0(e,t=""){if(e==="offset")return ze("Offset",_`<${fl}
         key="offset"
         inputmode="numeric"
         class="short"
@@ -582,11 +582,11 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
         placeholder="Search, such as 1884 or status:paid"
         onCommit=${$=>$!==o&&Xt({q:$||null})}
       />
-      ${Ft(Object.entries(P0),e.in??"",$=>Xt({in:$||null}),"Search in")}
+      ${Ft(Object.entries(I0),e.in??"",$=>Xt({in:$||null}),"Search in")}
     </div>
     <div class="controls">
       ${h("Partition","partition",[["","All"],...m])}
-      ${h("Start at","from",Object.entries(I0),v)} ${z0(r,s)}
+      ${h("Start at","from",Object.entries(R0),v)} ${F0(r,s)}
       <div class="button-group end">
         <button aria-pressed=${u} onClick=${()=>f(!u)}>Formats</button>
         ${n}
@@ -594,25 +594,25 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
     </div>
     ${u&&_`<div class="controls">
         ${h("Key format","key",Object.entries(yd),je)}
-        ${h("Key layout","key_layout",Object.entries(R0),je)}
+        ${h("Key layout","key_layout",Object.entries(D0),je)}
         ${h("Value format","value",Object.entries(yd),je)}
-        ${h("Value layout","value_layout",Object.entries(D0),je)}
-      </div>`}`}var pl=50,F0=200,Un=e=>`${e.partition}/${e.offset}`;function $d(e,t){let n=new Set(e.map(Un));return[...e,...t.filter(o=>!n.has(Un(o)))]}var V0=(e,t)=>e?{...e,records:$d(e.records,t.records),next:t.next,scanned:e.scanned+t.scanned,remaining:t.remaining,has_skipped_bytes:e.has_skipped_bytes||t.has_skipped_bytes}:t,mr=e=>e.records.length>=pl||!e.remaining,fs=class{page;error;isRunning=!0;#e=new AbortController;constructor(t,n,o){this.selection=t,this.start=n,this.onChange=o}async run(){this.isRunning=!0,await this.#t(this.page,this.start,{},t=>{this.page=t,this.isRunning=!mr(t)})}async tail(){let t=this.page;if(!t||this.isRunning)return;let n=t.records.length<F0?t.stable:null;await this.#t(void 0,{},{since:n},o=>{mr(o)&&(this.page=!n||o.records.length>=pl?{...o,remaining:o.remaining+(n?t.scanned+t.remaining:0)}:{...t,records:$d(o.records,t.records),start:o.start,stable:o.stable,end_offset_sum:o.end_offset_sum})})}stop(){this.#e.abort(),this.isRunning=!1,this.onChange()}#t=async(t,n,o,r)=>{this.#e.abort();let{signal:s}=this.#e=new AbortController;try{do{this.onChange();let i=t?{cursor:t.next,limit:pl-t.records.length}:n,l=`api/browse${rn({...this.selection,...o,...i})}`,c=await An(l,{signal:s});s.throwIfAborted(),this.error=void 0,r(t=V0(t,c))}while(!mr(t))}catch(i){if(s.aborted)return;this.error=i.message,this.isRunning=!1}this.onChange()}};function H0({topic:e,parameters:t},n){let{partition:o,q:r,from:s,at:i,before:l,cursor:c=l,direction:a=s?"newer":"older",tail:u}=t,f={topic:e,partition:o,direction:a,q:r,in:t.in,...xo(t)},h=c?{cursor:c}:s==="offset"||s==="time"?{[s]:i}:{},[,m]=ee({}),v=pt(()=>new fs(f,h,()=>m({})),[rn({...f,...h}),n]);return ft(()=>(v.run(),()=>v.stop()),[v]),ft(()=>u&&!s&&!c?Zs(()=>v.tail()):void 0,[v,u]),v}function kd(e){let{topic:t,parameters:n,features:o,partitionCount:r,endOffsetSum:s=0}=e,[i,l]=ee(0),c=H0(e,i),a=it(c);(c.page||!c.isRunning)&&(a.current=c);let f=!c.isRunning&&!n.tail&&c.page?Math.max(0,s-c.page.end_offset_sum):0,h=f>0&&!c.page?.records.length&&!n.q,m=it(0);ft(()=>{!h||m.current===s||(m.current=s,l(i+1))});let v=()=>{Xt({}),l(i+1)},$=()=>n.tail?je({tail:null}):Xt({tail:"on",from:null,at:null}),k=_`<button onClick=${v}>
+        ${h("Value layout","value_layout",Object.entries(z0),je)}
+      </div>`}`}var pl=50,V0=200,Un=e=>`${e.partition}/${e.offset}`;function $d(e,t){let n=new Set(e.map(Un));return[...e,...t.filter(o=>!n.has(Un(o)))]}var H0=(e,t)=>e?{...e,records:$d(e.records,t.records),next:t.next,scanned:e.scanned+t.scanned,remaining:t.remaining,has_skipped_bytes:e.has_skipped_bytes||t.has_skipped_bytes}:t,mr=e=>e.records.length>=pl||!e.remaining,fs=class{page;error;isRunning=!0;#e=new AbortController;constructor(t,n,o){this.selection=t,this.start=n,this.onChange=o}async run(){this.isRunning=!0,await this.#t(this.page,this.start,{},t=>{this.page=t,this.isRunning=!mr(t)})}async tail(){let t=this.page;if(!t||this.isRunning)return;let n=t.records.length<V0?t.stable:null;await this.#t(void 0,{},{since:n},o=>{mr(o)&&(this.page=!n||o.records.length>=pl?{...o,remaining:o.remaining+(n?t.scanned+t.remaining:0)}:{...t,records:$d(o.records,t.records),start:o.start,stable:o.stable,end_offset_sum:o.end_offset_sum})})}stop(){this.#e.abort(),this.isRunning=!1,this.onChange()}#t=async(t,n,o,r)=>{this.#e.abort();let{signal:s}=this.#e=new AbortController;try{do{this.onChange();let i=t?{cursor:t.next,limit:pl-t.records.length}:n,l=`api/browse${rn({...this.selection,...o,...i})}`,c=await An(l,{signal:s});s.throwIfAborted(),this.error=void 0,r(t=H0(t,c))}while(!mr(t))}catch(i){if(s.aborted)return;this.error=i.message,this.isRunning=!1}this.onChange()}};function B0({topic:e,parameters:t},n){let{partition:o,q:r,from:s,at:i,before:l,cursor:c=l,direction:a=s?"newer":"older",tail:u}=t,f={topic:e,partition:o,direction:a,q:r,in:t.in,...xo(t)},h=c?{cursor:c}:s==="offset"||s==="time"?{[s]:i}:{},[,m]=ee({}),v=pt(()=>new fs(f,h,()=>m({})),[rn({...f,...h}),n]);return ft(()=>(v.run(),()=>v.stop()),[v]),ft(()=>u&&!s&&!c?Zs(()=>v.tail()):void 0,[v,u]),v}function kd(e){let{topic:t,parameters:n,features:o,partitionCount:r,endOffsetSum:s=0}=e,[i,l]=ee(0),c=B0(e,i),a=it(c);(c.page||!c.isRunning)&&(a.current=c);let f=!c.isRunning&&!n.tail&&c.page?Math.max(0,s-c.page.end_offset_sum):0,h=f>0&&!c.page?.records.length&&!n.q,m=it(0);ft(()=>{!h||m.current===s||(m.current=s,l(i+1))});let v=()=>{Xt({}),l(i+1)},$=()=>n.tail?je({tail:null}):Xt({tail:"on",from:null,at:null}),k=_`<button onClick=${v}>
       Refresh ${f>0&&_`<small>${$e(f,"new offset")}</small>`}
     </button>
     <button aria-pressed=${!!n.tail} onClick=${$}>Live tail</button>
     ${o&&_`<${zr} topic=${t} features=${o} onDone=${v} />`}`;return _`<section class="card browser" aria-label="Record browser">
     <${xd} parameters=${n} partitionCount=${r} tools=${k} />
-    ${c.error&&_`<p class="notice bad" role="alert">${c.error}.</p>`} ${B0(c,n)}
-    <div aria-busy=${a.current!==c}><${G0} ...${e} scan=${a.current} /></div>
-    ${!n.tail&&Y0(a.current,!n.from)}
-  </section>`}function B0(e,{q:t,tail:n}){let{page:o,isRunning:r}=e,s=!r&&!(o&&mr(o));if(!t&&!n&&!(o&&s))return null;let[i,l,c]=o?[o.records.length,o.scanned,o.remaining]:[0,0,1],a=`${B(i)} ${i===1?"match":"matches"}`,u=c?`${B(l)} of ${$e(l+c,"offset")}`:$e(l,"offset"),f=o?`${a} in ${u}.`:"";return _`<div class="progress">
+    ${c.error&&_`<p class="notice bad" role="alert">${c.error}.</p>`} ${G0(c,n)}
+    <div aria-busy=${a.current!==c}><${W0} ...${e} scan=${a.current} /></div>
+    ${!n.tail&&q0(a.current,!n.from)}
+  </section>`}function G0(e,{q:t,tail:n}){let{page:o,isRunning:r}=e,s=!r&&!(o&&mr(o));if(!t&&!n&&!(o&&s))return null;let[i,l,c]=o?[o.records.length,o.scanned,o.remaining]:[0,0,1],a=`${B(i)} ${i===1?"match":"matches"}`,u=c?`${B(l)} of ${$e(l+c,"offset")}`:$e(l,"offset"),f=o?`${a} in ${u}.`:"";return _`<div class="progress">
     <span role="status">${n&&!r?"Waiting for new records\u2026":r?"Searching\u2026":s?"Stopped.":c?"The page is full.":"Search complete."}</span>
     ${(!n||r)&&_`<span class="muted">${f}</span>`}
     ${o?.has_skipped_bytes&&_`<span class="muted">Some records were too large to search in full.</span>`}
     ${(r||s)&&_`<progress max=${l+c} value=${l} aria-label="Search progress" />
         <button onClick=${()=>r?e.stop():e.run()}>${r?"Stop":"Continue"}</button>`}
-  </div>`}function G0({scan:{page:e,selection:t,isRunning:n},...o}){let{topic:r,parameters:s}=o,[i,l]=ee([]),c=pt(()=>Ta(String(t.q??"")),[t.q]);if(!e)return n&&_`<p class="placeholder">Loading…</p>`;let a=k=>i.includes(Un(k)),u=k=>l(a(k)?i.filter(T=>T!==Un(k)):[...i,Un(k)]),f=[{title:"Offset",kind:"tight",cell:k=>{let{partition:T,offset:w}=k;return _`<button
+  </div>`}function W0({scan:{page:e,selection:t,isRunning:n},...o}){let{topic:r,parameters:s}=o,[i,l]=ee([]),c=pt(()=>Ta(String(t.q??"")),[t.q]);if(!e)return n&&_`<p class="placeholder">Loading…</p>`;let a=k=>i.includes(Un(k)),u=k=>l(a(k)?i.filter(T=>T!==Un(k)):[...i,Un(k)]),f=[{title:"Offset",kind:"tight",cell:k=>{let{partition:T,offset:w}=k;return _`<button
             class="expander"
             aria-label="Details"
             aria-expanded=${a(k)}
@@ -620,20 +620,20 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
           />
           <a class="name" href=${me("record",{name:r,partition:T,offset:w,...xo(s)})}
             >${B(w)}</a
-          >`}},{title:"Partition",kind:"tight partition",cell:k=>k.partition},{title:"Timestamp",kind:"tight muted",cell:k=>wt(k.timestamp_ms)},{title:"Key",kind:"key",cell:k=>li(k.key,c)},{title:"Value",kind:"value",cell:k=>W0(k,c)}],h=k=>a(k)&&_`<${ai}
+          >`}},{title:"Partition",kind:"tight partition",cell:k=>k.partition},{title:"Timestamp",kind:"tight muted",cell:k=>wt(k.timestamp_ms)},{title:"Key",kind:"key",cell:k=>li(k.key,c)},{title:"Value",kind:"value",cell:k=>U0(k,c)}],h=k=>a(k)&&_`<${ai}
       key=${k.withheld}
       ...${o}
       partition=${k.partition}
       offset=${k.offset}
       words=${c}
-    />`,v=t.direction==="older"==!!s.from?e.records.toReversed():e.records,$=U0(e,t);return Ne(v,f,{label:"Records",empty:$,key:Un,detail:h,onClick:u})}var W0=(e,t)=>_`<div class="value">
+    />`,v=t.direction==="older"==!!s.from?e.records.toReversed():e.records,$=Y0(e,t);return Ne(v,f,{label:"Records",empty:$,key:Un,detail:h,onClick:u})}var U0=(e,t)=>_`<div class="value">
     <div>${e.value?li(e.value,t):_`<span class="state idle">tombstone</span>`}</div>
     ${e.header_count>0&&_`<small class="tag">${$e(e.header_count,"header")}</small>`}
     ${Vr(e)}
-  </div>`;function U0({remaining:e,preceding:t,scanned:n},{q:o,partition:r}){if(e)return"Nothing found yet.";if(o)return _`No ${t?"further":""} matching records. A record must contain every word, and numbers match
-      in full: use <code>18*</code> to find 1884. Write a field as <code>items.sku:A7</code>, without array indexes.`;if(t)return"No records from here on.";let s=r?`No records in partition ${r}.`:"No records.";return n?`${s} The offsets hold only transaction markers, or records that compaction has removed.`:s}function Y0({page:e,selection:t},n){if(!e||!(e.remaining||e.preceding))return null;let o=(n?["Newer","Older"]:["Older","Newer"]).map(r=>{let s=r.toLowerCase(),[i,l]=s===t.direction?[e.next,e.remaining]:[e.start,e.preceding];return _`<button disabled=${!l} onClick=${()=>{Xt({cursor:i,direction:s}),document.querySelector(".browser")?.scrollIntoView()}}>${r}</button>`});return _`<footer>
+  </div>`;function Y0({remaining:e,preceding:t,scanned:n},{q:o,partition:r}){if(e)return"Nothing found yet.";if(o)return _`No ${t?"further":""} matching records. A record must contain every word, and numbers match
+      in full: use <code>18*</code> to find 1884. Write a field as <code>items.sku:A7</code>, without array indexes.`;if(t)return"No records from here on.";let s=r?`No records in partition ${r}.`:"No records.";return n?`${s} The offsets hold only transaction markers, or records that compaction has removed.`:s}function q0({page:e,selection:t},n){if(!e||!(e.remaining||e.preceding))return null;let o=(n?["Newer","Older"]:["Older","Newer"]).map(r=>{let s=r.toLowerCase(),[i,l]=s===t.direction?[e.next,e.remaining]:[e.start,e.preceding];return _`<button disabled=${!l} onClick=${()=>{Xt({cursor:i,direction:s}),document.querySelector(".browser")?.scrollIntoView()}}>${r}</button>`});return _`<footer>
     <span>${$e(e.records.length,"record")}, ${n?"newest":"oldest"} first</span>${o}
-  </footer>`}var q0=["cleanup.policy","retention.ms","retention.bytes"];function Sd({parameters:{q:e,skip:t,sort:n="name"},features:o}){let{data:r,notice:s}=ke("topics",{q:e,skip:t,sort:n}),i=it(void 0);if(!r)return s;i.current??=!e&&!r.topics.total;let l=e?"No matching topics.":"No topics yet.",c=Ne(r.topics.rows,[{title:"Topic",sort:"name",cell:a=>zt(a.name)},{title:"Partitions",kind:"number wide",cell:a=>B(a.partitions)},{title:"Groups",kind:"number wide",cell:a=>B(a.groups)},{title:"Offsets",kind:"number wide",cell:a=>B(a.offsets)},{title:"Size",sort:"size",kind:"number",cell:a=>Me(a.bytes)},{title:"Records/s",sort:"rate",kind:"number",cell:({trail:a})=>a.length?Nt(a[a.length-1]):"\u2013"},{title:"Trend",kind:"wide tight",cell:a=>_o(a.trail)}],{label:"Topics",empty:l,sort:n,key:a=>a.name});return _`<div class="title">
+  </footer>`}var K0=["cleanup.policy","retention.ms","retention.bytes"];function Sd({parameters:{q:e,skip:t,sort:n="name"},features:o}){let{data:r,notice:s}=ke("topics",{q:e,skip:t,sort:n}),i=it(void 0);if(!r)return s;i.current??=!e&&!r.topics.total;let l=e?"No matching topics.":"No topics yet.",c=Ne(r.topics.rows,[{title:"Topic",sort:"name",cell:a=>zt(a.name)},{title:"Partitions",kind:"number wide",cell:a=>B(a.partitions)},{title:"Groups",kind:"number wide",cell:a=>B(a.groups)},{title:"Offsets",kind:"number wide",cell:a=>B(a.offsets)},{title:"Size",sort:"size",kind:"number",cell:a=>Me(a.bytes)},{title:"Records/s",sort:"rate",kind:"number",cell:({trail:a})=>a.length?Nt(a[a.length-1]):"\u2013"},{title:"Trend",kind:"wide tight",cell:a=>_o(a.trail)}],{label:"Topics",empty:l,sort:n,key:a=>a.name});return _`<div class="title">
       <h1>Topics</h1>
       <${wd} features=${o} /> ${Do(o)}
     </div>
@@ -660,39 +660,39 @@ group.protocol=streams`)}`;function x0(e){let{bootstrap:t,is_bootstrap_secured:n
             parameters=${e}
             features=${t}
             partitionCount=${f.partitions}
-            endOffsetSum=${K0(i,e.partition)}
+            endOffsetSum=${J0(i,e.partition)}
           />`:_`<div class="columns">
-            <div>${J0(i)} ${Z0(i)} ${Q0(i)}</div>
+            <div>${Z0(i)} ${Q0(i)} ${X0(i)}</div>
             <div>
-              <${Lo} label="Records per second" values=${f.trail} /> ${X0(i,s==="all")}
+              <${Lo} label="Records per second" values=${f.trail} /> ${e_(i,s==="all")}
             </div>
           </div>`}
-  `}var K0=({end_offset_sum:e,partitions:t},n)=>n?t.rows.find(o=>o.partition===Number(n))?.end:e;function J0({summary:{name:e},partitions:t,no_records:n}){let o=({partition:s})=>n?"\u2013":_`<a class="name" href=${me("topic",{name:e,partition:s})}>Show newest</a>`,r=Ne(t.rows,[{title:"Partition",cell:s=>s.partition},{title:"Start offset",kind:"number wide",cell:s=>B(s.start)},{title:"Last stable offset",kind:"number wide",cell:s=>B(s.last_stable)},{title:"End offset",kind:"number",cell:s=>B(s.end)},{title:"Size",kind:"number",cell:s=>Me(s.bytes)},{title:"Records",kind:"number",cell:o}],{label:"Partitions",empty:"No partitions."});return ie("Partitions",[r,Ke(t),n&&_`<footer><span>The ${n}.</span></footer>`])}var Td=({total:e,rows:t})=>e>t.length&&_`<footer><span>and ${B(e-t.length)} more</span></footer>`;function Z0({readers:e}){let t=Ne(e.rows,[{title:"Group",cell:o=>Qo(o.id)},{title:"State",cell:o=>go(o.state)},{title:"Lag",kind:"number",cell:o=>o.lag==null?_`<span class="muted">no commit</span>`:vo(o)}],{label:"Consumers",empty:"No group has assigned partitions or committed offsets in this topic.",key:o=>o.id}),n=e.total>0&&_`<footer><span>Lag excludes partitions without a commit.</span></footer>`;return ie("Consumer groups",[t,Td(e),n])}function Q0({writers:e,now_ms:t}){let n=Ne(e.rows.toSorted((o,r)=>o.client_id.localeCompare(r.client_id)),[{title:"Client ID",cell:o=>o.client_id},{title:"Host",cell:o=>o.host},{title:"Last produced",kind:"number",cell:o=>mo(t-o.at_ms)}],{label:"Producers",empty:"No producers since the server started."});return ie("Producers",[n,Td(e)])}function X0({configs:e},t){let o=e.filter(({name:s,is_own:i})=>t||i||q0.includes(s)).map(({name:s,value:i,is_own:l})=>_`<div>
+  `}var J0=({end_offset_sum:e,partitions:t},n)=>n?t.rows.find(o=>o.partition===Number(n))?.end:e;function Z0({summary:{name:e},partitions:t,no_records:n}){let o=({partition:s})=>n?"\u2013":_`<a class="name" href=${me("topic",{name:e,partition:s})}>Show newest</a>`,r=Ne(t.rows,[{title:"Partition",cell:s=>s.partition},{title:"Start offset",kind:"number wide",cell:s=>B(s.start)},{title:"Last stable offset",kind:"number wide",cell:s=>B(s.last_stable)},{title:"End offset",kind:"number",cell:s=>B(s.end)},{title:"Size",kind:"number",cell:s=>Me(s.bytes)},{title:"Records",kind:"number",cell:o}],{label:"Partitions",empty:"No partitions."});return ie("Partitions",[r,Ke(t),n&&_`<footer><span>The ${n}.</span></footer>`])}var Td=({total:e,rows:t})=>e>t.length&&_`<footer><span>and ${B(e-t.length)} more</span></footer>`;function Q0({readers:e}){let t=Ne(e.rows,[{title:"Group",cell:o=>Qo(o.id)},{title:"State",cell:o=>go(o.state)},{title:"Lag",kind:"number",cell:o=>o.lag==null?_`<span class="muted">no commit</span>`:vo(o)}],{label:"Consumers",empty:"No group has assigned partitions or committed offsets in this topic.",key:o=>o.id}),n=e.total>0&&_`<footer><span>Lag excludes partitions without a commit.</span></footer>`;return ie("Consumer groups",[t,Td(e),n])}function X0({writers:e,now_ms:t}){let n=Ne(e.rows.toSorted((o,r)=>o.client_id.localeCompare(r.client_id)),[{title:"Client ID",cell:o=>o.client_id},{title:"Host",cell:o=>o.host},{title:"Last produced",kind:"number",cell:o=>mo(t-o.at_ms)}],{label:"Producers",empty:"No producers since the server started."});return ie("Producers",[n,Td(e)])}function e_({configs:e},t){let o=e.filter(({name:s,is_own:i})=>t||i||K0.includes(s)).map(({name:s,value:i,is_own:l})=>_`<div>
         <dt>${sn(s)}</dt>
         <dd>${Dr(s,i)} ${!l&&_`<small class="tag">default</small>`}</dd>
       </div>`),r=_`<button aria-pressed=${t} onClick=${()=>je({configs:t?null:"all"})}>
     Show all
-  </button>`;return ie("Configs",_`<dl>${o}</dl>`,r)}var e_=new Map(Object.entries({groups:sl,group:ld,topics:Sd,topic:Ed,record:Ma,subjects:ud,subject:dd,schema:fd,server:bd})),t_={group:"groups",topic:"topics",record:"topics",subject:"subjects",schema:"subjects"};function n_({view:e,parameters:t,features:n}){jn(()=>{document.title=`${t.id??t.name??e} \xB7 Streamkeeper`,scrollTo(0,0),document.activeElement===document.body&&document.querySelector("main")?.focus({preventScroll:!0})},[]);let[o]=ua(r=>console.error(r));return o?_`<p class="notice bad" role="alert">Failed to render this view: ${String(o)}</p>`:_`<${e_.get(e)??sl} parameters=${t} features=${n} />`}function o_(){let[e,t]=ee(!0),[n,o]=ee(!1);Object.assign(Pr,{isPaused:n,onResult:t});let[r,s]=n?["idle","Paused"]:e?["good","Live"]:["bad","No data"];return _`<button
+  </button>`;return ie("Configs",_`<dl>${o}</dl>`,r)}var t_=new Map(Object.entries({groups:sl,group:ld,topics:Sd,topic:Ed,record:Ma,subjects:ud,subject:dd,schema:fd,server:bd})),n_={group:"groups",topic:"topics",record:"topics",subject:"subjects",schema:"subjects"};function o_({view:e,parameters:t,features:n}){jn(()=>{document.title=`${t.id??t.name??e} \xB7 Streamkeeper`,scrollTo(0,0),document.activeElement===document.body&&document.querySelector("main")?.focus({preventScroll:!0})},[]);let[o]=ua(r=>console.error(r));return o?_`<p class="notice bad" role="alert">Failed to render this view: ${String(o)}</p>`:_`<${t_.get(e)??sl} parameters=${t} features=${n} />`}function r_(){let[e,t]=ee(!0),[n,o]=ee(!1);Object.assign(Pr,{isPaused:n,onResult:t});let[r,s]=n?["idle","Paused"]:e?["good","Live"]:["bad","No data"];return _`<button
     class="state ${r}"
     title=${n?"Resume":"Pause"}
     onClick=${()=>o(!n)}
   >
     ${s}
-  </button>`}function Od(e){try{e&&localStorage.setItem("theme",e),e??=localStorage.getItem("theme")??""}catch{}document.documentElement.style.colorScheme=e??""}function r_(){let e=matchMedia("(prefers-color-scheme: dark)").matches?"dark":"light";Od((document.documentElement.style.colorScheme||e)==="dark"?"light":"dark")}function s_(){let[{view:e,parameters:t},n]=ee(Ln);ft(()=>addEventListener("hashchange",()=>n(Ln())),[]);let o=ke("features",{},{isOnce:!0,isRetried:!0}).data,r=["Groups","Topics",...o?.has_registry?["Subjects"]:[],"Server"].map(s=>{let i=s.toLowerCase();return _`<a href="#/${i}" aria-current=${i===(t_[e]??e)?"page":null}>${s}</a>`});return _`
+  </button>`}function Od(e){try{e&&localStorage.setItem("theme",e),e??=localStorage.getItem("theme")??""}catch{}document.documentElement.style.colorScheme=e??""}function s_(){let e=matchMedia("(prefers-color-scheme: dark)").matches?"dark":"light";Od((document.documentElement.style.colorScheme||e)==="dark"?"light":"dark")}function i_(){let[{view:e,parameters:t},n]=ee(Ln);ft(()=>addEventListener("hashchange",()=>n(Ln())),[]);let o=ke("features",{},{isOnce:!0,isRetried:!0}).data,r=["Groups","Topics",...o?.has_registry?["Subjects"]:[],"Server"].map(s=>{let i=s.toLowerCase();return _`<a href="#/${i}" aria-current=${i===(n_[e]??e)?"page":null}>${s}</a>`});return _`
     <header class="top">
       <a class="brand" href="#/groups" aria-label="Streamkeeper"
         ><img src="src/icon.svg" alt="" /><b>Streamkeeper</b></a
       >
       <nav>${r}</nav>
-      <${o_} />
-      <button class="theme" aria-label="Toggle theme" title="Toggle theme" onClick=${r_} />
+      <${r_} />
+      <button class="theme" aria-label="Toggle theme" title="Toggle theme" onClick=${s_} />
     </header>
     <main tabindex="-1">
-      <${n_}
+      <${o_}
         key=${`${e}/${t.id??t.name}`}
         view=${e}
         parameters=${t}
         features=${o}
       />
     </main>
-  `}addEventListener("keydown",e=>{let t=document.querySelector("input[type=search]");e.key!=="/"||!t||e.target.closest("input, dialog")||(e.preventDefault(),t.select())});Od();Gs(_`<${s_} />`,document.body);})();
+  `}addEventListener("keydown",e=>{let t=document.querySelector("input[type=search]");e.key!=="/"||!t||e.target.closest("input, dialog")||(e.preventDefault(),t.select())});Od();Gs(_`<${i_} />`,document.body);})();

@@ -37,7 +37,7 @@ export function Group({ parameters, features }) {
       <div>${app && tasks(app, parameters.task)} ${partitions(data, app, sort)} ${!app && members(data)}</div>
       <div>
         ${app && instances(app)}
-        ${data.summary.trail.length > 0 && html`<${Plot} label="Lag" values=${data.summary.trail} />`}
+        ${hasLagChart(data.summary) && html`<${Plot} label="Lag" values=${data.summary.trail} />`}
         ${timeline(data, tracker)}
       </div>
     </div>
@@ -46,6 +46,9 @@ export function Group({ parameters, features }) {
 
 /** @param {api.Group} group */
 const hasOffsets = (group) => group.summary.type !== 'share' && Object.keys(group.lag_by_topic).length > 0;
+
+/** Offsets beyond the log end must not look like a lag of 0. @param {api.GroupRow} summary */
+const hasLagChart = ({ trail, lag, beyond_end }) => trail.length > 0 && !(beyond_end && !lag);
 
 /** Renders the same explanation as `streamkeeper explain`. @type {(group: api.Group, tracker: Tracker) => unknown} */
 function explanationNotice({ summary, explanation: { why, warnings = [], waits, refused_join } }, tracker) {
