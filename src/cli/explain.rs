@@ -33,10 +33,9 @@ pub(super) struct ExplainArguments {
     http: http::Endpoint,
     #[command(flatten)]
     access: http::AuthArguments,
-    /// Instead of explaining the group, wait until it reaches this state. The states are
-    /// stable (all members have their assignment), consuming (all
-    /// assigned partitions have been fetched), empty (no members) or caught-up (no records left to read). Exits with 0
-    /// on success, or with 1 and the reason on timeout.
+    /// Instead of explaining the group, wait until it reaches this state. The states are stable (all members have their
+    /// assignment), consuming (all assigned partitions have been fetched), empty (no members) and caught-up (no records
+    /// after its committed offsets). Exits with 0 on success, or with 1 and the reason on timeout.
     #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(GroupWait::NAMED.map(|(name, _)| name)))]
     wait: Option<String>,
     /// With --wait, also wait until the group has exactly this many members and has finished rebalancing.

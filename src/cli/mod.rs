@@ -53,6 +53,9 @@ enum Command {
     /// Explain a group's state, what it is waiting for, and its assignment. `groups describe` and `top` show its lag.
     Explain(explain::ExplainArguments),
     /// Monitor groups, their lag and their tasks.
+    ///
+    /// The figures are sampled, so they can be a few seconds old, or more with many groups. `groups describe` reads the
+    /// current offsets.
     Top(top::TopArguments),
     /// Check whether a broker or gateway is ready. Exits with 0 if it is, otherwise with 1 and the reason.
     Health(health::HealthArguments),

@@ -53,7 +53,8 @@ config_table! {
         /// Additional host names under which the web UI is served, or `*` for any. IP addresses, `localhost` and the
         /// names in `http.listen` and `advertised.listeners` are always allowed.
         http_allowed_hosts: Vec<String> = "http.allowed.hosts", "", Bounds::Any, fixed;
-        /// Whether the web UI shows records. By default it does so on a loopback address and for authenticated users.
+        /// Whether the web UI shows records, settings, ACLs and users.
+        /// By default it does so on a loopback address and for authenticated users.
         /// If Kafka clients must authenticate or ACLs are enforced, it never shows them without HTTP
         /// authentication.
         http_records_enable: Option<bool> = "http.records.enable", unset, Bounds::Any, fixed;

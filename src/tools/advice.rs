@@ -92,11 +92,17 @@ pub(super) fn admin_error(error: &AdminError) -> String {
     match error {
         AdminError::Refused { subject, code, message: reason } => match code {
             ErrorCode::SecurityDisabled => {
-                "the broker has no authorizer; set authorizer.class.name to use ACLs".to_owned()
+                "the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users".to_owned()
             }
             ErrorCode::UnknownTopicOrPartition if reason.is_none() => format!("{subject} does not exist"),
             ErrorCode::NonEmptyGroup => format!("{subject} has members; stop them first"),
             ErrorCode::GroupSubscribedToTopic => format!("{subject}: a member reads the topic; stop it first"),
+            ErrorCode::ClusterAuthorizationFailed if *subject == Subject::Request("InitProducerId") => {
+                "not authorized to produce; check the user in --command-config and its ACLs".to_owned()
+            }
+            ErrorCode::InvalidConfig if message(error).contains("Not a number") => {
+                format!("{}; a duration takes ms, s, m, h or d, and a size KiB, MiB or GiB", message(error))
+            }
             ErrorCode::TopicAuthorizationFailed
             | ErrorCode::GroupAuthorizationFailed
             | ErrorCode::ClusterAuthorizationFailed => {
@@ -112,6 +118,9 @@ pub(super) fn admin_error(error: &AdminError) -> String {
         }
         AdminError::Connection { error: cause, .. } if suggests_wrong_address(cause) => {
             format!("{error}; check that the broker is running and that this is its Kafka address")
+        }
+        AdminError::Connection { .. } if error.to_string().contains("set security.protocol") => {
+            format!("{error} in the file of --command-config")
         }
         _ => error.to_string(),
     }

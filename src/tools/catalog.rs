@@ -1,4 +1,4 @@
-//! The table of all tools. Dispatch, the CLI's help, the shell completions and the man page follow from it.
+//! The table of all tools. Dispatch follows from it, and the CLI's help reads their specs from it.
 
 use std::process::ExitCode;
 

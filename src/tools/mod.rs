@@ -62,6 +62,8 @@ pub(crate) use signals::{Signals, until_signal};
 pub(crate) use spec::{Arity, CommandSpec, OptionSpec};
 pub(crate) use style::Style;
 
+use std::time::Duration;
+
 use self::error::ToolError;
 use self::group_tool::GroupTool;
 use self::options::Options;
@@ -71,7 +73,7 @@ use crate::client::admin::Admin;
 pub(crate) async fn connect(
     bootstrap: Option<&str>,
     command_config: Option<&str>,
-    timeout: Option<std::time::Duration>,
+    timeout: Option<Duration>,
 ) -> Result<Admin, String> {
     let mut options = Options::for_connection();
     let timeout = timeout.map(|timeout| timeout.as_millis().to_string());

@@ -50,7 +50,8 @@ pub(in crate::cli) fn note_retention_hold() {
     }
     let _ = writeln!(
         io::stderr(),
-        "note: no records or committed offsets expire for {} hours after the first startup, unless the disk is nearly \
+        "note: this is a new data directory for `serve --data-dir`; to restore into a running broker, use --topic\n\
+         note: no records or committed offsets expire for {} hours after the first startup, unless the disk is nearly \
          full; to keep older ones, raise their retention in that time",
         retention_hold::HOURS
     );

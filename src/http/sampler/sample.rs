@@ -160,13 +160,13 @@ impl GroupSample {
         now: TimestampMs,
     ) -> Self {
         let positions = std::mem::take(&mut stats.positions);
-        let mut lags = Vec::new();
+        let mut topic_lags = Vec::new();
         for (topic, topic_positions) in &positions {
             if let Some(topic_sample) = topics.get(&topic.name) {
-                lags.push(TopicLag::of(topic, topic_positions, topic_sample, logs));
+                topic_lags.push(TopicLag::of(topic, topic_positions, topic_sample, logs));
             }
         }
-        Self { stats, topics: lags, not_ready_since: now, has_partition_series: false }
+        Self { stats, topics: topic_lags, not_ready_since: now, has_partition_series: false }
     }
 
     /// The total lag over all partitions, or `None` if the group has no offsets.

@@ -67,7 +67,7 @@ impl Host {
     }
 
     /// [`COMMANDS`], and `--help` of every subcommand.
-    fn command_lines(&self) -> Vec<String> {
+    fn command_lines() -> Vec<String> {
         let names = super::command_tree::subcommands("");
         let mut lines: Vec<String> = names.iter().map(|name| format!("streamkeeper {name} --help")).collect();
         lines.extend(COMMANDS.iter().map(|line| (*line).to_owned()));
@@ -89,7 +89,7 @@ pub(super) fn closed_pipe() -> std::io::PipeWriter {
 #[tokio::test]
 async fn every_command_exits_quietly_when_stdout_is_closed() {
     let host = Host::start().await;
-    for line in host.command_lines() {
+    for line in Host::command_lines() {
         assert_eq!(host.run(&line, closed_pipe()), (Some(0), String::new()), "{line}");
     }
 }
@@ -99,7 +99,7 @@ async fn every_command_exits_quietly_when_stdout_is_closed() {
 async fn every_command_fails_when_stdout_is_full() {
     let host = Host::start().await;
     let full = || std::fs::File::options().write(true).open("/dev/full").expect("Linux has /dev/full");
-    let mut lines = host.command_lines();
+    let mut lines = Host::command_lines();
     lines.push("streamkeeper serve --data-dir new --listen 127.0.0.1:0 --http 127.0.0.1:0".to_owned());
     for line in lines {
         let (code, stderr) = host.run(&line, full());

@@ -199,7 +199,10 @@ fn acls_report_a_broker_without_an_authorizer() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).quiet().start();
     let printed = call(&format!("streamkeeper acls -b {}", server.bootstrap()));
-    assert_eq!(printed, "err| the broker has no authorizer; set authorizer.class.name to use ACLs\nexit code 1");
+    assert_eq!(
+        printed,
+        "err| the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users\nexit code 1"
+    );
 }
 
 #[test]
