@@ -34,6 +34,8 @@ use crate::stdout::print;
 use crate::tools;
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_lines};
 
+const USAGE_EXIT_CODE: u8 = 2;
+
 /// A durable single-node Kafka broker in one binary, with no JVM, for tests, development and small deployments.
 #[derive(Parser)]
 #[command(name = "streamkeeper", version, infer_long_args = true)]
@@ -95,6 +97,10 @@ fn run() -> ExitCode {
         return code;
     }
     if let Some(call) = tools::NativeCall::of(&rest) {
+        if let Some(index) = std::env::args_os().skip(1).position(|argument| argument.to_str().is_none()) {
+            let _ = writeln!(io::stderr(), "streamkeeper: argument {} is not valid UTF-8", index + 1);
+            return ExitCode::from(USAGE_EXIT_CODE);
+        }
         if let Some(words) = call.help_topic() {
             let is_long = !rest.iter().any(|argument| argument == "-h");
             return exit_code(print(help::render(&words, is_long)).map_err(|error| error.to_string()));
@@ -143,7 +149,7 @@ fn print_usage(error: clap::Error, command: &str) -> ExitCode {
         Some(message) => write!(io::stderr(), "streamkeeper: {message}"),
         None => write!(io::stderr(), "{text}"),
     };
-    ExitCode::from(2)
+    ExitCode::from(USAGE_EXIT_CODE)
 }
 
 /// Prints the error of a failed command.

@@ -7,7 +7,8 @@ use super::error::Failure;
 use super::exceptions::{GROUP_ID_NOT_FOUND, GROUP_NOT_EMPTY, ILLEGAL_ARGUMENT};
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
-use crate::client::admin::{GroupDetails, GroupState};
+use crate::client::admin::{AdminError, GroupDetails, GroupState, Subject};
+use crate::types::ErrorCode;
 
 /// The deleted groups, each with its last description.
 type Deleted = BTreeMap<String, Option<GroupDetails>>;
@@ -19,9 +20,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut deleted = Deleted::new();
     for (group_id, described) in session.describe_each(&group_ids).await? {
         let checked = described.and_then(|details| {
-            if session.options.style == Style::Kafka {
-                check_deletable(session.tool, &group_id, details.as_ref())?;
-            }
+            check_deletable(session.tool, &group_id, details.as_ref())?;
             Ok(details)
         });
         match checked {
@@ -50,7 +49,9 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
 /// The client-side checks that Kafka's share and streams group tools make before deleting, with the same messages.
 fn check_deletable(tool: GroupTool, group_id: &str, details: Option<&GroupDetails>) -> Result<(), Failure> {
     let is_empty = details.is_none_or(|details| details.group.state == GroupState::Empty);
-    let reject = |class: &str, message: String| Err(Failure::exception(class, message));
+    let code = if details.is_none() { ErrorCode::GroupIdNotFound } else { ErrorCode::NonEmptyGroup };
+    let cause = AdminError::Refused { subject: Subject::Group(group_id.to_owned()), code, message: None };
+    let reject = |class: &str, message: String| Err(Failure::exception(class, message).caused_by(&cause));
     match tool {
         GroupTool::Share if details.is_none() => {
             reject(GROUP_ID_NOT_FOUND, format!("Group '{group_id}' is not a share group."))

@@ -32,6 +32,7 @@ async fn mistyped_topic_or_group_gets_the_nearest_name() {
         "groups reset-offsets biling -t tour-in --to-latest --execute",
         "groups copy-offsets --from biling --to other",
         "groups consumer --delete -g biling",
+        "groups share --delete -g biling",
         "groups consumer --delete-offsets -g biling -t tour-in",
     ] {
         let expected = if line.contains("biling") {
@@ -134,4 +135,18 @@ async fn monitoring_and_backup_commands_take_the_common_options() {
         let json: Value = serde_json::from_slice(&printed).expect(line);
         assert_eq!(json.pointer(pointer), Some(&expected), "{json}");
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn argument_that_is_not_utf_8_is_rejected() {
+    use std::os::unix::ffi::OsStrExt;
+
+    let mut command = command_named("streamkeeper");
+    command.args(["produce", "t", "-b", "127.0.0.1:0", "--key"]).arg(std::ffi::OsStr::from_bytes(b"\xff"));
+    let output = command.output().expect("the binary starts");
+    assert_eq!(
+        (output.status.code(), &*output.stderr),
+        (Some(2), &b"streamkeeper: argument 6 is not valid UTF-8\n"[..])
+    );
 }
