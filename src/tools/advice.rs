@@ -95,6 +95,12 @@ pub(super) fn admin_error(error: &AdminError) -> String {
                 "the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users".to_owned()
             }
             ErrorCode::UnknownTopicOrPartition if reason.is_none() => format!("{subject} does not exist"),
+            ErrorCode::InvalidTopicException if reason.is_none() => {
+                format!("{subject}: invalid topic name, or an internal topic")
+            }
+            ErrorCode::InvalidReplicationFactor => {
+                format!("{subject}: the replication factor must be from 1 to the number of available brokers")
+            }
             ErrorCode::NonEmptyGroup => format!("{subject} has members; stop them first"),
             ErrorCode::GroupSubscribedToTopic => format!("{subject}: a member reads the topic; stop it first"),
             ErrorCode::ClusterAuthorizationFailed if *subject == Subject::Request("InitProducerId") => {

@@ -175,9 +175,10 @@ const USERS: &[Page] = &[
 ];
 
 const MONITORING: &[Page] = &[
-    page("explain", "Explain a group's state and what it is waiting for").examples(&[
-        ("Find out why a group makes no progress", "billing"),
-        ("Wait until it has read everything", "billing --wait caught-up --timeout 2m"),
+    page("explain", "Explain a group's state, or why it lags").examples(&[
+        ("Show a group's state, members and recent rebalances", "billing"),
+        ("Find out why it lags", "billing --wait caught-up --timeout 1s"),
+        ("Wait in a script until it has two members", "billing --wait stable --members 2"),
     ]),
     page("top", "Monitor groups, their lag and their tasks")
         .examples(&[("Watch the groups with the most lag", "--sort lag"), ("Print one group", "billing --once")]),

@@ -60,7 +60,14 @@ impl LineFormat {
             // JSON input always skips blank lines.
             Self::Json | Self::Text(TextFormat { skips_blank: true, .. }) if line.trim_ascii().is_empty() => Ok(None),
             Self::Json => {
-                let invalid = |error: String| format!("line {number} is not a valid JSON record: {error}");
+                let invalid = |error: String| {
+                    let advice = if error.contains("unknown field") {
+                        "; omit --json to write the line as the value"
+                    } else {
+                        ""
+                    };
+                    format!("line {number} is not a valid JSON record: {error}{advice}")
+                };
                 json_record::read(line, now).map(Some).map_err(invalid)
             }
             Self::Text(text) => {

@@ -46,6 +46,20 @@ async fn mistyped_topic_or_group_gets_the_nearest_name() {
     assert_eq!(produced, "exit code 0", "only a terminal gets a warning");
 }
 
+#[tokio::test]
+async fn rejections_give_the_next_step() {
+    let broker = Broker::start().await;
+    for (line, expected) in [
+        ("produce tour-in --json", "omit --json to write the line as the value"),
+        ("topics create a -r 0", "topic 'a': the replication factor must be from 1"),
+        ("topics create a --config retention.ms=1w", "a duration takes ms, s, m, h or d"),
+    ] {
+        let printed =
+            call_with_input(&format!("streamkeeper {line} -b {}", broker.server.bootstrap()), b"{\"id\":1}\n");
+        assert!(printed.starts_with("err| ") && printed.contains(expected), "{line}: {printed}");
+    }
+}
+
 #[test]
 fn usage_errors_name_options_as_users_type_them() {
     for (line, expected) in [
