@@ -21,12 +21,7 @@ pub(crate) fn print(text: impl Display) -> io::Result<()> {
 
 /// Writes bytes and flushes them.
 pub(crate) fn write(bytes: &[u8]) -> io::Result<Pipe> {
-    flush_after(io::stdout().write_all(bytes))
-}
-
-/// Takes the result of a write to stdout, and flushes stdout if that write succeeded. A broken pipe is `Pipe::Closed`.
-pub(crate) fn flush_after(written: io::Result<()>) -> io::Result<Pipe> {
-    match written.and_then(|()| io::stdout().flush()) {
+    match io::stdout().write_all(bytes).and_then(|()| io::stdout().flush()) {
         Ok(()) => Ok(Pipe::Open),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Pipe::Closed),
         Err(error) => Err(io::Error::new(error.kind(), format!("cannot write to stdout: {error}"))),

@@ -1,7 +1,7 @@
 //! `streamkeeper explain`: prints a running broker's explanation of a group, or waits for the group to reach a state.
 
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use clap::Args;
@@ -86,7 +86,23 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
         return Err(ExplainError::Server(String::from_utf8_lossy(&body).trim().to_owned()));
     }
     let explanation: Explanation = parse_response(arguments, &body)?;
-    print_result(arguments, explanation, &body)
+    print_result(arguments, explanation, &body)?;
+    // Scripts rely on the sections of the explanation.
+    if matches!(arguments.output, Output::Text) && io::stdout().is_terminal() {
+        print_lag(arguments, &format!("/groups/{group}/wait?for=caught-up&timeout_ms=0"))?;
+    }
+    Ok(())
+}
+
+fn print_lag(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
+    let (status, body) = http::get(&arguments.http, &arguments.access.read()?, path, TIMEOUT)?;
+    let lag = match status {
+        StatusCode::OK => Some("No records follow the committed offsets.".to_owned()),
+        StatusCode::REQUEST_TIMEOUT => parse_response::<WaitResponse>(arguments, &body)?.reason,
+        // A gateway has no records.
+        _ => None,
+    };
+    Ok(print(format_args!("\nLag:\n  {}\n", lag.as_deref().unwrap_or("See `streamkeeper groups describe`.")))?)
 }
 
 fn print_result(arguments: &ExplainArguments, text: impl Display, json: &[u8]) -> Result<(), ExplainError> {

@@ -52,7 +52,7 @@ enum Command {
     CopySchemas(copy_schemas::CopySchemasArguments),
     /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
     Gateway(gateway::GatewayArguments),
-    /// Explain a group's state, what it is waiting for, and its assignment. `groups describe` and `top` show its lag.
+    /// Explain a group's state, what it is waiting for, and its assignment. On a terminal, also explain its lag.
     Explain(explain::ExplainArguments),
     /// Monitor groups, their lag and their tasks.
     ///

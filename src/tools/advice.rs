@@ -117,6 +117,7 @@ pub(super) fn admin_error(error: &AdminError) -> String {
             _ if reason.is_some() && matches!(subject, Subject::Partition(_)) => {
                 format!("{subject}: {}", message(error))
             }
+            _ if reason.is_none() && matches!(subject, Subject::Group(_)) => format!("{subject}: {}", message(error)),
             _ => message(error),
         },
         AdminError::TimedOut { after, last } if matches!(**last, AdminError::Connection { .. }) => {

@@ -1,7 +1,7 @@
 //! The buffered output of a command.
 //!
 //! In text format, notices go to stdout along with the data, as in Kafka's tools. In CSV and JSON format, stdout has
-//! only the data and notices go to stderr. Native commands print all errors to stderr, after the name of the program.
+//! only the data and notices go to stderr. Native commands print all errors to stderr, after the name of the binary.
 //!
 //! Messages and table cells are escaped here, because they contain names chosen by clients.
 
@@ -129,6 +129,13 @@ impl Output {
     pub(super) fn warning(&mut self, text: impl Display) {
         let line = line(&abbreviated(&text.to_string(), MESSAGE_BYTES_MAX));
         self.err += &line;
+    }
+
+    /// Prints a confirmation or a tip to stderr, if a native command runs on a terminal. Scripts do not get it.
+    pub(super) fn note(&mut self, text: impl Display) {
+        if self.style == Style::Native && std::io::stderr().is_terminal() {
+            self.warning(text);
+        }
     }
 
     /// Like [`Output::error`], with the prefix of Kafka's group tools.

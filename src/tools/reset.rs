@@ -23,6 +23,7 @@ use crate::memory::process_limit;
 
 const NOT_EXECUTED: &str = "WARN: No offsets are changed without --execute. Pass --dry-run to preview a reset; Kafka 5.0 will require one \
  of the two.";
+const DRY_RUN: &str = "\nDry run: nothing was changed. To set these offsets, use --execute.";
 const EXPORT_IS_DEPRECATED: &str =
     "WARN: --export is deprecated and will be removed in Kafka 5.0. Use --export-offsets instead.";
 
@@ -109,6 +110,9 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         }
     } else {
         print(session, &planned);
+        if planned.iter().any(|group| !group.offsets.is_empty()) {
+            session.output.note(if is_execute { "\nThese offsets were set." } else { DRY_RUN });
+        }
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `streamkeeper top`, `consume` and `users` in a real terminal, driven by tmux.
+//! The commands in a real terminal, driven by tmux.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -89,4 +89,34 @@ async fn password_prompt_does_not_echo_and_restores_the_terminal() {
         screen.contains("Created user ann") && screen.contains("interrupted") && !screen.contains("hunter2"),
         "{screen}"
     );
+}
+
+#[tokio::test]
+async fn only_a_terminal_gets_confirmations_and_tips() {
+    require(&["tmux"]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders").start();
+    let steps = [
+        ("produce ordrs -b $1 </dev/null", "(did you mean orders?)"),
+        ("explain billing --http $2", "No records follow the committed offsets."),
+        ("consume orders -g billing -b $1", "No new records for this member"),
+        ("groups reset-offsets billing --to-earliest --dry-run -b $1", "Dry run: nothing was changed."),
+        ("groups reset-offsets billing --to-earliest --execute -b $1", "These offsets were set."),
+        ("explain billing --http $2", "orders-0 (committed offset 0, end offset 1). The group has no members"),
+        ("topics delete orders --if-exists -b $1", "Deleted topic orders."),
+    ];
+    let arguments = [BINARY, server.bootstrap(), server.http()];
+    let piped = |script: &str| {
+        let output = Command::new("sh").args(["-c", script]).args(arguments).output().expect("sh runs");
+        assert!(output.status.success(), "{script}: {output:?}");
+        format!("{output:?}")
+    };
+    piped(r#"echo a | "$0" produce orders -b $1 && "$0" consume orders -g billing -b $1"#);
+    for (number, (line, note)) in steps.into_iter().enumerate() {
+        let terminal = Terminal(dir.path().join(format!("tmux{number}")));
+        let script = format!(r#""$0" {line}; read end"#);
+        terminal.run(&[&["new-session", "-d", "-x", "300", "sh", "-c", &script][..], &arguments].concat());
+        terminal.wait_for_text(note).await;
+        assert!(!piped(&format!(r#""$0" {line}"#)).contains(note), "{line}");
+    }
 }

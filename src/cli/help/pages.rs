@@ -176,8 +176,8 @@ const USERS: &[Page] = &[
 
 const MONITORING: &[Page] = &[
     page("explain", "Explain a group's state, or why it lags").examples(&[
-        ("Show a group's state, members and recent rebalances", "billing"),
-        ("Find out why it lags", "billing --wait caught-up --timeout 1s"),
+        ("Show a group's state, members, recent rebalances and lag", "billing"),
+        ("Wait until it has no lag, or fail with the reason", "billing --wait caught-up --timeout 5s"),
         ("Wait in a script until it has two members", "billing --wait stable --members 2"),
     ]),
     page("top", "Monitor groups, their lag and their tasks")

@@ -22,7 +22,9 @@ pub(crate) struct OffsetChange {
 pub(crate) enum OffsetChangeError {
     #[error(transparent)]
     Admin(#[from] AdminError),
-    #[error("group {0} has members; stop them, and wait until they have left or timed out")]
+    #[error(
+        "group {0} has members; stop them, and wait until they have left or timed out (`streamkeeper explain GROUP --wait empty`)"
+    )]
     HasMembers(String),
     #[error("group {0} is now a {1} group, which cannot take these offsets")]
     WrongType(String, String),

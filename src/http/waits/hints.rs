@@ -18,13 +18,15 @@ const OPEN_TRANSACTION: &str = "A transaction is still open, and its records cou
 const NO_MEMBERS: &str = "The group has no members, so its consumers have not started or have already stopped.";
 const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed and polls.";
 const TOO_MANY_MEMBERS: &str = "A consumer that stops without being closed stays a member until its session times out.";
-const STREAMS_COMMIT: &str = "Kafka Streams commits only every commit.interval.ms (30 s by default). Set it to 100 in \
-    tests, or wait for the output records instead.";
-const NOT_COMMITTED: &str = "The consumer has fetched all records but has not committed them. It may commit only every \
-    auto.commit.interval.ms (5 s by default), or not at all.";
+const STREAMS_COMMIT: &str = "The application has fetched all records, and may still be processing them. \
+    Kafka Streams commits only every commit.interval.ms (30 s by default). Set it to 100 in tests, or wait for the \
+    output records instead.";
+const NOT_COMMITTED: &str = "The consumer has fetched all records but has not committed them. It may still be processing \
+    them, be stuck on one, or commit only every auto.commit.interval.ms (5 s by default) or not at all.";
 const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the records that were produced before its first \
     fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'.";
-const NOT_FETCHED: &str = "The consumer has not fetched past these records. It may be stuck on one, or not polling.";
+const NOT_FETCHED: &str =
+    "The consumer has not fetched past these records. It may be slow, stuck on one, or not polling.";
 const NOTHING_TO_READ: &str = "Its partitions have no records, and most consumers commit only after they have read \
     one. To wait until the group is ready for records, wait for 'consuming'.";
 

@@ -344,14 +344,14 @@ impl Engine {
     }
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
-        let fast_path = |machine: &Coordinator, soft: &mut _, env: &mut Env| machine.try_fast_path(soft, env, &input);
-        match catch_panic(&mut self.coordinator, &mut self.env, None, caller, step, fast_path) {
+        let MachineState { hard, soft } = &mut self.coordinator;
+        match unless_panicked(|| hard.try_fast_path(soft, &self.env, &input)) {
             Some(Some(decision)) => {
                 step.is_inert = true;
                 self.finish(Vec::new(), decision.required_lsn, decision.replies, Reply::response, step);
             }
             Some(None) => self.decide_and_apply(input, caller, step),
-            None => {}
+            None => recover_from_panic(&mut self.coordinator, &mut self.env, Coordinator::scope(&input), caller, step),
         }
     }
 
@@ -683,15 +683,20 @@ pub(super) fn catch_panic<C: StateMachine, T>(
     step: &mut Step,
     call: impl FnOnce(&C, &mut C::Soft, &mut Env) -> T,
 ) -> Option<T> {
-    match catch_unwind(AssertUnwindSafe(|| call(&state.hard, &mut state.soft, env))) {
+    let value = unless_panicked(|| call(&state.hard, &mut state.soft, env));
+    if value.is_none() {
+        recover_from_panic(state, env, scope, caller, step);
+    }
+    value
+}
+
+fn unless_panicked<T>(call: impl FnOnce() -> T) -> Option<T> {
+    match catch_unwind(AssertUnwindSafe(call)) {
         Ok(value) => Some(value),
         // Pass the panic on, so that tests see it. Recovery only fails the request, which a test could overlook, and
         // a timer has no request to fail.
         Err(panic) if IS_CHECKED_BUILD => resume_unwind(panic),
-        Err(_) => {
-            recover_from_panic(state, env, scope, caller, step);
-            None
-        }
+        Err(_) => None,
     }
 }
 

@@ -97,6 +97,12 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     if plan.is_console {
         session.output.warning(format_args!("Processed a total of {} messages", printer.count));
     }
+    if let Some(id) = plan.group.as_ref().filter(|_| printer.count == 0 && outcome.is_ok()) {
+        session.output.note(format_args!(
+            "No new records for this member of group '{id}'. To read committed records again, omit --group or use \
+             `streamkeeper groups reset-offsets`."
+        ));
+    }
     match printer.stopped {
         Some(StopReason::Failed(message)) => Err(ToolError::failed(message)),
         _ => outcome.and(leave_result),

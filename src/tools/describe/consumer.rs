@@ -18,7 +18,7 @@ pub(super) fn describe(
     let table = match view {
         View::Members => Some(members_table(group, verbose)),
         View::State => Some(state_table(group, verbose)),
-        View::Offsets | View::Topology => self::offsets_table(group, verbose, offsets)?,
+        View::Offsets | View::Topology => offsets_table(output, group, verbose, offsets)?,
     };
     let group_id = &group.group.group_id;
     match group.group.state {
@@ -35,7 +35,12 @@ pub(super) fn describe(
 }
 
 /// Builds one row per partition: first the assigned partitions, then the unassigned ones that have a committed offset.
-fn offsets_table(group: &GroupDetails, verbose: bool, offsets: &mut Offsets) -> Result<Option<Table>, ToolError> {
+fn offsets_table(
+    output: &mut Output,
+    group: &GroupDetails,
+    verbose: bool,
+    offsets: &mut Offsets,
+) -> Result<Option<Table>, ToolError> {
     let group_id = group.group.group_id.as_str();
     let committed = offsets.take_committed(group_id)?;
     let mut members: Vec<&MemberDetails> = group.members.iter().collect();
@@ -49,6 +54,9 @@ fn offsets_table(group: &GroupDetails, verbose: bool, offsets: &mut Offsets) -> 
     rows.extend(unowned.map(|partition| (partition.clone(), None)));
     if rows.is_empty() {
         return Ok(None);
+    }
+    if owned.iter().any(|partition| !committed.contains_key(partition)) {
+        output.note("\nThe lag is unknown (-) where the group has not committed an offset yet.");
     }
 
     let mut columns =

@@ -12,6 +12,7 @@ use super::command::{self, Invocation, Runner, no_positional};
 use super::error::Failure;
 use super::exceptions::without_class;
 use super::options::Options;
+use super::output::Output;
 use super::scope::whole_name_regex;
 use super::style::Style;
 use super::table::{Table, Width};
@@ -78,7 +79,7 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
             let topics = selected_topics(session).await?;
             let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
             let deleted = session.admin.delete_topics(&names).await?;
-            report(session, deleted, |_| None);
+            report(session, deleted, |output, name| output.note(format_args!("Deleted topic {name}.")));
             Ok(())
         }
     }
@@ -106,7 +107,7 @@ async fn create(session: &mut Session) -> Result<(), ToolError> {
         };
         created.retain(|_, result| !already_exists(result));
     }
-    report(session, created, |name| Some(format!("Created topic {name}.")));
+    report(session, created, |output, name| output.notice(format_args!("Created topic {name}.")));
     Ok(())
 }
 
@@ -115,7 +116,7 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
     if let Some(count) = usage::partitions(&session.options)? {
         let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect();
         let altered = session.admin.create_partitions(&counts).await?;
-        report(session, altered, |_| None);
+        report(session, altered, |output, name| output.note(format_args!("Added partitions to topic {name}.")));
     }
     let options = &session.options;
     let values = usage::configs(options)?;
@@ -127,17 +128,16 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
         for topic in &topics {
             altered.insert(topic.name.clone(), session.admin.alter_topic_configs(&topic.name, &configs).await);
         }
-        report(session, altered, |_| None);
+        report(session, altered, |output, name| output.note(format_args!("Updated the configs of topic {name}.")));
     }
     Ok(())
 }
 
-/// Reports the result for each topic. `on_success` returns the message to print, if any.
-fn report(session: &mut Session, results: ByTopic<()>, on_success: impl Fn(&str) -> Option<String>) {
+/// Reports the result for each topic.
+fn report(session: &mut Session, results: ByTopic<()>, on_success: fn(&mut Output, &str)) {
     for (name, result) in results {
-        match result.map(|()| on_success(&name)) {
-            Ok(None) => {}
-            Ok(Some(text)) => session.output.notice(text),
+        match result {
+            Ok(()) => on_success(&mut session.output, &name),
             Err(error) => {
                 session
                     .output

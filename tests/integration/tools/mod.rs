@@ -53,7 +53,7 @@ fn call_with_input(line: &str, input: &[u8]) -> String {
         let text = String::from_utf8(bytes.to_vec()).expect("the output is UTF-8");
         // Strip the hint that follows every usage error.
         let text = text.strip_suffix("For more information, try '--help'.\n").unwrap_or(&text);
-        // Strip the program's name before the errors of native commands, which `cli::command_tree` checks.
+        // Strip the binary's name before the errors of native commands, which `cli::command_tree` checks.
         let lines = text
             .lines()
             .map(|line| line.strip_prefix("streamkeeper: ").filter(|_| name == "streamkeeper").unwrap_or(line));

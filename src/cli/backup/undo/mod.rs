@@ -41,6 +41,7 @@ type Logs = BTreeMap<i32, Range<i64>>;
 #[command(group = ArgGroup::new("part").multiple(true))]
 pub(crate) struct UndoArguments {
     /// Bring back this topic with its configs, its records and the offsets that groups had committed in it.
+    // `--t` is a released abbreviation, which `--timeout` would make ambiguous.
     #[arg(short, long, alias = "t", group = "part")]
     topic: Option<String>,
     /// Give the topic this name, and leave the groups unchanged.

@@ -133,7 +133,8 @@ impl<'a> Plan<'a> {
             admin.validate_topic(&configs::new_topic(self.topic, self.name, lasting)).await?;
         }
         for group in &self.groups {
-            group.check(admin, &broker).await?;
+            let advice = "To restore only the records, under another name, pass --as";
+            group.check(admin, &broker).await.map_err(|error| rejected(&format!("{error}. {advice}")))?;
         }
         Ok(())
     }
