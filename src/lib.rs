@@ -66,6 +66,9 @@ pub mod types;
 mod backup;
 mod embed;
 #[cfg(feature = "cli")]
+mod explorer;
+mod faults;
+#[cfg(feature = "cli")]
 mod gateway;
 mod http;
 mod memory;
@@ -76,12 +79,18 @@ mod platform;
 mod runtime;
 mod security;
 mod server;
+#[cfg(feature = "cli")]
+mod signals;
 mod state;
 #[cfg(feature = "cli")]
 mod stdout;
 mod storage;
 #[cfg(feature = "cli")]
+mod supervisor;
+#[cfg(feature = "cli")]
 mod tools;
+#[cfg(feature = "cli")]
+mod undo;
 
 pub use config::{Config, NewTopic};
 pub use embed::{

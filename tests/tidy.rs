@@ -19,6 +19,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("metrics", 1),
     ("protocol", 1),
     ("schema", 1),
+    ("signals", 1),
     ("storage::disk", 1),
     ("security", 2),
     ("state", 2),
@@ -39,12 +40,16 @@ const LAYERS: &[(&str, u8)] = &[
     ("backup", 5),
     ("offline", 5),
     ("tools", 5),
-    ("server", 5),
-    ("http", 6),
-    ("embed", 7),
-    ("gateway", 7),
-    ("torture", 7),
-    ("cli", 8),
+    ("faults", 5),
+    ("explorer", 6),
+    ("server", 6),
+    ("undo", 6),
+    ("http", 7),
+    ("embed", 8),
+    ("gateway", 8),
+    ("torture", 8),
+    ("supervisor", 9),
+    ("cli", 10),
 ];
 
 /// The only modules that may import from `state`. Storage and the client, for example, must not.
@@ -56,7 +61,23 @@ const FORBIDDEN_IN_STATE: &[&str] =
 
 /// The modules that may contain async code.
 const ASYNC_MODULES: &[&str] = &[
-    "memory", "runtime", "server", "http", "client", "torture", "embed", "gateway", "cli", "tools", "bin", "platform",
+    "memory",
+    "runtime",
+    "server",
+    "http",
+    "client",
+    "torture",
+    "embed",
+    "gateway",
+    "cli",
+    "tools",
+    "bin",
+    "platform",
+    "faults",
+    "explorer",
+    "undo",
+    "supervisor",
+    "signals",
 ];
 
 /// Crates that only one module may use, so that they can be replaced.

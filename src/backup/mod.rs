@@ -12,6 +12,6 @@ pub(crate) use access::LocalAccess;
 #[cfg(feature = "cli")]
 pub(crate) use client::{
     BackupDir, BackupError, CommittedBatch, CommittedRecords, Loss, Manifest, Options, Progress, RestoreOptions, Scrub,
-    Source, StoredBackup, Summary, restore, verify, write_archive,
+    Source, StoredBackup, Summary, console, rejected, restore, verify, write_archive,
 };
 pub(crate) use listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, ROUTE, pieces};

@@ -1,19 +1,15 @@
 //! `streamkeeper copy-schemas`: copies a schema registry into Streamkeeper's.
 
-use std::collections::BTreeMap;
 use std::error::Error;
-use std::time::Duration;
 
 use clap::Args;
 
 use super::print;
 use crate::client::registry::RegistryConfig;
 use crate::client::registry::copy::{Copier, READWRITE, describe};
-use crate::config::{PROPERTIES_BYTES_MAX, parse_properties, properties_text, read_bounded};
-use crate::tools::until_signal;
+use crate::signals::until_signal;
 use crate::types::printable::printable;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 const UNFINISHED: &str = "The target stays in IMPORT mode, which rejects new schemas unless their subject has its own \
     mode. To finish, remove the cause and repeat the command. To use the incomplete target, send it PUT /mode \
     with {\"mode\": \"READWRITE\"}; schemas that are then registered can conflict with a later copy";
@@ -43,8 +39,8 @@ pub(super) struct CopySchemasArguments {
 }
 
 pub(super) fn run(arguments: &CopySchemasArguments) -> Result<(), Box<dyn Error>> {
-    let source = registry(&arguments.source, arguments.source_config.as_deref())?;
-    let target = registry(&arguments.target, arguments.target_config.as_deref())?;
+    let source = RegistryConfig::read(&arguments.source, arguments.source_config.as_deref())?;
+    let target = RegistryConfig::read(&arguments.target, arguments.target_config.as_deref())?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut copier = runtime.block_on(Copier::prepare(source, target)).map_err(|error| unchanged(&error))?;
     // A version that could not be read must not be taken for a deleted one.
@@ -93,16 +89,6 @@ async fn write(copier: &mut Copier, prunes: bool) -> Result<(), Box<dyn Error>> 
         (1, _) => Err(format!("1 item was not copied. {UNFINISHED}").into()),
         (count, _) => Err(format!("{count} items were not copied. {UNFINISHED}").into()),
     }
-}
-
-pub(super) fn registry(url: &str, file: Option<&str>) -> Result<RegistryConfig, Box<dyn Error>> {
-    let mut properties = BTreeMap::new();
-    if let Some(path) = file {
-        let bytes = read_bounded(path, PROPERTIES_BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))?;
-        let settings = parse_properties(path, &properties_text(&bytes))?;
-        properties.extend(settings.into_iter().map(|setting| (setting.key, setting.value)));
-    }
-    Ok(RegistryConfig::new(url, properties, REQUEST_TIMEOUT)?)
 }
 
 /// What the user must know before the first write.

@@ -15,7 +15,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::print;
 use super::serve::{parse_host_port, parse_key_value, read_settings};
-use super::signals::StopSignals;
 use crate::client::Security;
 use crate::config::{Address, Config, Setting, parse_address};
 use crate::gateway::{self, Options, Role, SystemHost, watchdog};
@@ -25,6 +24,7 @@ use crate::platform;
 use crate::platform::system::raise_open_file_limit;
 use crate::runtime::{Clock, random_seed};
 use crate::server::ServerState;
+use crate::signals::StopSignals;
 use crate::state::coordinator::Assignors;
 
 const NAME_CHARS_MAX: usize = 200;

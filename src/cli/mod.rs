@@ -15,7 +15,6 @@ mod logging;
 mod notify;
 mod offline;
 mod serve;
-mod signals;
 mod small_memory;
 mod supervise;
 mod top;
@@ -128,7 +127,7 @@ fn run() -> ExitCode {
             Ok(code) => return code,
             Err(error) => Err(error.to_string()),
         },
-        Command::Supervise(arguments) => supervise::run(&arguments).map_err(|error| error.to_string()),
+        Command::Supervise(arguments) => supervise::run(arguments).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
         Command::Completions(arguments) => completions::run(&arguments).map_err(|error| error.to_string()),
         Command::Man => man::run().map_err(|error| error.to_string()),

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::host::{Host, Shutdown};
 use super::{Server, StartError};
+use crate::faults::Faults;
+use crate::faults::chaos::ChaosControl;
 use crate::http::{ControlError, GroupGoal, GroupWait, WaitCondition, WaitError, end_transaction, fence};
-use crate::server::Faults;
-use crate::server::chaos::ChaosControl;
 
 impl Server {
     /// Advances the server's clock and waits until everything that became due has happened.

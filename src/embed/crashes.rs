@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::host::Host;
+use crate::faults::Faults;
+use crate::faults::chaos::Downtime;
 use crate::http::explain::group_ids;
-use crate::server::Faults;
-use crate::server::chaos::Downtime;
 
 /// The time between checks whether a crash can begin. The first check waits too, because the request that triggered the
 /// crash often coincides with another client's start, such as that of a producer for the first record.

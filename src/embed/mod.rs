@@ -27,10 +27,10 @@ pub(crate) use fixture::Connection;
 pub use fixture::{Application, Fixture, FixtureError, NewApplication, NewSchema};
 pub use server::{Server, ServerBuilder};
 
+pub use crate::faults::chaos::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState};
+pub use crate::faults::{Fault, FaultError, Faults};
 pub use crate::http::control::fixtures::{GroupOffset, Record};
 pub use crate::http::{ControlError, GroupGoal, GroupMember, GroupWait, WaitError};
-pub use crate::server::chaos::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState};
-pub use crate::server::{Fault, FaultError, Faults};
 
 use crate::config::ConfigError;
 use crate::runtime::OpenError;

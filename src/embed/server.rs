@@ -17,6 +17,8 @@ use super::users::Users;
 use super::{ServerFailed, StartError, commands, crashes};
 use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
+use crate::faults::Faults;
+use crate::faults::chaos::Chaos;
 use crate::http::control::Control;
 #[cfg(feature = "registry")]
 use crate::http::registry::RegistryApi;
@@ -24,8 +26,7 @@ use crate::http::ui::{UiAccess, WebUi};
 use crate::http::{self, HttpAuth};
 use crate::platform;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
-use crate::server::chaos::Chaos;
-use crate::server::{ConnectionRegistry, Endpoint, Faults, KafkaListener, ListenerSecurity, ServerState};
+use crate::server::{ConnectionRegistry, Endpoint, KafkaListener, ListenerSecurity, ServerState};
 use crate::state::coordinator::Assignors;
 use crate::types::TimestampMs;
 

@@ -1,13 +1,13 @@
 //! `streamkeeper repair --give-up`: makes a corrupt partition log usable again by discarding its unreadable records.
 //! This is the last resort when there is no backup.
 
-use std::ops::Range;
 use std::path::Path;
 
 use super::OfflineError;
 use crate::runtime::ReadOnlyDataDir;
 use crate::storage::log::SalvageSummary;
-use crate::types::{Offset, TopicPartition};
+use crate::types::TopicPartition;
+use crate::types::printable::format_offsets;
 
 /// Discards the unreadable records of `partition`, given as `TOPIC-INDEX`. Returns a report of the lost offsets.
 pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineError> {
@@ -43,13 +43,4 @@ pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineErr
 fn parse_partition(name: &str) -> Option<(&str, i32)> {
     let (topic, index) = name.rsplit_once('-')?;
     Some((topic, index.parse().ok()?))
-}
-
-/// Formats ranges of offsets as in "3, 7 to 9".
-pub(crate) fn format_offsets(ranges: &[Range<Offset>]) -> String {
-    let texts = ranges.iter().map(|range| {
-        let last = range.end.0 - 1;
-        if last == range.start.0 { last.to_string() } else { format!("{} to {last}", range.start) }
-    });
-    texts.collect::<Vec<_>>().join(", ")
 }

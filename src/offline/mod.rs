@@ -18,7 +18,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 pub(crate) use compact::compact;
-pub(crate) use give_up::{format_offsets, give_up};
+pub(crate) use give_up::give_up;
 pub(crate) use inspect::{InspectOptions, inspect};
 pub(crate) use owner::OwnerKeeper;
 pub(crate) use repair::repair;

@@ -4,6 +4,7 @@
 //! those in `windows` only what is different there.
 
 mod listen;
+mod listen_socket;
 pub(crate) mod net;
 #[cfg(not(target_os = "linux"))]
 mod not_linux;

@@ -55,6 +55,7 @@ mod successor;
 #[cfg(test)]
 pub(crate) mod tests;
 mod turn;
+pub(crate) mod work;
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -7,7 +7,6 @@ use std::time::Duration;
 use std::{fmt, thread};
 
 use parking_lot::{Condvar, Mutex};
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::memory::{Budget, Purpose};
@@ -130,16 +129,6 @@ impl ReadPool {
     #[cfg(test)]
     pub(super) fn occupy(&self) -> impl Future<Output = tokio::sync::OwnedSemaphorePermit> {
         self.0.occupy(self.0.permits.available_permits())
-    }
-}
-
-/// Runs `work` on the current thread. If `is_long` is set and tokio is multi-threaded, the thread's other tasks move to
-/// other workers first.
-pub(crate) fn in_place<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
-    if is_long && Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
-        tokio::task::block_in_place(work)
-    } else {
-        work()
     }
 }
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::faults::applications::Caller;
 use super::fetch_memory::WaitingSince;
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
 use super::{Endpoint, Shared, throttle};
+use crate::faults::applications::Caller;
 use crate::protocol::StrBytes;
 use crate::runtime::Handle;
 use crate::state::{ReplyTo, RequestContext};
@@ -46,8 +46,6 @@ pub(super) struct Context {
     pub(super) waiting_since: Arc<WaitingSince>,
     /// Set on the listener of an application that a test runs.
     pub(super) caller: Option<Caller>,
-    /// Whether the client is known to recover from refused connections. Set only under test control.
-    pub(super) tolerates_refusal: bool,
     /// Cancelled when the server stops.
     pub(super) stop: CancellationToken,
     /// A child of `stop`, for a long poll that may have to end early.
@@ -77,7 +75,6 @@ impl Context {
             fetcher: Arc::default(),
             waiting_since: Arc::default(),
             caller: None,
-            tolerates_refusal: false,
             stop,
             interrupt: None,
         }

@@ -9,11 +9,11 @@ use super::handlers::{
     update_features,
 };
 use super::unavailable::unavailable_response;
-use super::work::{Outcome, Work};
 use crate::protocol::apis::Payload;
 use crate::protocol::errors::{error_response, set_error_message};
 use crate::protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use crate::protocol::{ApiKey, Exchange, Request, Response, message};
+use crate::runtime::work::{Outcome, Work};
 use crate::runtime::{Input, Slot, Unavailable};
 use crate::state::access::{self, Input as Access};
 use crate::state::coordinator::{DescribeRequest, Input as Coordinator};

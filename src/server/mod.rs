@@ -10,14 +10,13 @@ mod admission;
 mod append_queue;
 pub(crate) mod authentication;
 mod authorization;
-pub(crate) mod blocking;
+mod blocking;
 mod close_notice;
 mod close_reason;
 mod connection;
 mod context;
 mod cost;
 mod dispatch;
-mod faults;
 mod fetch_memory;
 mod frames;
 mod handlers;
@@ -38,21 +37,19 @@ mod state_cost;
 pub(crate) mod testing;
 mod throttle;
 mod unavailable;
-mod work;
 
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
 use crate::config::AuthorizerConfig;
+use crate::faults::Faults;
 use crate::metrics::Metrics;
 use crate::protocol::{Numbering, StrBytes};
 use crate::runtime::Handle;
 use authentication::AuthState;
 pub(crate) use authentication::ListenerSecurity;
 use blocking::ReadPool;
-pub(crate) use faults::{CoordinatorState, FaultEffect, FaultTarget, ReportScope, Selector, applications, chaos};
-pub use faults::{Fault, FaultError, Faults};
 use handlers::fetch::FetchSessionCache;
 use handlers::produce::RulesCache;
 pub(crate) use handlers::produce::TopicRules;

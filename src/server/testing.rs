@@ -16,7 +16,6 @@ use super::handlers::produce::RulesCache;
 use super::recent_fetches::Fetcher;
 use super::rejection_log::RejectionLog;
 use super::spool::Spool;
-use super::work::{Outcome, Work};
 use super::{Endpoint, Shared, dispatch};
 use crate::client::Client;
 use crate::config::Config;
@@ -26,6 +25,7 @@ use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::{Request, Response};
 use crate::runtime::DiskMonitor;
 use crate::runtime::mock::{self, Inbox};
+use crate::runtime::work::{Outcome, Work};
 use crate::runtime::{Clock, Handle, Input, Reply};
 use crate::storage::disk::RealDisk;
 use crate::storage::disk::sim::SimDisk;
@@ -265,7 +265,6 @@ impl Fixture {
             version,
             frame_bytes: 0,
             caller: None,
-            tolerates_refusal: false,
             may_be_slow: false,
             window_bytes: usize::MAX,
             client_id: "test".into(),

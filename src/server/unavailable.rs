@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 
-use super::work::Outcome;
 use crate::protocol::apis::Outage;
 use crate::protocol::errors::{error_response, set_error_message};
 use crate::protocol::{ApiKey, Request, Response, WireError};
 use crate::runtime::Unavailable;
+use crate::runtime::work::Outcome;
 use crate::types::ErrorCode;
 
 /// The outcome of a request that the runtime could not handle. Decodes the body again, because the error response

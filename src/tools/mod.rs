@@ -45,7 +45,6 @@ mod reset_plan;
 mod reset_scope;
 mod rules;
 mod scope;
-mod signals;
 mod spec;
 mod specs;
 mod style;
@@ -58,7 +57,6 @@ mod usage;
 mod users;
 
 pub(crate) use catalog::{NativeCall, native_tools, run_as};
-pub(crate) use signals::{Signals, until_signal};
 pub(crate) use spec::{Arity, CommandSpec, OptionSpec};
 pub(crate) use style::Style;
 

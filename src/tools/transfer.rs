@@ -11,8 +11,9 @@ use super::group_lookup::{check_inactive, not_found};
 use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::parse_topics;
-use super::{GroupTool, ToolError, mirror, until_signal};
+use super::{GroupTool, ToolError, mirror};
 use crate::client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
+use crate::signals::until_signal;
 
 /// The maximum number of new groups that a warning lists by name.
 const NEW_GROUPS_LISTED: usize = 10;

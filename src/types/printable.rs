@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 use std::fmt::Write;
+use std::ops::Range;
+
+use super::Offset;
 
 /// Maximum length of an error message or log line that the CLI prints. A longer one, such as an error that quotes a
 /// large input, is abbreviated.
@@ -64,6 +67,21 @@ pub(crate) fn printable_json(json: &str) -> String {
         }
     }
     escaped
+}
+
+/// Formats ranges of offsets as in "3, 7 to 9".
+pub(crate) fn format_offsets(ranges: &[Range<Offset>]) -> String {
+    let texts = ranges.iter().map(|range| {
+        let last = range.end.0 - 1;
+        if last == range.start.0 { last.to_string() } else { format!("{} to {last}", range.start) }
+    });
+    texts.collect::<Vec<_>>().join(", ")
+}
+
+/// Formats a count with its noun: `1 task`, `2 tasks`.
+pub(crate) fn pluralize(count: impl std::fmt::Display, noun: &str) -> String {
+    let text = format!("{count} {noun}");
+    if text.starts_with("1 ") { text } else { text + "s" }
 }
 
 #[cfg(test)]

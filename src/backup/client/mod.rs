@@ -7,6 +7,7 @@
 mod add;
 mod archive;
 mod batches;
+pub(crate) mod console;
 mod directory;
 mod history;
 mod local;
@@ -109,4 +110,8 @@ pub(crate) struct Summary {
     pub(crate) copied_bytes: u64,
     /// The number of corrupt files that were found, on the broker or in the earlier backups.
     pub(crate) corrupt_files: usize,
+}
+
+pub(crate) fn rejected(reason: &impl ToString) -> BackupError {
+    BackupError::Rejected(reason.to_string())
 }

@@ -4,8 +4,7 @@ use std::io::{self, IsTerminal, Write};
 
 use serde_json::{Value, json};
 
-use super::progress::{ProgressBar, format_bytes};
-use super::{describe, format_time, print_text};
+use crate::backup::console::{ProgressBar, describe, format_bytes, format_time, print_text};
 use crate::backup::{BackupDir, BackupError};
 use crate::cli::values::Output;
 use crate::runtime::StoredTopic;

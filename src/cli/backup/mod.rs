@@ -1,7 +1,6 @@
 //! `streamkeeper backup`, and the parts of `restore` and `verify` that work on backups.
 
 mod list;
-mod progress;
 mod restore;
 mod session;
 mod undo;
@@ -11,12 +10,12 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
-use time::OffsetDateTime;
 
+use super::environment;
 use super::http::{AuthArguments, Credentials, Endpoint};
 use super::serve::read_settings;
-use super::{environment, print};
-use crate::backup::{self, BackupDir, BackupError, LocalAccess, Manifest, Options, Progress, Scrub, Summary};
+use crate::backup::console::{MIB, ProgressBar, describe, format_bytes, print_text};
+use crate::backup::{self, BackupDir, BackupError, LocalAccess, Options, Progress, Scrub, Summary, rejected};
 use crate::cli::values::Output;
 use crate::config::{Config, Setting};
 use crate::platform::fs::{stdout_file, sync_as_supported};
@@ -25,7 +24,6 @@ use crate::platform::system::missing_mount;
 use crate::runtime::Clock;
 use crate::storage::store::DataDir;
 use crate::types::units;
-use progress::{MIB, ProgressBar, format_bytes};
 pub(super) use restore::{note_retention_hold, restore, verify};
 use session::BackupSession;
 pub(super) use undo::{UndoArguments, undo};
@@ -94,14 +92,6 @@ pub(super) struct BackupArguments {
 fn parse_rate(text: &str) -> Result<u64, &'static str> {
     let bytes = text.parse::<u32>().ok().map(|count| u64::from(count) * MIB).or_else(|| units::size_bytes(text));
     bytes.filter(|bytes| *bytes == 0 || *bytes >= MIB).ok_or("expected a size of at least 1MiB, or 0 for no limit")
-}
-
-fn rejected(reason: &impl ToString) -> BackupError {
-    BackupError::Rejected(reason.to_string())
-}
-
-fn print_text(text: impl std::fmt::Display) -> Result<(), BackupError> {
-    print(text).map_err(|error| rejected(&error))
 }
 
 /// Takes a backup, or lists the backups.
@@ -343,17 +333,6 @@ fn complete(session: BackupSession, summary: &Summary, progress: &mut ProgressBa
     if let Err(error) = session.complete(summary.corrupt_files) {
         progress.warn(&format!("the backup is complete, but the broker's metrics do not show it: {error}"));
     }
-}
-
-fn describe(manifest: &Manifest) -> String {
-    format!("{}, LSN {}, {}", format_time(manifest), manifest.origin.lsn, format_bytes(manifest.bytes()))
-}
-
-/// The time of the backup in RFC 3339 format.
-fn format_time(manifest: &Manifest) -> String {
-    let time =
-        OffsetDateTime::from_unix_timestamp(manifest.origin.time_ms.0 / 1000).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    format!("{}T{:02}:{:02}:{:02}Z", time.date(), time.hour(), time.minute(), time.second())
 }
 
 #[cfg(test)]

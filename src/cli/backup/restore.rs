@@ -3,10 +3,8 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use super::progress::ProgressBar;
-use super::{describe, print_text, rejected};
-use crate::backup::{self, BackupError, Loss, Progress, RestoreOptions, StoredBackup};
-use crate::offline::format_offsets;
+use crate::backup::console::{ProgressBar, describe, print_loss, print_text};
+use crate::backup::{self, BackupError, Progress, RestoreOptions, StoredBackup, rejected};
 use crate::runtime::default_floor_bytes;
 use crate::storage::disk::volume;
 use crate::storage::store::retention_hold;
@@ -32,14 +30,6 @@ pub(in crate::cli) fn restore(backup: StoredBackup, options: RestoreOptions, dir
         );
     }
     Ok(())
-}
-
-pub(super) fn print_loss(Loss { topic, partition, offsets }: &Loss) -> Result<(), BackupError> {
-    print_text(format_args!(
-        "lost the records of {}-{partition} at offsets {}\n",
-        printable(topic),
-        format_offsets(offsets)
-    ))
 }
 
 /// Tells a user at a terminal that retention is suspended after a restore. Scripts get no note, but the broker also

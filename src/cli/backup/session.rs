@@ -10,8 +10,7 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 
-use super::rejected;
-use crate::backup::{BackupError, Listing, ROUTE, Source};
+use crate::backup::{BackupError, Listing, ROUTE, Source, rejected};
 use crate::cli::http::{Connection, Credentials, Endpoint};
 
 /// The timeout of the first request, which waits for a checkpoint.

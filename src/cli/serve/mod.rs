@@ -20,7 +20,6 @@ use self::topics::topics;
 use self::users::users;
 use super::notify::{log_if_unoptimized, notify_started};
 use super::print;
-use super::signals::{StopSignals, stdin_closed};
 use crate::config::{
     Config, DEV_PLACE, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
 };
@@ -31,6 +30,7 @@ use crate::platform::signals::is_hangup_ignored;
 use crate::platform::system::raise_open_file_limit;
 use crate::platform::{self, Os};
 use crate::runtime::Durability;
+use crate::signals::{StopSignals, stdin_closed};
 
 /// How often to check whether the parent process has exited.
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -11,7 +11,7 @@ use super::text::{self, Style};
 use super::{SORT_ORDERS, TopArguments, View, fetch_view};
 use crate::cli::explain::ExplainError;
 use crate::cli::print;
-use crate::tools::Signals;
+use crate::signals::Signals;
 
 /// How many rows to fetch beyond the visible ones.
 const ROWS_AHEAD: usize = 50;

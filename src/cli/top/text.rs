@@ -2,12 +2,12 @@
 //! line.
 
 use super::View;
-use crate::http::explain::{format_span, pluralize};
+use crate::http::explain::format_span;
 use crate::http::ui::group::{GroupView, StreamsView};
 use crate::http::ui::groups::{GroupList, HighestLag};
 use crate::http::ui::listing::Listing;
 use crate::types::TimestampMs;
-use crate::types::printable::printable;
+use crate::types::printable::{pluralize, printable};
 
 /// Maximum width of any column but the last. In interactive mode a longer cell is truncated. In plain output it shifts
 /// the rest of its row instead.

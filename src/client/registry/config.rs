@@ -11,7 +11,7 @@ use hyper::{HeaderMap, Uri};
 use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
 
-use crate::config::ConfigError;
+use crate::config::{ConfigError, PROPERTIES_BYTES_MAX, parse_properties, properties_text, read_bounded};
 use crate::security::{Settings, tls};
 
 /// Every property may have this prefix. The `ssl.*` properties must have it, because without the prefix they configure
@@ -69,6 +69,18 @@ impl fmt::Display for BaseUrl {
 }
 
 impl RegistryConfig {
+    /// The config of a bulk command, from an optional file of client properties.
+    pub(crate) fn read(url: &str, file: Option<&str>) -> Result<Self, Box<dyn std::error::Error>> {
+        let mut properties = BTreeMap::new();
+        if let Some(path) = file {
+            let bytes =
+                read_bounded(path, PROPERTIES_BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))?;
+            let settings = parse_properties(path, &properties_text(&bytes))?;
+            properties.extend(settings.into_iter().map(|setting| (setting.key, setting.value)));
+        }
+        Ok(Self::new(url, properties, Duration::from_mins(1))?)
+    }
+
     /// The property that has the URLs.
     pub(crate) const URL: &str = "schema.registry.url";
 

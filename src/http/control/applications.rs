@@ -8,13 +8,13 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::enabled;
+use crate::faults::applications::{Application, Ending};
 use crate::http::WaitError;
 use crate::http::body::NoFields;
 use crate::http::call::Call;
 use crate::http::parameters::Parameter;
 use crate::http::responses::{HttpError, HttpResult, done, ok};
 use crate::http::waits::routes::{TIMEOUT, Timeout, acquire_permit, not_reached};
-use crate::server::applications::{Application, Ending};
 
 pub(in crate::http) const ID: Parameter<u64> =
     Parameter::new("id").label("application id").description("The application's id.");

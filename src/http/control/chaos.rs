@@ -4,13 +4,13 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::enabled;
+use crate::faults::chaos::exploration::{Language, TestError, TestOutcome};
+use crate::faults::chaos::plan::parse_plan;
+use crate::faults::chaos::{Chaos, ChaosIntensity, ChaosKind};
 use crate::http::body::NoFields;
 use crate::http::call::Call;
 use crate::http::parameters::Parameter;
 use crate::http::responses::{HttpError, HttpResult, done, ok};
-use crate::server::chaos::exploration::{Language, TestError, TestOutcome};
-use crate::server::chaos::plan::parse_plan;
-use crate::server::chaos::{Chaos, ChaosIntensity, ChaosKind};
 use crate::types::printable::abbreviated;
 
 /// The length to which a test's name is abbreviated.

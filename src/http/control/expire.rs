@@ -3,6 +3,7 @@
 use serde::Deserialize;
 
 use super::enabled;
+use crate::faults::Faults;
 use crate::http::ControlError;
 use crate::http::body::NoFields;
 use crate::http::call::Call;
@@ -13,7 +14,7 @@ use crate::http::responses::{HttpResult, done};
 use crate::protocol::messages::{DescribeTransactionsRequest, EndTxnRequest};
 use crate::protocol::{Response, message};
 use crate::runtime::{Expiry, Handle, Input, Unavailable};
-use crate::server::{Faults, Running};
+use crate::server::Running;
 use crate::state::transactions;
 use crate::types::{ErrorCode, GroupId, MemberId, TransactionalId};
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::enabled;
 use crate::config::similar;
+use crate::faults::{CoordinatorState, Fault, FaultEffect, FaultError, FaultTarget, Faults, Selector};
 use crate::http::WaitError;
 use crate::http::call::Call;
 use crate::http::explain::with_suggestion;
@@ -14,7 +15,6 @@ use crate::http::parameters::Parameter;
 use crate::http::responses::{HttpError, HttpResult, bounded_duration, done, ok};
 use crate::http::waits::routes::{TIMEOUT, Timeout, acquire_permit, not_reached};
 use crate::protocol::ApiKey;
-use crate::server::{CoordinatorState, Fault, FaultEffect, FaultError, FaultTarget, Faults, Selector};
 use crate::types::ErrorCode;
 
 /// Maximum injected response delay.

@@ -23,7 +23,8 @@ use super::HttpContext;
 use super::body::{JSON_BYTES_MAX, JsonBody, RECORDS_BYTES_MAX};
 use super::call::{Call, Handler};
 use super::responses::{HttpError, HttpResult, ok};
-use crate::server::{ConnectionRegistry, Faults};
+use crate::faults::Faults;
+use crate::server::ConnectionRegistry;
 use crate::types::TimestampMs;
 pub(crate) use commands::{Command, CommandRequest};
 

@@ -21,13 +21,13 @@ use super::sampler::query_stats;
 use crate::config::similar;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::protocol::{Response, StrBytes, message};
+use crate::runtime::work::in_place;
 use crate::runtime::{self, Handle, Input, Unavailable};
-use crate::server::blocking::in_place;
 use crate::server::{Running, lookups};
 use crate::state::coordinator::stats::StatsQuery;
 use crate::state::coordinator::{self, GroupExplanation, GroupType};
 use crate::types::{GroupId, MetadataImage, TopicName};
-pub(crate) use messages::{format_span, pluralize};
+pub(crate) use messages::format_span;
 
 /// The first `ListGroups` version that filters by state.
 const LIST_GROUPS_VERSION: i16 = 4;

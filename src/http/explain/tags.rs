@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::pluralize;
 use crate::state::coordinator::members::findings::NameSample;
 use crate::state::coordinator::streams::stats::{StreamsDetails, StreamsMemberDetails};
+use crate::types::printable::pluralize;
 
 /// Returns the warnings for all configured tags.
 pub(super) fn warnings(group: &StreamsDetails) -> Vec<String> {

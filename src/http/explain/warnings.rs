@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{nearest_topic, pluralize, tags, with_suggestion};
+use super::{nearest_topic, tags, with_suggestion};
 use crate::http::sampler::LagRise;
 use crate::server::lookups::Lookup;
 use crate::state::coordinator::GroupType;
 use crate::state::coordinator::stats::GroupStats;
 use crate::state::coordinator::streams::stats::StreamsDetails;
 use crate::types::MetadataImage;
+use crate::types::printable::pluralize;
 
 /// Maximum number of clients named in hints about missing topics.
 const CLIENTS_MAX: usize = 3;

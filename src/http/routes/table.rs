@@ -8,6 +8,7 @@ use futures_util::FutureExt;
 
 use super::openapi;
 use super::route::{Access, Response, Route, bytes, error, json, text};
+use crate::faults::applications::Ending;
 use crate::http::call::Handler::{Async, Plain};
 use crate::http::control::{self, ControlRule, actions, applications, chaos, commands, expire, faults, fixtures};
 use crate::http::parameters::{GROUP, TOPIC};
@@ -15,7 +16,6 @@ use crate::http::responses::ok;
 use crate::http::ui::{self, UiRule, cached, files, listing, records, subjects};
 use crate::http::waits::routes as waits;
 use crate::http::{backup, status};
-use crate::server::applications::Ending;
 
 const EXCLUSIVE: Access = Access::TestControl(ControlRule::Exclusive);
 const IMMEDIATE: Access = Access::TestControl(ControlRule::Immediate);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use crate::runtime::work::in_place;
 use crate::runtime::{Call, Handle, Unavailable};
-use crate::server::blocking::in_place;
 use crate::server::lookups::{self, Lookup};
 use crate::state::coordinator::stats::{GroupStats, Position, StatsPage, StatsQuery};
 use crate::storage::log::Logs;

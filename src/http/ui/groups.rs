@@ -10,13 +10,14 @@ use serde::{Deserialize, Serialize};
 use super::listing::{ListQuery, Listing};
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{pluralize, query_group, to_explanation, warnings};
+use crate::http::explain::{query_group, to_explanation, warnings};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, STEP, Sample, SampleHistory};
 use crate::runtime::Handle;
 use crate::state::coordinator::GroupType;
 use crate::state::coordinator::streams::tasks::Role;
+use crate::types::printable::pluralize;
 use crate::types::{GroupId, TimestampMs, TopicName};
 
 /// How long the list waits for explanations before it is returned without them.

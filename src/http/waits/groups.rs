@@ -8,7 +8,7 @@ use super::inputs::InputTopics;
 use super::lists::format_list;
 use super::records::has_records_from;
 use super::{CheckResult, Goal, GroupWait, WaitOutcome, changelogs};
-use crate::http::explain::{Explanation, nearest_group, pluralize, query_group, to_explanation};
+use crate::http::explain::{Explanation, nearest_group, query_group, to_explanation};
 use crate::http::members::{PartitionKey, members_of};
 use crate::http::requests::submit;
 use crate::protocol::messages::OffsetFetchRequest;
@@ -17,6 +17,7 @@ use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Input, Unavailable};
 use crate::state::coordinator::{self, ClassicGroupState, ClassicWait, GroupExplanation};
 use crate::storage::log::PartitionLog;
+use crate::types::printable::pluralize;
 use crate::types::{ErrorCode, Offset, TopicPartition};
 
 /// An `OffsetFetch` version that takes a list of groups and identifies topics by name.

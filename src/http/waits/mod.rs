@@ -28,8 +28,9 @@ pub use goals::{GroupGoal, GroupWait};
 use inputs::InputTopics;
 use records::RecordCounter;
 
+use crate::faults::Faults;
 use crate::runtime::Unavailable;
-use crate::server::{ConnectionRegistry, Faults, Running, ServerState};
+use crate::server::{ConnectionRegistry, Running, ServerState};
 
 /// The minimum and maximum time between two checks, unless `PAUSE_FACTOR` requires a longer pause.
 const PAUSE_MIN: Duration = Duration::from_millis(10);

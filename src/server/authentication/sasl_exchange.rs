@@ -15,13 +15,13 @@ use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
 use crate::protocol::messages::SaslAuthenticateRequest;
 use crate::protocol::{ApiKey, Request, Response, WireError, message};
+use crate::runtime::work::{Outcome, Work};
 use crate::security::Stream;
 use crate::server::close_reason::CloseReason;
 use crate::server::context::Context;
 use crate::server::frames::FrameError;
 use crate::server::handlers::api_versions;
 use crate::server::offload;
-use crate::server::work::{Outcome, Work};
 use crate::types::Principal;
 
 /// The maximum number of frames before authentication. The longest valid exchange takes five: `ApiVersions` twice,

@@ -13,11 +13,11 @@ use super::backoff::Failure;
 use super::sasl_mechanisms::{Evaluation, SaslMechanisms};
 use crate::protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use crate::protocol::{ApiKey, Request, Response, WireError, message};
+use crate::runtime::work::{Outcome, Work};
 use crate::security::Reloadable;
 use crate::security::sasl::Mechanism;
 use crate::security::scram::Challenge;
 use crate::server::context::Context;
-use crate::server::work::{Outcome, Work};
 use crate::types::{ErrorCode, Principal};
 
 /// The maximum session lifetime. A longer lifetime would overflow the 32-bit millisecond timers of clients.

@@ -19,10 +19,10 @@ use std::future::poll_fn;
 pub(super) use denial_log::DenialLog;
 
 use super::context::Context;
-use super::work::{Outcome, Work};
 use super::{cost, offload};
 use crate::config::response_entry_bytes_max;
 use crate::protocol::{Request, Response};
+use crate::runtime::work::{Outcome, Work};
 use crate::types::access::{CLUSTER_NAME, Operation, ResourceType};
 use crate::types::{Authorizer, ErrorCode, TopicId};
 

@@ -1,13 +1,35 @@
 //! Starts the requests of a connection that tests observe, or that may get faults.
 
+use std::sync::Arc;
+
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Connection, Starting};
+use crate::faults::applications::Caller;
+use crate::faults::{self, Handling, Hit, InjectedFault, chaos};
+use crate::protocol::messages::{FetchRequest, MetadataRequest, MetadataResponse};
 use crate::protocol::{ApiKey, Request, WireError};
+use crate::runtime::work::{Outcome, Work};
 use crate::server::close_reason::CloseReason;
-use crate::server::faults::applications::Caller;
-use crate::server::faults::{Handling, Hit, InjectedFault, chaos};
-use crate::server::work::{Outcome, Work};
+use crate::server::context::Context;
+use crate::server::handlers::{fetch, metadata};
+
+/// The parts of [`faults::Context`] that outlive a request.
+#[derive(Default)]
+pub(super) struct UnderTest {
+    life: Arc<()>,
+    tolerates_refusal: bool,
+}
+
+impl faults::Handlers for Context {
+    fn list_partitions(&self, request: &FetchRequest) -> FetchRequest {
+        fetch::list_partitions(self, request)
+    }
+
+    fn metadata(&self, request: &MetadataRequest) -> MetadataResponse {
+        metadata::build_response(self, request).0
+    }
+}
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     pub(super) async fn begin_under_test(
@@ -16,19 +38,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         decode: impl Fn() -> Result<Request, WireError> + Copy,
     ) -> Result<Work, WireError> {
         let api = request.api;
-        if let Some(connection) = &self.observed {
-            request.observed = Some(connection.begin(&self.context, api, decode)?);
-        }
         if api == ApiKey::ApiVersions {
-            self.context.tolerates_refusal = chaos::tolerates_refusal(&decode()?);
+            self.under_test.tolerates_refusal = chaos::tolerates_refusal(&decode()?);
+        }
+        let context = self.fault_context();
+        if let Some(connection) = &self.observed {
+            request.observed = Some(connection.begin(&context, api, decode)?);
         }
 
-        let faults = &self.context.shared.faults;
+        let faults = &context.faults;
         let hit = if self.context.caller.as_ref().is_some_and(Caller::is_frozen) {
             Some(Hit { id: None, injected: Some(InjectedFault::unanswered(Handling::Discard, None)) })
         } else if faults.has_any(api) {
             let decoded = decode()?;
-            faults.intercept(&self.context, decoded).await
+            faults.intercept(&context, decoded).await
         } else {
             None
         };
@@ -38,6 +61,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         match hit.and_then(|hit| hit.injected) {
             Some(fault) => self.begin_with_fault(request, fault).await,
             None => self.begin_and_follow(request, decode).await,
+        }
+    }
+
+    fn fault_context(&self) -> faults::Context {
+        let context = &self.context;
+        faults::Context {
+            faults: Arc::clone(&context.shared.faults),
+            handle: context.handle().clone(),
+            handlers: Arc::new(context.clone()),
+            version: context.version,
+            frame_bytes: context.frame_bytes,
+            client_id: Arc::clone(&context.client_id),
+            client_host: Arc::clone(&context.client_host),
+            client_hash: context.client_hash(),
+            port: context.endpoint.port,
+            connection: Arc::clone(&self.under_test.life),
+            caller: context.caller.clone(),
+            tolerates_refusal: self.under_test.tolerates_refusal,
         }
     }
 
@@ -76,6 +117,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if self.observed.is_none() || !is_followed || request.api == ApiKey::Produce {
             return Ok(work);
         }
-        Ok(self.context.shared.faults.follow(&self.context, &decode()?, work))
+        Ok(self.context.shared.faults.follow(&self.fault_context(), &decode()?, work))
     }
 }

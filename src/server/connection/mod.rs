@@ -39,20 +39,20 @@ use super::admission::{
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
-use super::faults::applications::Caller;
-use super::faults::{ObservedConnection, ObservedRequest};
 use super::frames::{FrameBuffer, FramePrefix};
 use super::handlers::api_versions;
 use super::offload::{self, LONG_COST};
 use super::registry::Registration;
 use super::throttle::Throttle;
-use super::work::{Outcome, Work};
 use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
+use crate::faults::applications::Caller;
+use crate::faults::{ObservedConnection, ObservedRequest};
 use crate::memory::{Flow, Pool, Purpose};
 use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
 use crate::protocol::{ApiKey, Request, Response, WireError};
+use crate::runtime::work::{Outcome, Work};
 use crate::runtime::{Expense, Slot, Slowness, Turn};
 
 /// The maximum number of in-flight requests per connection.
@@ -152,6 +152,7 @@ pub(super) struct Connection<S> {
     /// `None` without test control. It is dropped before the stream, so that the observer knows of the close before the
     /// client can reconnect.
     observed: Option<ObservedConnection>,
+    under_test: faults::UnderTest,
     stream: S,
     context: Context,
     client_hash: u64,
@@ -191,7 +192,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let registration = shared.registry.register();
         registration.set_client_id(&context.client_id);
         Self {
-            observed: ObservedConnection::open(shared),
+            observed: ObservedConnection::open(&shared.faults),
+            under_test: faults::UnderTest::default(),
             stream,
             client_hash: context.client_hash(),
             context,
@@ -231,7 +233,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let Context { shared, client_host, client_id, .. } = &self.context;
         shared.rejection_log.log_close(client_host, client_id, &reason);
         if let Some(observed) = &self.observed {
-            observed.close(&reason);
+            observed.set_closed(!matches!(reason, CloseReason::Closed | CloseReason::Io(_)));
         }
         reason
     }

@@ -3,10 +3,10 @@
 use crate::protocol::Response;
 use crate::protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use crate::protocol::re2::{self, Subject};
+use crate::runtime::work::Work;
 use crate::runtime::{Input, Pending, Slot};
 use crate::server::context::Context;
 use crate::server::offload;
-use crate::server::work::Work;
 use crate::state::transactions::Input as Transactions;
 use crate::types::ErrorCode;
 

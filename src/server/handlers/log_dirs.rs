@@ -17,8 +17,8 @@ use crate::protocol::messages::{
     AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
 use crate::protocol::{ResponseMeter, TooLarge, message};
+use crate::runtime::work::{Outcome, Work};
 use crate::server::context::Context;
-use crate::server::work::{Outcome, Work};
 use crate::storage::disk::volume;
 use crate::storage::log::Logs;
 use crate::types::{ErrorCode, MetadataImage, TopicImage, TopicPartition};

@@ -6,10 +6,10 @@ use crate::protocol::messages::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, MetadataRequest, MetadataResponse,
 };
 use crate::runtime::Input;
+use crate::runtime::work::{Outcome, Work};
 use crate::server::authorization::RequestAuthorizer;
 use crate::server::context::Context;
 use crate::server::lookups::Lookup;
-use crate::server::work::{Outcome, Work};
 use crate::state::metadata;
 use crate::types::{ErrorCode, TopicName};
 

@@ -1,8 +1,8 @@
 //! A helper for requests that submit one input per partition to the partition state machine.
 
 use crate::protocol::{Response, StrBytes};
+use crate::runtime::work::{Outcome, Work};
 use crate::runtime::{Call, Pending, Slot, Unavailable};
-use crate::server::work::{Outcome, Work};
 use crate::state::ReplyTo;
 use crate::types::ErrorCode;
 

@@ -3,9 +3,9 @@
 
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use crate::runtime::work::Work;
 use crate::runtime::{Input, Slot};
 use crate::server::context::Context;
-use crate::server::work::Work;
 use crate::state::coordinator::Input as Coordinator;
 
 pub(in crate::server) fn submit(

@@ -13,9 +13,9 @@ use crate::protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use crate::protocol::{ResponseMeter, TooLarge, message};
+use crate::runtime::work::Work;
 use crate::runtime::{Call, Slot};
 use crate::server::context::Context;
-use crate::server::work::Work;
 use crate::state::partitions::{self, TxnMarker};
 use crate::state::{ReplyTo, metadata};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};

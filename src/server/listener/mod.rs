@@ -1,8 +1,6 @@
 //! Accepts connections, enforces the connection limits, and closes connections on shutdown. Kafka's counterpart is the
 //! `Acceptor` of `SocketServer`.
 
-mod socket;
-
 use std::future::poll_fn;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::pin;
@@ -19,11 +17,11 @@ use tokio_util::sync::CancellationToken;
 use super::authentication::{self, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;
-use super::faults::applications::{Applications, Caller};
 use super::limits::{ConnectionPermit, IpOverrides, fit_default_to_memory, limit_reached};
 use super::{Endpoint, Shared, throttle};
 use crate::config::IP_OVERRIDES;
-pub(crate) use socket::ListenSocket;
+use crate::faults::applications::{self, Applications, Caller};
+use crate::platform::net::ListenSocket;
 
 /// How long in-flight requests may take to finish on shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -144,7 +142,7 @@ async fn accept_next(
         applications.poll_accept(context).map_ok(|(stream, caller)| AcceptedConnection {
             client: NewClient { stream, ip: Ipv4Addr::LOCALHOST.into(), took_last_slot: false },
             security: listeners.first().map(|listener| Arc::clone(&listener.security)).unwrap_or_default(),
-            endpoint: caller.endpoint(),
+            endpoint: Arc::new(Endpoint { host: applications::HOST.into(), port: caller.port() }),
             caller: Some(caller),
         })
     })

@@ -22,12 +22,12 @@ use super::advice::Missing;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::error::Failure;
-use super::signals::Signals;
 use super::style::Style;
 use super::{ToolError, output};
 use crate::client::admin::{Admin, AdminError};
 use crate::client::records::{Member, ReadError, RecordReader, Subscription};
 use crate::runtime::{Clock, random_seed};
+use crate::signals::Signals;
 use crate::types::{Rng, TopicId};
 
 /// The maximum time that a fetch waits for records.

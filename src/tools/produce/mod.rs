@@ -18,12 +18,12 @@ use self::usage::ProducePlan;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::json_record::{InputRecord, InputSchema};
-use super::signals::Signals;
 use super::style::Style;
 use super::{ToolError, advice, output};
 use crate::client::records::Producer;
 use crate::client::{Admin, AdminError};
 use crate::protocol::batch::Compression;
+use crate::signals::Signals;
 use crate::types::topic_names;
 
 /// Buffered records are sent once they reach this size, even if more input is pending.

@@ -8,10 +8,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::commands::Commands;
-use super::pluralize;
 use crate::state::coordinator::GroupExplanation;
 use crate::state::coordinator::streams::explain::{ExplainedGroup, StreamsGroupWait};
 use crate::types::TimestampMs;
+use crate::types::printable::pluralize;
 
 /// A situation that needs more than one sentence, and what to do about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,12 @@
 //! The text of explanations for classic groups.
 
-use super::{decision, format_span, missed_heartbeats, pluralize, rejected_join};
+use super::{decision, format_span, missed_heartbeats, rejected_join};
 use crate::http::explain::{AssignedPartitions, Explanation, Member};
 use crate::state::coordinator::{
     ClassicGroupState, ClassicWait, ExplainedClassicGroup, ExplainedClassicMember, GroupType,
 };
 use crate::types::TimestampMs;
+use crate::types::printable::pluralize;
 
 pub(super) fn explanation(
     group: &str,

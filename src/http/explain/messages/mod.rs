@@ -15,6 +15,7 @@ use crate::state::coordinator::streams::explain::{ExplainedGroup, ExplainedMembe
 use crate::state::coordinator::streams::tasks::SubtopologyId;
 use crate::state::coordinator::{GroupExplanation, GroupType, StreamsGroupState};
 use crate::types::TimestampMs;
+use crate::types::printable::pluralize;
 
 /// Maximum number of tasks or partitions listed in a sentence. The rest are only counted.
 const LISTED_MAX: usize = 5;
@@ -275,12 +276,6 @@ fn format_partitions(partitions: &PartitionSet<Arc<str>>, noun: &str, separator:
         0 => format!("{noun}{plural} {}", names.join(", ")),
         more => format!("{noun}{plural} {} and {more} more", names.join(", ")),
     }
-}
-
-/// Formats a count with its noun: `1 task`, `2 tasks`.
-pub(crate) fn pluralize(count: impl std::fmt::Display, noun: &str) -> String {
-    let text = format!("{count} {noun}");
-    if text.starts_with("1 ") { text } else { text + "s" }
 }
 
 /// Formats the time from `from` to `to`, such as `3 s` or `5 min`. A negative span is shown as `0 ms`.

@@ -1,9 +1,10 @@
 //! The text for the task moves of a streams group that are pending.
 
-use super::{format_span, pluralize};
+use super::format_span;
 use crate::state::coordinator::streams::moves::{ExplainedMoves, Lag, Move};
 use crate::state::coordinator::streams::tasks::Role;
 use crate::types::TimestampMs;
+use crate::types::printable::pluralize;
 
 /// Returns what the moves wait for.
 pub(super) fn waits(moves: &ExplainedMoves, now: TimestampMs) -> Vec<String> {

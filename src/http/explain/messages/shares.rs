@@ -1,9 +1,10 @@
 //! The text of explanations for share groups (KIP-932).
 
-use super::{decision, format_span, missed_heartbeats, pluralize, rejected_join};
+use super::{decision, format_span, missed_heartbeats, rejected_join};
 use crate::http::explain::{AssignedPartitions, Explanation, Member, SharePartitionProgress};
 use crate::state::coordinator::GroupType;
 use crate::state::coordinator::share::explain::ExplainedShareGroup;
+use crate::types::printable::pluralize;
 use crate::types::{ShareProgress, TimestampMs};
 
 pub(super) fn explanation(

@@ -3,8 +3,8 @@
 use crate::protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use crate::protocol::{ApiKey, Numbering, Response, message};
+use crate::runtime::work::Work;
 use crate::server::context::Context;
-use crate::server::work::Work;
 use crate::types::ErrorCode;
 
 /// First version that lists features whose minimum level is 0. Older clients cannot parse such features (KAFKA-17011).

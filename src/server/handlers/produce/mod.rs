@@ -30,10 +30,10 @@ use crate::protocol::messages::produce_response::{
 use crate::protocol::messages::{ProduceRequest, ProduceResponse, produce_request};
 use crate::protocol::versions::PRODUCE_IDS_SINCE;
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
+use crate::runtime::work::{Outcome, Work};
 use crate::runtime::{AppendReply, Call, Pending, Slot, Unavailable};
 use crate::server::context::Context;
 use crate::server::offload::{self, LONG_COST, SLOW_COST};
-use crate::server::work::{Outcome, Work};
 use crate::state::transactions::{IfNotAdded, TxnWrite};
 use crate::state::{ReplyTo, partitions};
 use crate::types::topic_names::is_internal;

@@ -18,11 +18,11 @@ use crate::protocol::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
 };
 use crate::protocol::{ErrorMessages, Response, StrBytes, is_share_member_id, message, topic_id, wire_uuid};
+use crate::runtime::work::{Outcome, Work};
 use crate::runtime::{Call, Pending, Slot, Unavailable};
 use crate::server::context::Context;
 use crate::server::cost;
 use crate::server::offload::{LONG_COST, off_worker};
-use crate::server::work::{Outcome, Work};
 use crate::state::share_partitions::{
     AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
 };

@@ -1,7 +1,7 @@
 //! The conditions that end a long poll. The clock advances only when a test advances it.
 
 use super::*;
-use crate::server::work::Outcome;
+use crate::runtime::work::Outcome;
 
 /// A fetch that waits up to ten seconds for `min_bytes`.
 pub(super) fn poll(partitions: &[(i32, i64)], min_bytes: i32) -> FetchRequest {

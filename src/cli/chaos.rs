@@ -1,0 +1,124 @@
+//! `streamkeeper chaos`: the arguments of the [`explorer`].
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::values::parse_duration;
+use crate::explorer::{
+    self, Acceptance, ChaosError, NO_VERDICT, Options, Report, ReportDirectory, Scope, Shard, notice,
+};
+use crate::faults::chaos::ChaosKind;
+use crate::faults::chaos::plan::DURATION_MAX;
+use crate::signals::StopSignals;
+use crate::stdout::print;
+use crate::types::printable::printable;
+
+/// Arguments of `chaos`.
+#[derive(Args, Debug)]
+pub(super) struct ChaosArguments {
+    /// Try no new faults after this time, such as 90s or 30m. Confirming a failure may take as long again, or one minute.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "10m")]
+    time: Duration,
+    /// Stop searching after this many runs with faults [default: no limit].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    runs: Option<u64>,
+    /// How many seeds of chaos mode to try after the single faults.
+    #[arg(long, value_name = "N", default_value_t = 10)]
+    seeds: u64,
+    #[arg(
+        long,
+        value_name = "LIST",
+        value_delimiter = ',',
+        value_parser = ChaosKind::parse_explored,
+        help = "The kinds of faults: error, delay, lost_response, disconnect, crash, fence, abort, revoke, stop_app, \
+            kill_app, coordinator_outage, refuse, final_error. Naming final_error extends it to the producers inside the \
+            test [default: all]"
+    )]
+    kinds: Vec<ChaosKind>,
+    /// Also fail all Produce requests for this long. Set it above the producer's delivery timeout, to find ignored send
+    /// results.
+    #[arg(long, value_name = "DURATION", value_parser = parse_outage)]
+    outage: Option<Duration>,
+    /// How many runs may be in progress at once. The runs must not share ports or output files.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
+    jobs: u16,
+    /// Exit with 3 unless every fault was tried. Use this in CI.
+    #[arg(long)]
+    require_complete: bool,
+    /// A file with the findings that are expected, and the clients that get no faults.
+    #[arg(long, value_name = "FILE", value_parser = Acceptance::read)]
+    accept: Option<Acceptance>,
+    /// Try only part K of N of the faults, to spread a search over several jobs or nights.
+    #[arg(long, value_name = "K/N", default_value = "1/1")]
+    shard: Shard,
+    /// Write junit.xml, report.json and the logs of failed runs to this directory.
+    #[arg(long, value_name = "DIR")]
+    report_dir: Option<PathBuf>,
+    /// Start the command for every run, instead of letting its test framework repeat the tests.
+    #[arg(long)]
+    isolate: bool,
+    /// Internal: supervise one start of the command.
+    #[arg(long, value_name = "DIR", hide = true)]
+    supervise: Option<PathBuf>,
+    /// The command that runs the tests, such as `pytest tests/`, `mvn test`, `go test` or `npm test`.
+    #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
+    command: Vec<OsString>,
+}
+
+impl ChaosArguments {
+    fn options(&self) -> Options {
+        Options {
+            scope: Scope { kinds: self.kinds.clone(), outage: self.outage, seeds: self.seeds, shard: self.shard },
+            time: self.time,
+            runs: self.runs,
+            isolates: self.isolate,
+            acceptance: self.accept.clone().unwrap_or_default(),
+        }
+    }
+}
+
+fn parse_outage(text: &str) -> Result<Duration, &'static str> {
+    let length = parse_duration(text)?;
+    if length.is_zero() || length > DURATION_MAX {
+        return Err("expected a time from 1ms to 10m");
+    }
+    Ok(length)
+}
+
+/// Explores the suite, prints the report, and returns the exit code for its verdict.
+pub(super) fn run(arguments: &ChaosArguments) -> Result<ExitCode, ChaosError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let result = runtime.block_on(async {
+        match &arguments.supervise {
+            Some(directory) => Ok(explorer::supervise(&arguments.command, directory).await?),
+            None => explore_and_report(arguments).await,
+        }
+    });
+    // A read of stdin may be in progress.
+    runtime.shutdown_background();
+    match result {
+        Err(error @ (ChaosError::Unfinished { .. } | ChaosError::Stopped)) => {
+            notice(&format!("streamkeeper: {}\n", printable(&error.to_string())));
+            Ok(NO_VERDICT.into())
+        }
+        result => result,
+    }
+}
+
+async fn explore_and_report(arguments: &ChaosArguments) -> Result<ExitCode, ChaosError> {
+    let mut signals = StopSignals::new()?;
+    let directory = arguments.report_dir.clone().map(ReportDirectory::prepare).transpose()?;
+    let (explorer, stopped) =
+        explorer::run(&arguments.command, arguments.jobs, arguments.options(), &mut signals).await?;
+
+    let mut report = Report::new(&explorer, arguments.require_complete);
+    let saved = report.save(directory);
+    print(report.text())?;
+    stopped?;
+    saved?;
+    Ok(report.exit_code().into())
+}

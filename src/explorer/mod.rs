@@ -1,0 +1,138 @@
+//! The explorer behind `streamkeeper chaos`: runs a test suite many times, to find the fewest faults that break each test.
+//!
+//! The first run has no faults and records each test's requests. Every later run gives each test its own faults.
+
+mod acceptance;
+mod excerpt;
+mod explore;
+mod finding;
+mod investigation;
+mod report;
+mod run;
+mod scope;
+mod search;
+mod suite;
+mod supervisor;
+#[cfg(test)]
+mod tests;
+mod worker;
+
+use std::cell::RefCell;
+use std::ffi::OsString;
+use std::io::{self, IsTerminal, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::faults::chaos::exploration::DIRECTORY_VARIABLE;
+use crate::signals::StopSignals;
+use crate::types::printable::printable_lines;
+pub(crate) use acceptance::Acceptance;
+pub(crate) use explore::{Explorer, Options};
+pub(crate) use report::{Report, ReportDirectory};
+pub(crate) use scope::{Scope, Shard};
+use search::Verdict;
+use suite::Suite;
+pub(crate) use supervisor::supervise;
+
+/// The exit code if no fault is known to break a test, but the result is not a pass.
+pub(crate) const NO_VERDICT: u8 = 3;
+/// How much of the end of its output is shown if a suite cannot be explored.
+const SHOWN_BYTES_MAX: usize = 64 << 10;
+
+/// An error of the `chaos` command.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ChaosError {
+    #[error("cannot run {0}; give the program and its arguments as separate words")]
+    Start(String),
+    #[error("cannot write the report to {}: {error}; set --report-dir to a writable directory", path.display())]
+    Report { path: PathBuf, error: io::Error },
+    #[error(transparent)]
+    System(#[from] io::Error),
+    #[error("STREAMKEEPER_URL is set, but only a broker that the tests start can be explored; unset it")]
+    Attached,
+    #[error("the command failed before any test used a broker; make it pass without faults first")]
+    Failed,
+    #[error(
+        "the command started no broker that reported to this one; the tests must use a fixture or `serve \
+         --test-control` of this version, must not come from a cache (give Gradle --rerun), and must pass {DIRECTORY_VARIABLE} on"
+    )]
+    NoBroker,
+    #[error("no Kafka client sent a request during a test, or chaos was paused, so there is no place for a fault")]
+    NoRequests,
+    #[error(
+        "--accept spares every client, so there is no place for a fault; give the tests' clients their own client.id"
+    )]
+    AllSpared,
+    #[error("the run without faults was stopped {place} after {seconds} s; if it does not hang, raise --time")]
+    Unfinished { seconds: u64, place: String },
+    #[error("stopped without a verdict")]
+    Stopped,
+}
+
+/// Explores the suite that `command` runs. Also returns the result of stopping its processes, which must not hide a verdict.
+pub(crate) async fn run(
+    command: &[OsString],
+    jobs: u16,
+    options: Options,
+    signals: &mut StopSignals,
+) -> Result<(Explorer, io::Result<()>), ChaosError> {
+    if std::env::var_os("STREAMKEEPER_URL").is_some_and(|url| !url.is_empty()) {
+        return Err(ChaosError::Attached);
+    }
+    let mut suites: Vec<Suite<'_>> = (0..jobs).map(|_| Suite::new(command)).collect();
+    let result = explore(&mut suites, options, signals).await;
+    let stopped = futures_util::future::try_join_all(suites.iter_mut().map(Suite::stop)).await;
+    Ok((result?, stopped.map(drop)))
+}
+
+async fn explore(
+    suites: &mut [Suite<'_>],
+    options: Options,
+    signals: &mut StopSignals,
+) -> Result<Explorer, ChaosError> {
+    notice("Running the tests without faults, to record their requests.\n");
+    let suite = suites.first_mut().expect("there is at least one job");
+    let explorer = tokio::select! {
+        recorded = Explorer::record(suite, options) => recorded?,
+        () = signals.received() => return Err(ChaosError::Stopped),
+    };
+    if let Err(error) = explorer.check_recording() {
+        let output = &explorer.recording.output;
+        let (_, end) = output.split_at(output.floor_char_boundary(output.len().saturating_sub(SHOWN_BYTES_MAX)));
+        notice(&printable_lines(end));
+        return Err(error);
+    }
+
+    let explorer = RefCell::new(explorer);
+    tokio::select! {
+        result = worker::explore(&explorer, suites, signals.received()) => result?,
+        () = show_progress(&explorer) => {}
+    }
+    if io::stderr().is_terminal() {
+        notice("\n");
+    }
+    Ok(explorer.into_inner())
+}
+
+/// Never completes.
+async fn show_progress(explorer: &RefCell<Explorer>) {
+    let is_terminal = io::stderr().is_terminal();
+    loop {
+        let line = progress(&explorer.borrow());
+        notice(&if is_terminal { format!("\r{line:<79}") } else { line + "\n" });
+        tokio::time::sleep(Duration::from_secs(if is_terminal { 1 } else { 10 })).await;
+    }
+}
+
+fn progress(explorer: &Explorer) -> String {
+    let seconds = explorer.started.elapsed().as_secs();
+    let broken = explorer.verdicts().filter(|verdict| *verdict == Verdict::Broken).count();
+    let open = explorer.tests.values().map(|search| search.open_count).max().unwrap_or(0);
+    let (runs, queued) = (explorer.runs, explorer.remaining_runs());
+    format!("{seconds} s: runs {runs}, faults queued {queued}, being examined {open}, broken tests {broken}")
+}
+
+/// Progress is not worth an error if stderr is closed.
+pub(crate) fn notice(text: &str) {
+    let _ = io::stderr().write_all(text.as_bytes());
+}

@@ -1,0 +1,172 @@
+//! Observes the requests of a test, so that the failure report can name the consequences of each fault.
+//!
+//! The observer runs only under test control. While the test runs, it follows requests and responses ([`request`]) and
+//! keeps offset ranges ([`consumers`]) and the batches that were not acknowledged ([`sends`]). It decodes no records.
+//! The [`report`] then checks these notes against the logs ([`retries`], [`scan`]).
+//!
+//! A finding must be true, so an ambiguous case is omitted. `../README.md` has the rules.
+
+mod consumers;
+mod fault_log;
+mod peer;
+mod ranges;
+mod report;
+mod request;
+mod retries;
+mod scan;
+mod sends;
+mod transactions;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use consumers::Consumers;
+pub(crate) use fault_log::FaultId;
+use fault_log::{FaultKind, FaultLog, LoggedFault, Origin};
+pub(crate) use report::ReportScope;
+pub(super) use request::Partitions;
+pub(crate) use request::{ObservedConnection, ObservedRequest};
+use sends::Sends;
+use transactions::Transactions;
+
+use super::applications::{Application, Ending};
+use super::chaos::ChaosEvent;
+use super::fault::Fault;
+use crate::faults::context::Context;
+use crate::protocol::Request;
+use crate::types::GroupId;
+use crate::types::printable::quoted;
+
+/// The maximum size of the Produce requests in flight whose batches the observer keeps until they are acknowledged.
+const HELD_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The estimated size of a map entry, without the names that it refers to.
+const ENTRY_BYTES: usize = 256;
+
+/// A position in the order of all observed events.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Tick(u64);
+
+/// What the broker has seen since the test began. It outlives restarts of the broker.
+#[derive(Debug)]
+pub(crate) struct Observer {
+    is_enabled: AtomicBool,
+    last_tick: AtomicU64,
+    /// One permit for each byte of [`HELD_BYTES_MAX`].
+    held_bytes: Arc<Semaphore>,
+    history: Mutex<History>,
+}
+
+#[derive(Debug, Default)]
+struct History {
+    since: Tick,
+    faults: FaultLog,
+    consumers: Consumers,
+    sends: Sends,
+    transactions: Transactions,
+}
+
+impl Default for Observer {
+    fn default() -> Self {
+        Self {
+            is_enabled: AtomicBool::new(false),
+            last_tick: AtomicU64::new(0),
+            held_bytes: Arc::new(Semaphore::new(HELD_BYTES_MAX)),
+            history: Mutex::default(),
+        }
+    }
+}
+
+impl Observer {
+    /// Observes the connections that open from now on.
+    pub(crate) fn enable(&self) {
+        self.is_enabled.store(true, Ordering::Relaxed);
+    }
+
+    /// Forgets everything that was observed.
+    pub(crate) fn clear(&self) {
+        *self.history.lock() = History { since: self.tick(), ..History::default() };
+    }
+
+    /// Records a restart that the test has requested.
+    pub(crate) fn record_restart(&self, is_crash: bool) {
+        let name = if is_crash { "crash of the broker" } else { "restart of the broker" };
+        self.record(LoggedFault::of_test(name.to_owned(), FaultKind::Crash, None));
+    }
+
+    /// Records that the test fences a member of a group.
+    pub(crate) fn record_fence(&self, group: &str) {
+        let name = format!("fence in group {}", quoted(group));
+        self.record(LoggedFault::of_test(name, FaultKind::Fence, Some(group)));
+    }
+
+    /// Records that the test stops or kills an application.
+    pub(crate) fn record_ending(&self, application: &Application, ending: Ending) {
+        let noun = if ending == Ending::Kill { "kill" } else { "stop" };
+        let name = format!("{noun} of application {} by the test", application.name);
+        self.record(LoggedFault::of_test(name, FaultKind::Restart, None));
+    }
+
+    pub(super) fn record_revocation(&self, event: &ChaosEvent, groups: &BTreeSet<GroupId>) {
+        let only_group = groups.first().filter(|_| groups.len() == 1).map(|group| &**group);
+        self.record_event(event, FaultKind::Revocation, only_group);
+    }
+
+    pub(super) fn record_restart_at_read(&self, event: &ChaosEvent) {
+        self.record_event(event, FaultKind::Restart, None);
+    }
+
+    /// Records a fault of chaos mode that leaves its request unchanged.
+    fn record_event(&self, event: &ChaosEvent, kind: FaultKind, group: Option<&str>) {
+        let mut fault = LoggedFault::of_test(event.fault.clone(), kind, group);
+        fault.origin = Origin::Chaos { detail: event.detail.clone() };
+        self.record(fault);
+    }
+
+    /// Records that the injected fault with this id has hit a request.
+    pub(super) fn record_hit(&self, id: u64, fault: &Fault, context: &Context, request: &Request) -> Option<FaultId> {
+        self.record(LoggedFault::injected(id, fault, context.version, request))
+    }
+
+    /// Records a fault of chaos mode. `event` is `None` if the request meets an outage that began earlier.
+    pub(super) fn record_chaos(
+        &self,
+        event: Option<&ChaosEvent>,
+        context: &Context,
+        request: &Request,
+    ) -> Option<FaultId> {
+        match event {
+            Some(event) => self.record(LoggedFault::of_chaos(event, context.version, request)),
+            // No other fault of chaos mode hits the API during its outage.
+            None => self
+                .history
+                .lock()
+                .faults
+                .latest(|fault| matches!(fault.origin, Origin::Chaos { .. }) && fault.api == Some(request.api())),
+        }
+    }
+
+    /// Whether a fault has occurred.
+    pub(super) fn has_faults(&self) -> bool {
+        self.history.lock().faults.iter().next().is_some()
+    }
+
+    fn record(&self, fault: LoggedFault) -> Option<FaultId> {
+        if !self.is_enabled() {
+            return None;
+        }
+        let mut history = self.history.lock();
+        history.faults.add(fault, self.tick())
+    }
+
+    fn is_enabled(&self) -> bool {
+        self.is_enabled.load(Ordering::Relaxed)
+    }
+
+    fn tick(&self) -> Tick {
+        Tick(self.last_tick.fetch_add(1, Ordering::Relaxed) + 1)
+    }
+}
