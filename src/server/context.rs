@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::fetch_memory::WaitingSince;
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
-use super::{Endpoint, Shared, throttle};
+use super::waiting_since::WaitingSince;
+use super::{Endpoint, Shared};
 use crate::faults::applications::Caller;
 use crate::protocol::StrBytes;
 use crate::runtime::Handle;
@@ -127,12 +127,6 @@ impl Context {
             wait_ms = wait_ms.min(wait_ms_max);
         }
         self.handle().now().plus_ms(wait_ms)
-    }
-
-    /// The size limit of a fetch whose client accepts `requested_bytes`.
-    pub(super) fn fetch_bytes_max(&self, requested_bytes: i32) -> usize {
-        let bytes = usize::try_from(requested_bytes.min(self.handle().config().fetch_max_bytes)).unwrap_or(0);
-        bytes.min(throttle::fetch_bytes_max(self)).min(self.window_bytes)
     }
 
     /// Adds a fetch that has just arrived to the recent fetches.

@@ -7,40 +7,12 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 use super::context::Context;
-use crate::memory::{Lane, Pool, Purpose, Reservation, VirtualTime};
+use crate::memory::{Purpose, Reservation};
 use crate::types::TimestampMs;
 
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
 const WAIT_MIN: Duration = Duration::from_millis(100);
-
-/// For each lane: when a connection's fetches began to wait in it, and the most bytes that one of them has waited for.
-#[derive(Debug, Default)]
-pub(super) struct WaitingSince(Mutex<[Option<(VirtualTime, usize)>; 2]>);
-
-impl WaitingSince {
-    /// Records a wait for `bytes`, and returns the time as of which it queues.
-    fn record(&self, pool: &Pool, bytes: usize) -> VirtualTime {
-        let now = pool.now();
-        let [small, large] = &mut *self.0.lock();
-        let waiting = match pool.lane_of(bytes) {
-            Lane::Small => small,
-            Lane::Large => large,
-        };
-        let (since, bytes_max) = waiting.get_or_insert((now, bytes));
-        *bytes_max = bytes.max(*bytes_max);
-        *since
-    }
-
-    /// Ends the waits for at most `bytes`. A smaller read must not cost a large batch its place.
-    fn end(&self, bytes: usize) {
-        for waiting in self.0.lock().iter_mut() {
-            waiting.take_if(|(_, bytes_max)| *bytes_max <= bytes);
-        }
-    }
-}
 
 /// Reserves memory for a read of up to `max_bytes`, and for a first batch of `required_bytes` if its size is known.
 /// Returns `None` if the memory is still unavailable at the fetch's `deadline`.

@@ -37,6 +37,7 @@ mod state_cost;
 pub(crate) mod testing;
 mod throttle;
 mod unavailable;
+mod waiting_since;
 
 use std::sync::Arc;
 

@@ -132,15 +132,20 @@ impl Throttle {
     }
 }
 
-/// The maximum size of one fetch, so that the resulting throttle time does not exceed the quota window.
-#[allow(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the value is positive, and the cast saturates"
-)]
-pub(super) fn fetch_bytes_max(context: &Context) -> usize {
-    let allowance = allowance(context, &context.handle().access(), Quota::ConsumerByteRate);
-    allowance.map_or(usize::MAX, |allowance| context.shared.buckets.burst(allowance) as usize)
+impl Context {
+    /// The size limit of a fetch whose client accepts `requested_bytes`. Under a quota, it is low enough that the
+    /// resulting throttle time does not exceed the quota window.
+    #[allow(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "the value is positive, and the cast saturates"
+    )]
+    pub(super) fn fetch_bytes_max(&self, requested_bytes: i32) -> usize {
+        let bytes = usize::try_from(requested_bytes.min(self.handle().config().fetch_max_bytes)).unwrap_or(0);
+        let allowance = allowance(self, &self.handle().access(), Quota::ConsumerByteRate);
+        let burst_bytes = allowance.map_or(usize::MAX, |allowance| self.shared.buckets.burst(allowance) as usize);
+        bytes.min(burst_bytes).min(self.window_bytes)
+    }
 }
 
 /// The quota that applies to a client: the most specific one, in Kafka's order of precedence. A quota's entity

@@ -77,6 +77,7 @@ pub(crate) use partition::PartitionLog;
 pub(crate) use read_limit::{ReadBatches, ReadLimit};
 pub(crate) use recovery::{DirStatus, RecoveredOffsets};
 pub(crate) use retention::Retention;
+pub(crate) use roll::SegmentSettings;
 pub(crate) use share::{ShareBatch, ShareBatches, ShareRead};
 pub(crate) use sync::LogSync;
 pub(crate) use trim::{TrimError, TrimStep};
@@ -84,7 +85,7 @@ pub(crate) use unsynced::UnsyncedBatches;
 pub(crate) use watch::Watch;
 pub(crate) use watcher::Watcher;
 pub(crate) use write_buffer::BackgroundWrite;
-pub(crate) use writer::{BatchLocation, LogWriter, SegmentSettings};
+pub(crate) use writer::{BatchLocation, LogWriter};
 
 use crate::memory::{Budget, Purpose, items_max};
 use crate::storage::disk::{Disk, DiskFile};

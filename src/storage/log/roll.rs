@@ -9,7 +9,6 @@ use std::sync::atomic::Ordering;
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::SegmentInfo;
-use super::writer::SegmentSettings;
 use crate::types::{Offset, TimestampMs};
 
 /// Minimum size of a segment that is rolled to free disk space.
@@ -18,6 +17,17 @@ const ROLL_BYTES_MIN: u64 = 16 * 1024;
 pub(super) const SMALL_SEGMENT_BYTES: u64 = 1024 * 1024;
 /// The number of segments up to which a log may always roll by age.
 const SEGMENTS_PER_LOG_MIN: usize = 4;
+
+/// A topic's segment settings: Kafka's `segment.bytes`, `segment.ms` and `index.interval.bytes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SegmentSettings {
+    /// A segment is rolled before it would exceed this size.
+    pub(crate) segment_bytes: u32,
+    /// A segment is rolled when a new batch's timestamp is more than this far past that of its first batch.
+    pub(crate) segment_ms: i64,
+    /// The number of bytes between index entries.
+    pub(crate) index_interval_bytes: u32,
+}
 
 impl PartitionLog {
     /// Whether the active segment may be rolled because of its age. A small one may not if this log has used its equal part

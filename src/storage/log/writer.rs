@@ -14,7 +14,7 @@ use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
 use super::error::LogError;
 use super::manifest::{Manifest, Slot};
 use super::partition::PartitionLog;
-use super::roll::SMALL_SEGMENT_BYTES;
+use super::roll::{SMALL_SEGMENT_BYTES, SegmentSettings};
 use super::segment::{Segment, write_index_file};
 use super::segment_info::SegmentInfo;
 use super::tail_budget::{TailBudget, weight_of};
@@ -29,17 +29,6 @@ const SEGMENT_BYTES_MAX: u32 = i32::MAX as u32;
 /// How many small segments the appends between two checkpoints may roll by age. Each roll creates files, which delays all
 /// writes, and which a recovery has to delete. The retention task rolls the other overdue segments.
 const SMALL_ROLLS_MAX: usize = 1_000;
-
-/// A topic's segment settings: Kafka's `segment.bytes`, `segment.ms` and `index.interval.bytes`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SegmentSettings {
-    /// A segment is rolled before it would exceed this size.
-    pub(crate) segment_bytes: u32,
-    /// A segment is rolled when a new batch's timestamp is more than this far past that of its first batch.
-    pub(crate) segment_ms: i64,
-    /// The number of bytes between index entries.
-    pub(crate) index_interval_bytes: u32,
-}
 
 /// The single writer of all partition logs.
 pub(crate) struct LogWriter {
