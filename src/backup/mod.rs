@@ -2,6 +2,12 @@
 //!
 //! The [`client`] takes, verifies and restores backups. The broker also uses [`access`] and [`listing`], so these two
 //! do not depend on the client. The rest of the broker's side is in `runtime/backup/` and `http/backup.rs`.
+//!
+//! # Invariants
+//!
+//! - A manifest lists the KV store and then every segment, with the sizes that the broker has listed.
+//! - A new backup only appends to the files of earlier backups, so their manifests stay valid.
+//! - Rotation keeps the newest backup, and as many backups as were requested.
 
 mod access;
 #[cfg(feature = "cli")]

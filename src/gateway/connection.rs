@@ -225,10 +225,10 @@ async fn buffer_request<'a>(
     // authenticated.
     let probe = Request::from(MetadataRequest::default()).encode(4, 0, None).map_err(invalid)?;
     broker.exchange(&probe).await.ok_or(io::ErrorKind::BrokenPipe)?;
-    let permits = u32::try_from(len).map_err(invalid)?;
-    let memory = gateway.memory.acquire_many(permits).await.ok();
+    let permits = u32::try_from(len).expect("the length is at most `REQUEST_BYTES_MAX`");
+    let memory = gateway.memory.acquire_many(permits).await.expect("the semaphore is never closed");
     let frame = client.read_frame(len).await?;
-    Ok((frame, memory))
+    Ok((frame, Some(memory)))
 }
 
 async fn response_loop(

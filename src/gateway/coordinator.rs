@@ -9,7 +9,7 @@ use crate::state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInvento
 use crate::state::coordinator::streams::TopicOffsets;
 use crate::state::metadata::TopicSpec;
 use crate::state::{ReplyTo, RequestContext};
-use crate::types::{ErrorCode, Lsn, TopicName};
+use crate::types::{ErrorCode, IS_CHECKED_BUILD, Lsn, TopicName};
 
 /// The error for a reply or response of an unexpected shape, which indicates a bug.
 pub(super) const UNEXPECTED_REPLY: ErrorCode = ErrorCode::UnknownServerError;
@@ -43,8 +43,10 @@ impl Coordinator {
     }
 
     pub(super) async fn group_statuses(&self, groups: Vec<StrBytes>) -> Result<Vec<GroupStatus>, ErrorCode> {
+        let group_count = groups.len();
         let reply = self.query(GatewayQuery::Statuses(groups)).await?;
         let GatewayReply::Statuses(statuses) = reply else { return Err(UNEXPECTED_REPLY) };
+        assert!(!IS_CHECKED_BUILD || statuses.len() == group_count, "each group has a status");
         Ok(statuses)
     }
 

@@ -22,7 +22,7 @@ use crate::runtime::Clock;
 use crate::runtime::remote::{RemoteJournal, RemoteRuntime};
 use crate::storage::journal::{Entry, Item};
 use crate::storage::store::migrate::{OLDEST_GATEWAY_READER, is_readable};
-use crate::types::ErrorCode;
+use crate::types::{ErrorCode, IS_CHECKED_BUILD};
 
 /// The key prefix of each transaction's last record. The rest of the key is the oldest format version that can read the
 /// transaction.
@@ -95,6 +95,7 @@ impl Journal {
         let mut batches = Vec::new();
         let mut batch = new_batch();
         for (key, value) in records.chain([format_record]) {
+            assert!(!IS_CHECKED_BUILD || is_journal_key(key), "the next gateway accepts every written key");
             let record_bytes = key.len() + value.map_or(0, <[u8]>::len);
             if batch.record_count() > 0 && batch.records_len() + record_bytes > BATCH_BYTES {
                 batches.push(std::mem::replace(&mut batch, new_batch()));

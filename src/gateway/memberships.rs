@@ -134,8 +134,9 @@ impl Memberships {
         let held =
             Arc::new(HeldMembership { member, commits: RwLock::default(), needs_rejoin: AtomicBool::new(false) });
         self.metrics.memberships_acquired.inc();
-        let previous = locked.current.replace(Arc::clone(&held));
-        if previous.is_none() {
+        if let Some(previous) = locked.current.replace(Arc::clone(&held)) {
+            assert!(previous.needs_rejoin(), "a usable membership is never replaced");
+        } else {
             self.metrics.memberships.inc();
         }
         Ok(held)
@@ -152,7 +153,8 @@ impl Memberships {
             held.require_rejoin();
         }
         // This rejoins if the drain timed out or a commit's outcome is unknown. Rejoining fences those commits.
-        self.acquire(group).await?;
+        let current = self.acquire(group).await?;
+        assert!(is_drained || !Arc::ptr_eq(&held, &current), "commits that were not drained have been fenced");
         Ok(())
     }
 
@@ -172,6 +174,7 @@ impl Memberships {
         }
 
         if let Some(held) = slot.current.take() {
+            assert_eq!(Arc::strong_count(&held), 1, "the gateway leaves only while no request uses the membership");
             self.metrics.memberships.dec();
             if let Err(error) = self.pool.get().await.admin.leave_static(&mut slot.route, &held.member).await {
                 tracing::info!(group_id = group, %error, "cannot leave the classic group; the static membership will expire with its session");
@@ -182,7 +185,8 @@ impl Memberships {
         // The map and `shared` each hold one reference.
         let has_waiters = Arc::strong_count(&shared) > 2;
         if !has_waiters {
-            slots.remove(group);
+            let removed = slots.remove(group).expect("a slot stays in the map while it is in use");
+            assert!(Arc::ptr_eq(&removed, &shared), "a group has one slot");
         }
         true
     }

@@ -18,6 +18,12 @@
 //!
 //! The leader election in [`lease`] is not needed for safety. It only keeps gateways from fencing each other
 //! repeatedly.
+//!
+//! # Invariants
+//!
+//! - The two fences hold (G1 to G4 in `ARCHITECTURE.md`).
+//! - A group has at most one current membership, which is replaced only after it has been marked for a rejoin.
+//! - The journal gets only keys that the next gateway accepts when it loads the topic.
 
 mod active;
 mod broker_channel;

@@ -21,7 +21,7 @@ pub(super) struct Pool {
 pub(super) struct PooledAdmin<'a> {
     pub(super) admin: Admin,
     pool: &'a Pool,
-    _permit: Option<SemaphorePermit<'a>>,
+    _permit: SemaphorePermit<'a>,
 }
 
 impl Pool {
@@ -30,7 +30,7 @@ impl Pool {
     }
 
     pub(super) async fn get(&self) -> PooledAdmin<'_> {
-        let permit = self.permits.acquire().await.ok();
+        let permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let admin = self.idle.lock().pop().unwrap_or_else(|| self.template.fork());
         PooledAdmin { admin, pool: self, _permit: permit }
     }

@@ -22,6 +22,7 @@ use super::frames::FramePrefix;
 use crate::memory::{Budget, Flow, Lane, Purpose, Reservation};
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
+use crate::types::IS_CHECKED_BUILD;
 
 /// The maximum number of bytes of a frame that are read without a reservation.
 pub(super) const UNRESERVED_FRAME_BYTES: usize = 16 * 1024;
@@ -217,6 +218,7 @@ impl Admission {
         is_complete: bool,
         cost: Option<MemoryCost>,
     ) -> Result<(), Blocked> {
+        assert!(!IS_CHECKED_BUILD || self.whole.is_none(), "a frame never waits on a pool in which it holds memory");
         let (purpose, bytes) = if frame.is_produce() {
             (Purpose::Produce, frame.len.saturating_mul(PRODUCE_COPIES))
         } else {
@@ -242,6 +244,12 @@ impl Admission {
         listing_bytes: impl FnOnce() -> usize,
         mode: ReserveMode,
     ) -> Result<RequestMemory, Blocked> {
+        if IS_CHECKED_BUILD {
+            match mode {
+                ReserveMode::Wait => assert_eq!(self.unreserved_bytes, 0, "completed requests have been released"),
+                ReserveMode::Try => assert!(self.whole.is_none(), "`whole` is set only while nothing is in flight"),
+            }
+        }
         self.pause_deadline();
         let (mut produce, mut request) = (None, self.whole.take());
         if cost.produce > 0 {
@@ -293,8 +301,8 @@ impl Admission {
 
     /// Drops the connection's reference to a request's memory.
     pub(super) fn release(&mut self, memory: &mut RequestMemory) {
-        let released = std::mem::take(memory);
-        self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
+        let released = std::mem::take(memory).unreserved_bytes;
+        self.unreserved_bytes = self.unreserved_bytes.checked_sub(released).expect("`admit` has counted these bytes");
     }
 
     /// The end of the partial frame's turn, if it holds memory in the produce or request pool.

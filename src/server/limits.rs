@@ -112,7 +112,7 @@ impl ConnectionCounts {
     pub(super) async fn wait_below(&self, max: usize) {
         loop {
             let freed = self.freed.notified();
-            if self.open.lock().total < max {
+            if !self.is_at(max) {
                 return;
             }
             freed.await;
@@ -135,11 +135,10 @@ impl ConnectionCounts {
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut open = self.counts.open.lock();
-        open.total = open.total.saturating_sub(1);
-        let ip_count = open.by_ip.get(&self.ip).copied().unwrap_or(0);
-        if ip_count > 1 {
-            open.by_ip.insert(self.ip, ip_count - 1);
-        } else {
+        open.total -= 1;
+        let ip_count = open.by_ip.get_mut(&self.ip).expect("a permit's address is counted");
+        *ip_count -= 1;
+        if *ip_count == 0 {
             open.by_ip.remove(&self.ip);
         }
         drop(open);

@@ -5,6 +5,12 @@
 //! order. Requests that change state, or that query groups, offsets or transactions, go to the runtime
 //! ([`crate::runtime`]), which replies once the result is durable. Records and metadata are read directly from the logs
 //! and the metadata image. A step that takes long ([`cost`]) runs on a blocking thread ([`offload`]).
+//!
+//! # Invariants
+//!
+//! - A connection has a bounded number of requests in flight, and starts none after a pending fetch or parked request.
+//! - A connection waits for request memory only while it has nothing in flight, so it never waits for itself.
+//! - Whatever counts against a limit (memory, connections, the partitions of fetch sessions) is released exactly once.
 
 mod admission;
 mod append_queue;

@@ -6,6 +6,13 @@
 //! - [`disk`]: the file system interface of the journal and the logs, which tests replace to inject faults.
 //!
 //! `migrations/README.md` and `migrations/logs.md` specify the formats.
+//!
+//! # Invariants
+//!
+//! - Journal entries have consecutive LSNs, and only the last journal file has unsynced frames.
+//! - An entry counts as durable only once the batches that it refers to are durable too.
+//! - A partition's segments do not overlap. Only its one active segment grows or has buffered batches.
+//! - The high watermark never decreases, and is published only for batches that have been appended.
 
 pub(crate) mod disk;
 pub(crate) mod journal;

@@ -68,7 +68,7 @@ impl BatchChecker {
         if header.leader_epoch != 0 || !has_expected_offset {
             return None;
         }
-        let crc = crc32c::crc32c(self.header_bytes.get(BatchHeader::CRC_FROM..)?);
+        let crc = crc32c::crc32c(self.header_bytes.get(BatchHeader::CRC_FROM..).expect("the header is complete"));
         let remaining = header.total_len().checked_sub(BatchHeader::LEN)?;
         Some(Body { header, remaining, crc })
     }

@@ -195,8 +195,10 @@ impl<'a> History<'a> {
         progress: &mut dyn Progress,
     ) -> Result<(), BackupError> {
         for number in self.beyond(keep) {
+            assert!(self.backups.len() > keep, "only surplus backups are deleted");
+            assert!(self.backups.keys().next_back() > Some(&number), "the newest backup is never deleted");
             self.dir.remove(&manifest_path(number))?;
-            let manifest = self.backups.remove(&number).and_then(Result::ok);
+            let manifest = self.backups.remove(&number).expect("a surplus backup is in the history").ok();
             progress.deleted(number, manifest.as_ref(), reason);
         }
         self.remove_unused_files()

@@ -60,7 +60,7 @@ pub(super) fn reuse(
     let compared = candidates.iter().map(|(continued, _)| continued).filter(|continued| is_in_doubt(continued));
     progress.begin("comparing", Some(compared.map(|continued| continued.stored.bytes).sum()));
     for (continued, transfer) in candidates {
-        let is_reusable = if is_in_doubt(&continued) { continued.has_same_prefix(source, progress)? } else { true };
+        let is_reusable = !is_in_doubt(&continued) || continued.has_same_prefix(source, progress)?;
         if is_reusable {
             *transfer = continued;
         }

@@ -9,6 +9,7 @@ use super::manifest::{FileKind, Manifest, StoredFile};
 use super::{BackupError, Progress};
 use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, pieces};
 use crate::storage::log::SegmentFile;
+use crate::types::IS_CHECKED_BUILD;
 
 /// Reads the files of a [`Listing`], by their numbers.
 pub(crate) trait Source {
@@ -47,6 +48,7 @@ pub(super) fn manifest_of(
     files: Vec<Transferred>,
     progress: &mut dyn Progress,
 ) -> Manifest {
+    assert_eq!(files.len(), 1 + listing.segments.len(), "a backup has the KV store and every segment");
     let mut manifest = Manifest::new(number, listing.origin.clone(), Vec::new());
     for Transferred { file, is_corrupt } in files {
         if is_corrupt && let Some(FileKind::Segment(segment)) = FileKind::of(&file.path) {
@@ -59,12 +61,18 @@ pub(super) fn manifest_of(
         }
         manifest.files.push(file);
     }
+    assert_eq!(manifest.state().bytes, listing.state_bytes, "the KV store is complete");
+    if IS_CHECKED_BUILD {
+        let stored = manifest.segments().map(|(segment, file)| (Some(segment), file.bytes));
+        let listed = listing.segments.iter().map(|(name, bytes)| (SegmentFile::parse(name), *bytes));
+        assert!(stored.eq(listed), "each segment is complete, and its path identifies it");
+    }
     manifest
 }
 
 impl Transfer {
     pub(super) fn missing_bytes(&self) -> u64 {
-        self.bytes - self.stored.bytes
+        self.bytes.checked_sub(self.stored.bytes).expect("a transfer never shortens a file")
     }
 
     /// Passes the missing bytes to `write` with their positions, and checks their record batches.
@@ -88,6 +96,7 @@ impl Transfer {
             stored.append(&piece);
             progress.advance(range.end - range.start);
         }
+        assert_eq!(stored.bytes, bytes, "the checksum covers the whole file");
         let has_copied_corrupt_batch = checker.is_some_and(|checker| !checker.is_intact());
         Ok(Transferred { file: stored, is_corrupt: is_corrupt || has_copied_corrupt_batch })
     }

@@ -56,9 +56,7 @@ impl Table {
     fn evict(&mut self) {
         let Some(&(_, oldest, network)) = self.ranks.last() else { return };
         let removed = self.update(network, |connections| connections.remove(&oldest));
-        if let Some(eviction) = removed {
-            eviction.cancel();
-        }
+        removed.expect("a rank names an open connection").cancel();
     }
 
     /// Applies `change` to a network's connections, and keeps `ranks` and `count` consistent with them.
@@ -77,6 +75,7 @@ impl Table {
             self.count += connections.len();
             self.by_network.insert(network, connections);
         }
+        assert_eq!(self.ranks.len(), self.by_network.len(), "each network has one rank");
         result
     }
 }

@@ -289,6 +289,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let listing_bytes = || state_cost::listing_bytes(&self.context, *api, header.version, body, *elements);
         let memory = self.admission.admit(self.flow(api.code()), *cost, listing_bytes, self.reserve_mode()).await?;
         let received = self.received.take().expect("the admitted request is still stored");
+        if let Some(newest) = self.in_flight.back() {
+            assert!(self.in_flight.len() < IN_FLIGHT_MAX, "the requests in flight are bounded");
+            assert!(!dispatch::is_exclusive(newest.api.code()), "no request starts during a fetch");
+            assert!(!dispatch::is_parked(newest.api), "no request starts after a parked one");
+        }
         let started = self.start(received, memory).await;
         if let Err(error) = started {
             self.close_malformed(error);

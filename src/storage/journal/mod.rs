@@ -243,6 +243,7 @@ impl Journal {
     pub(crate) fn seal(&mut self) -> Result<(), JournalError> {
         self.sync()?;
         self.confirm_references(self.last_lsn)?;
+        assert_eq!(self.durable_lsn(), self.last_lsn, "a seal covers every entry");
         self.run_or_poison(|journal| journal.sync_marker.sync())
     }
 
@@ -393,12 +394,14 @@ impl Journal {
 
     fn write_frame(&mut self, entries: &[Entry], payload_bytes: usize) -> Result<(), JournalError> {
         let first = entries.first().expect("a frame has entries");
+        assert_eq!(first.lsn, self.last_lsn.next(), "a frame continues the previous one");
         let frame_bytes = frame_bytes(payload_bytes);
         let fits = |file: &JournalFile| self.dir.frame_fits(file.used, frame_bytes);
         if !self.files.back().is_some_and(fits) {
             // Sync before rolling, so that only the last file has unsynced data and one fsync completes any group
             // commit.
             self.sync_file()?;
+            assert_eq!(self.synced_lsn, self.last_lsn, "only the last file has unsynced frames");
             self.consumed_bytes += self.files.back().map_or(0, |file| file.allocated.saturating_sub(file.used));
             self.files.push_back(self.dir.roll()?);
         }

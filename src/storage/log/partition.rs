@@ -186,7 +186,7 @@ impl PartitionLog {
     pub(super) fn segments_from(&self, offset: Offset) -> Vec<Arc<Segment>> {
         let segments = self.segments.read();
         let after = segments.partition_point(|segment| segment.base_offset() <= offset);
-        segments.get(after.saturating_sub(1)..).unwrap_or_default().to_vec()
+        segments.get(after.saturating_sub(1)..).expect("a partition point is at most the length").to_vec()
     }
 
     /// Returns the last segment that begins at or before `offset`. That segment contains `offset` unless `offset` is at

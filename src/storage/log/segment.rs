@@ -140,6 +140,7 @@ impl Segment {
     pub(super) fn note_written(&self, batch: &BatchSpan, index_interval_bytes: u32) {
         let mut guard = self.state.write();
         let state = &mut *guard;
+        assert!(!state.is_closed, "a closed segment never grows");
         index::note_batch(&mut state.entries, &state.info, batch, index_interval_bytes);
         state.info.add(batch);
     }

@@ -60,7 +60,7 @@ impl TailBudget {
         let mut bytes = self.memory.bytes() + weight;
         self.queue.push_back(QueuedBatch { log: Arc::clone(log), base_offset: span.base_offset, weight });
         while bytes > self.bytes_max {
-            let Some(oldest) = self.queue.pop_front() else { break };
+            let oldest = self.queue.pop_front().expect("only queued batches are charged");
             bytes -= oldest.weight;
             oldest.log.with_tail(|tail| tail.drop_oldest_if(oldest.base_offset));
         }

@@ -133,9 +133,11 @@ impl Unwritten {
         }
 
         let mut buffered = self.buffer.buffered.lock();
+        assert_eq!(buffered.position, start, "one thread at a time writes a buffer");
         buffered.batches = buffered.batches.split_off(batches.len());
         buffered.position += bytes;
         buffered.bytes -= bytes;
+        assert!(buffered.position >= self.end, "every batch of the snapshot is in the file");
         Ok(bytes)
     }
 }
@@ -183,12 +185,12 @@ impl WriteBuffer {
 
         let in_file = usize::try_from(buffered.position.saturating_sub(start)).unwrap_or(out.len());
         let mut skip = usize::try_from(start.saturating_sub(buffered.position)).unwrap_or(usize::MAX);
-        let mut rest = out.get_mut(in_file..).unwrap_or_default();
+        let mut rest = out.get_mut(in_file..).expect("the read ends after the first buffered byte");
         for batch in &buffered.batches {
             let mut unread = batch.get(skip..).unwrap_or_default();
             skip = skip.saturating_sub(batch.len());
             let copied = io::Read::read(&mut unread, rest)?;
-            rest = rest.get_mut(copied..).unwrap_or_default();
+            rest = rest.get_mut(copied..).expect("a read fills at most its buffer");
         }
         if rest.is_empty() { Ok(in_file) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }

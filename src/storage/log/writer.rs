@@ -200,11 +200,11 @@ impl LogWriter {
 
     /// Makes an empty log start at `offset`.
     pub(crate) fn begin_at(&mut self, partition: TopicPartition, offset: Offset) -> Result<(), LogError> {
-        let log = Arc::clone(self.log(partition));
+        let log = Arc::clone(&self.entry(partition).log);
         self.shared.disk.create_dir_all(log.dir()).map_err(LogError::io("create", log.dir()))?;
         self.is_root_dirty = true;
         self.dirty_dirs.insert(partition);
-        let entry = self.partitions.get_mut(&partition).expect("a partition with a log has an entry");
+        let entry = self.entry(partition);
         entry.next_offset = offset;
         entry.has_dir = true;
         Ok(())
@@ -227,11 +227,12 @@ impl LogWriter {
     /// Removes a topic whose deletion is durable. The next checkpoint deletes its directories.
     /// Readers that have a file open can keep reading it.
     pub(crate) fn delete_topic(&mut self, topic_id: TopicId) {
-        self.remove_from_readers(topic_id);
+        // Unlike `self.partitions`, the readers' map includes the empty logs that readers have created.
+        for (_, log) in self.logs.partitions.write().extract_if(partitions_of(topic_id), |_, _| true) {
+            log.mark_deleted();
+        }
 
-        let deleted: Vec<_> = self.partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
-        for partition in deleted {
-            let Some(entry) = self.partitions.remove(&partition) else { continue };
+        for (partition, entry) in self.partitions.extract_if(partitions_of(topic_id), |_, _| true) {
             self.dirty_dirs.remove(&partition);
             if let Some(active) = &entry.active {
                 self.files.forget(active.segment.id);
@@ -239,18 +240,6 @@ impl LogWriter {
             if entry.has_dir {
                 self.is_root_dirty = true;
                 self.deleted_dirs.push(entry.log.dir().to_owned());
-            }
-        }
-    }
-
-    /// Removes a topic's logs from the readers' map and marks them as deleted. Unlike `self.partitions`, that map
-    /// includes the empty logs that readers have created.
-    fn remove_from_readers(&self, topic_id: TopicId) {
-        let mut partitions = self.logs.partitions.write();
-        let deleted: Vec<_> = partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
-        for partition in deleted {
-            if let Some(log) = partitions.remove(&partition) {
-                log.mark_deleted();
             }
         }
     }
@@ -355,9 +344,8 @@ impl LogWriter {
         base_offset: Offset,
         now: TimestampMs,
     ) -> Result<Arc<Segment>, LogError> {
-        let log = Arc::clone(self.log(partition));
-        let has_dir = self.partitions.get(&partition).is_some_and(|entry| entry.has_dir);
-        if !has_dir {
+        let log = Arc::clone(&self.entry(partition).log);
+        if !self.entry(partition).has_dir {
             self.files.disk().create_dir_all(log.dir()).map_err(LogError::io("create", log.dir()))?;
             self.is_root_dirty = true;
         }
@@ -367,7 +355,7 @@ impl LogWriter {
         let segment = Arc::new(Segment::new(self.shared.new_id(), base_offset, now));
         self.files.open(&log, &segment, OpenMode::CreateNew)?;
         log.add_segment(Arc::clone(&segment));
-        let entry = self.partitions.get_mut(&partition).expect("a partition with a log has an entry");
+        let entry = self.entry(partition);
         assert!(entry.active.is_none(), "a partition has one active segment");
         entry.has_dir = true;
         entry.synced.is_dir_synced = false;
@@ -380,8 +368,9 @@ impl LogWriter {
 
     fn close_active(&mut self, partition: TopicPartition) -> Result<(), LogError> {
         self.flush(partition, Flush::Now)?;
-        let Some(entry) = self.partitions.get_mut(&partition) else { return Ok(()) };
-        let Some(ActiveSegment { segment, .. }) = entry.active.take() else { return Ok(()) };
+        let entry = self.partitions.get_mut(&partition).expect("a partition with a segment has an entry");
+        let ActiveSegment { segment, .. } = entry.active.take().expect("the caller has found an active segment");
+        assert!(segment.buffer.unwritten().is_none(), "every batch of a closed segment is in its file");
         self.files.finish(segment.id);
 
         // Write the index file before `close`. Until then readers use the in-memory index, so they never see a
@@ -402,7 +391,7 @@ impl LogWriter {
     }
 
     fn drop_below_start(&mut self, partition: TopicPartition) {
-        let Some(entry) = self.partitions.get_mut(&partition) else { return };
+        let entry = self.partitions.get_mut(&partition).expect("a partition with a log has an entry");
         let log = &entry.log;
         for segment in log.take_segments_below(log.bounds().log_start) {
             // If this is the active segment, the next append creates a new one.
@@ -414,13 +403,12 @@ impl LogWriter {
         }
     }
 
-    /// Returns a partition's log, creating the writer's state for it if needed.
-    fn log(&mut self, partition: TopicPartition) -> &Arc<PartitionLog> {
-        let entry = self.partitions.entry(partition).or_insert_with(|| {
+    /// Returns the writer's state for a partition, creating it if needed.
+    fn entry(&mut self, partition: TopicPartition) -> &mut WriterPartition {
+        self.partitions.entry(partition).or_insert_with(|| {
             let log = self.logs.get_or_empty(partition);
             WriterPartition { log, next_offset: Offset(0), active: None, has_dir: false, synced: SyncState::default() }
-        });
-        &entry.log
+        })
     }
 }
 

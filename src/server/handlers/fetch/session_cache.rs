@@ -12,7 +12,7 @@ use crate::memory::items_max;
 use crate::server::handlers::log_changes::any_change;
 use crate::server::recent_fetches::Fetcher;
 use crate::storage::log::{Bounds, Watcher};
-use crate::types::{ErrorCode, Rng, TimestampMs, topic_names};
+use crate::types::{ErrorCode, IS_CHECKED_BUILD, Rng, TimestampMs, topic_names};
 
 /// The epoch of a full fetch that creates a session.
 const INITIAL_EPOCH: i32 = 0;
@@ -282,14 +282,14 @@ impl Cache {
 
     fn remove(&mut self, id: i32) {
         if let Some(entry) = self.entries.remove(&id) {
-            self.partition_count = self.partition_count.saturating_sub(entry.size);
+            self.partition_count = self.partition_count.checked_sub(entry.size).expect("every session is counted");
         }
     }
 
     /// Updates a session's size. Evicts the session and returns false if the total would exceed the limit.
     fn resize(&mut self, id: i32, size: usize, partitions_max: usize, now: TimestampMs) -> bool {
         let Some(entry) = self.entries.get_mut(&id) else { return true };
-        self.partition_count = self.partition_count.saturating_sub(entry.size).saturating_add(size);
+        self.partition_count = self.partition_count.checked_sub(entry.size).expect("every session is counted") + size;
         entry.size = size;
         let fits = size <= partitions_max && self.shrink_to(partitions_max, now);
         if !fits {
@@ -346,9 +346,11 @@ impl Cache {
             }
         };
         let size = session.len();
-        self.partition_count = self.partition_count.saturating_add(size);
+        self.partition_count += size;
         let session = Arc::new(Mutex::new(session));
         self.entries.insert(id, Entry { session, size, created: now, last_used: now, connection });
+        let sizes = self.entries.values().map(|entry| entry.size);
+        assert!(!IS_CHECKED_BUILD || sizes.sum::<usize>() == self.partition_count, "every session is counted once");
         id
     }
 }
