@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use super::command::{Invocation, Runner, Session};
 use super::options::Options;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
+use super::specs::COMMAND_CONFIG;
 use super::{ToolError, api_versions};
 use crate::protocol::message;
 use crate::protocol::messages::MetadataRequest;
@@ -15,13 +16,9 @@ pub(super) const SPEC: CommandSpec = CommandSpec {
     sections: &[&Section {
         title: "Options",
         options: &[&[
-            OptionSpec::value(
-                "bootstrap-server",
-                Arity::One("host:port"),
-                "Comma-separated list of brokers to connect to.",
-            ),
-            OptionSpec::value("command-config", Arity::One("file"), "Read client properties from this file."),
-            OptionSpec::value("timeout", Arity::One("ms"), "Timeout, including retries (default: 30000)."),
+            OptionSpec::value("bootstrap-server", "host:port", "Comma-separated list of brokers to connect to."),
+            COMMAND_CONFIG,
+            OptionSpec::new("timeout", Arity::Millis, "Timeout, including retries (default: 30000)."),
             OptionSpec::flag("include-fenced-brokers", "With list-endpoints, also list fenced brokers."),
             OptionSpec::flag("help", "Print help."),
             OptionSpec::unsupported("bootstrap-controller", "controllers are not supported; use --bootstrap-server"),

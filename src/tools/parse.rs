@@ -37,12 +37,12 @@ impl CommandSpec {
                     return Err(ToolError::Usage(format!("Option {dashes}{name} takes no argument")));
                 }
                 (_, Some(value)) => Some(value.to_owned()),
+                (Arity::Optional(_), None) => rest.next_if(|next| !next.starts_with('-')).cloned(),
                 // The next argument is the value even if it starts with a dash, so that `--shift-by -2` works.
-                (Arity::One(_) | Arity::Repeated(_), None) => match rest.next() {
+                (_, None) => match rest.next() {
                     Some(value) => Some(value.clone()),
                     None => return Err(ToolError::Usage(format!("Option {dashes}{name} requires an argument"))),
                 },
-                (Arity::Optional(_), None) => rest.next_if(|next| !next.starts_with('-')).cloned(),
             };
 
             if options.value(name).is_some() && !matches!(arity, Arity::Repeated(_)) {
@@ -82,8 +82,8 @@ fn split(option: &str, has_one_dash: bool) -> (&str, Option<&str>) {
 /// Converts a duration such as `30s`, or a date, to the syntax that Kafka's tools have for the option.
 fn in_kafka_syntax(name: &str, arity: Arity, text: String) -> Result<String, ToolError> {
     let converted = match arity {
-        Arity::One("ms") if text.parse::<i128>().is_err() => units::duration_ms(&text).map(|ms| ms.to_string()),
-        Arity::One("duration") if duration::parse_ms(&text).is_none() => {
+        Arity::Millis if text.parse::<i128>().is_err() => units::duration_ms(&text).map(|ms| ms.to_string()),
+        Arity::IsoDuration if duration::parse_ms(&text).is_none() => {
             units::duration_ms(&text).map(|ms| format!("PT{}.{:03}S", ms / 1000, ms % 1000))
         }
         _ if name == "to-datetime" && parse_datetime(&format!("{text}T00:00:00")).is_ok() => {

@@ -45,6 +45,12 @@ pub(crate) enum Arity {
     Flag,
     Optional(&'static str),
     One(&'static str),
+    /// One number of milliseconds. Native commands also accept a unit, as in `30s`.
+    Millis,
+    /// One ISO 8601 duration. Native commands also accept a number with a unit.
+    IsoDuration,
+    /// One of `text` and `json`.
+    OutputFormat,
     /// One value per occurrence. The option may be repeated.
     Repeated(&'static str),
     /// A Kafka option that is rejected. Its help text gives the reason.
@@ -65,24 +71,33 @@ pub(crate) struct OptionSpec {
 }
 
 impl OptionSpec {
-    /// Defines an option without a value.
-    pub(super) const fn flag(name: &'static str, help: &'static str) -> Self {
-        Self::value(name, Arity::Flag, help)
+    pub(super) const fn new(name: &'static str, arity: Arity, help: &'static str) -> Self {
+        Self { name, arity, help, native_help: None }
     }
 
-    /// Defines an option that takes a value.
-    pub(super) const fn value(name: &'static str, arity: Arity, help: &'static str) -> Self {
-        Self { name, arity, help, native_help: None }
+    /// Defines an option without a value.
+    pub(super) const fn flag(name: &'static str, help: &'static str) -> Self {
+        Self::new(name, Arity::Flag, help)
+    }
+
+    /// Defines an option that takes one value.
+    pub(super) const fn value(name: &'static str, placeholder: &'static str, help: &'static str) -> Self {
+        Self::new(name, Arity::One(placeholder), help)
+    }
+
+    /// Defines an option that takes one value each time it is given.
+    pub(super) const fn repeated(name: &'static str, placeholder: &'static str, help: &'static str) -> Self {
+        Self::new(name, Arity::Repeated(placeholder), help)
     }
 
     /// Defines a Kafka option that is rejected with the given reason.
     pub(super) const fn unsupported(name: &'static str, reason: &'static str) -> Self {
-        Self::value(name, Arity::Unsupported, reason)
+        Self::new(name, Arity::Unsupported, reason)
     }
 
     /// Defines a positional action that has no option.
     pub(super) const fn positional(name: &'static str) -> Self {
-        Self::value(name, Arity::Positional, "")
+        Self::new(name, Arity::Positional, "")
     }
 
     pub(super) const fn natively(self, help: &'static str) -> Self {
@@ -194,6 +209,9 @@ impl OptionSpec {
             Arity::Flag | Arity::Unsupported | Arity::Positional => String::new(),
             Arity::Optional(value) => format!(" [{value}]"),
             Arity::One(value) | Arity::Repeated(value) => format!(" <{value}>"),
+            Arity::Millis => " <ms>".to_owned(),
+            Arity::IsoDuration => " <duration>".to_owned(),
+            Arity::OutputFormat => " <format>".to_owned(),
         };
         let short = short.map_or_else(String::new, |letter| format!("-{letter}, "));
         let usage = format!("  {short}--{}{value}", self.name);

@@ -128,10 +128,10 @@ fn argument(option: &OptionSpec) -> Arg {
     let (argument, value_name) = match option.arity {
         Arity::Flag | Arity::Unsupported | Arity::Positional => return argument.action(ArgAction::SetTrue),
         Arity::Optional(value_name) => (argument.num_args(0..=1), value_name),
-        Arity::One("format") => {
+        Arity::OutputFormat => {
             return argument.value_name("FORMAT").value_parser(["text", "json"]).hide_possible_values(true);
         }
-        Arity::One("ms") => (argument, "duration"),
+        Arity::Millis | Arity::IsoDuration => (argument, "duration"),
         Arity::One(value_name) => (argument, value_name),
         Arity::Repeated(value_name) => (argument.action(ArgAction::Append), value_name),
     };

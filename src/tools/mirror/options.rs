@@ -2,7 +2,7 @@
 
 use crate::tools::ToolError;
 use crate::tools::options::Options;
-use crate::tools::spec::{Arity, OptionSpec, Section};
+use crate::tools::spec::{OptionSpec, Section};
 
 /// The default and the maximum of `--scan-limit`.
 const SCAN_LIMIT: i64 = 1_000_000;
@@ -14,24 +14,24 @@ pub(in crate::tools) const TARGET_CLUSTER: Section = Section {
     options: &[&[
         OptionSpec::value(
             "target-bootstrap-server",
-            Arity::One("host:port"),
+            "host:port",
             "The cluster to copy offsets to. They are translated by comparing records, so that no record is skipped. \
              Both groups must have no active members. --to defaults to --from.",
         ),
         OptionSpec::value(
             "target-command-config",
-            Arity::One("file"),
+            "file",
             "Read the target cluster's client properties from this file.",
         ),
         OptionSpec::value(
             "target-topic-prefix",
-            Arity::One("prefix"),
+            "prefix",
             "The prefix of the topics on the target, such as 'edge.' for MirrorMaker's default replication policy \
              and the source alias edge.",
         ),
         OptionSpec::value(
             "scan-limit",
-            Arity::One("offsets"),
+            "offsets",
             "Read at most this many offsets from the end of each partition (default: 1000000). Must exceed the \
              group's lag.",
         ),

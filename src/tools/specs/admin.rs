@@ -3,7 +3,7 @@
 use super::{ACTIONS_TITLE, CONNECTION};
 use crate::tools::configs;
 use crate::tools::rules::Rule::{self, All, Check, Conflicts, ExactlyOne, Excludes, Requires, Unless};
-use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::spec::{CommandSpec, OptionSpec, Section};
 use crate::tools::style::Style;
 
 const UNSUPPORTED: Section = Section {
@@ -25,34 +25,30 @@ const CONFIGS_SECTIONS: &[&Section] = &[
     &Section {
         title: "Entity (a user and a client may be combined)",
         options: &[&[
-            OptionSpec::value("topic", Arity::One("topic"), "A topic."),
-            OptionSpec::value("group", Arity::One("id"), "A consumer, share or streams group."),
-            OptionSpec::value("broker", Arity::One("id"), "A broker."),
+            OptionSpec::value("topic", "topic", "A topic."),
+            OptionSpec::value("group", "id", "A consumer, share or streams group."),
+            OptionSpec::value("broker", "id", "A broker."),
             OptionSpec::flag("broker-defaults", "The defaults for all brokers."),
-            OptionSpec::value("broker-logger", Arity::One("id"), "The log levels of a broker."),
-            OptionSpec::value("client-metrics", Arity::One("name"), "A client metrics subscription."),
-            OptionSpec::value("user", Arity::One("name"), "The quotas or SCRAM credentials of a user."),
+            OptionSpec::value("broker-logger", "id", "The log levels of a broker."),
+            OptionSpec::value("client-metrics", "name", "A client metrics subscription."),
+            OptionSpec::value("user", "name", "The quotas or SCRAM credentials of a user."),
             OptionSpec::flag("user-defaults", "The default quotas for users."),
-            OptionSpec::value("client", Arity::One("id"), "The quotas of a client ID."),
+            OptionSpec::value("client", "id", "The quotas of a client ID."),
             OptionSpec::flag("client-defaults", "The default quotas for client IDs."),
-            OptionSpec::value("ip", Arity::One("address"), "The connection quota of an IP address."),
+            OptionSpec::value("ip", "address", "The connection quota of an IP address."),
             OptionSpec::flag("ip-defaults", "The default connection quota."),
         ]],
     },
     &Section {
         title: "Entity, long form",
         options: &[&[
-            OptionSpec::value(
+            OptionSpec::repeated(
                 "entity-type",
-                Arity::Repeated("type"),
+                "type",
                 "topics, groups, brokers, broker-loggers, client-metrics, users, clients or ips. Without a name, \
                  --describe shows all entities of the type.",
             ),
-            OptionSpec::value(
-                "entity-name",
-                Arity::Repeated("name"),
-                "The entity's name. Names pair with types in order.",
-            ),
+            OptionSpec::repeated("entity-name", "name", "The entity's name. Names pair with types in order."),
             OptionSpec::flag("entity-default", "In place of a name, the defaults for brokers, users, clients or ips."),
         ]],
     },
@@ -63,12 +59,12 @@ const CONFIGS_SECTIONS: &[&Section] = &[
                 .natively("Also show inherited and default values."),
             OptionSpec::value(
                 "add-config",
-                Arity::One("name=value,..."),
+                "name=value,...",
                 "The configs to set. Put brackets around a value that contains a comma or an equals sign: \
                  cleanup.policy=[compact,delete].",
             ),
-            OptionSpec::value("add-config-file", Arity::One("file"), "Set the configs in this properties file."),
-            OptionSpec::value("delete-config", Arity::Repeated("name,..."), "The configs to delete. May be repeated."),
+            OptionSpec::value("add-config-file", "file", "Set the configs in this properties file."),
+            OptionSpec::repeated("delete-config", "name,...", "The configs to delete. May be repeated."),
         ]],
     },
     &CONNECTION,
@@ -135,19 +131,15 @@ const ACLS_SECTIONS: &[&Section] = &[
     &Section {
         title: "Resources (may be repeated; the name '*' stands for all)",
         options: &[&[
-            OptionSpec::value("topic", Arity::Repeated("topic"), "A topic."),
-            OptionSpec::value("group", Arity::Repeated("id"), "A group."),
+            OptionSpec::repeated("topic", "topic", "A topic."),
+            OptionSpec::repeated("group", "id", "A group."),
             OptionSpec::flag("cluster", "The cluster."),
-            OptionSpec::value("transactional-id", Arity::Repeated("id"), "A transactional ID."),
-            OptionSpec::value("delegation-token", Arity::Repeated("id"), "A delegation token."),
-            OptionSpec::value(
-                "user-principal",
-                Arity::Repeated("principal"),
-                "A user, as the owner of delegation tokens.",
-            ),
+            OptionSpec::repeated("transactional-id", "id", "A transactional ID."),
+            OptionSpec::repeated("delegation-token", "id", "A delegation token."),
+            OptionSpec::repeated("user-principal", "principal", "A user, as the owner of delegation tokens."),
             OptionSpec::value(
                 "resource-pattern-type",
-                Arity::One("type"),
+                "type",
                 "literal (default) or prefixed. --list and --remove also accept any, for both types, and match, for \
                  every ACL that applies to the resource, including prefixes and '*'.",
             ),
@@ -156,31 +148,19 @@ const ACLS_SECTIONS: &[&Section] = &[
     &Section {
         title: "Principals and hosts (may be repeated)",
         options: &[&[
-            OptionSpec::value(
-                "allow-principal",
-                Arity::Repeated("principal"),
-                "Allow this principal, such as User:alice.",
-            ),
-            OptionSpec::value("allow-host", Arity::Repeated("address"), "Allow only from this address (default: *)."),
-            OptionSpec::value(
-                "deny-principal",
-                Arity::Repeated("principal"),
-                "Deny this principal. Deny overrides allow.",
-            ),
-            OptionSpec::value("deny-host", Arity::Repeated("address"), "Deny only from this address (default: *)."),
-            OptionSpec::value(
-                "principal",
-                Arity::Repeated("principal"),
-                "With --list, show only this principal's ACLs.",
-            ),
+            OptionSpec::repeated("allow-principal", "principal", "Allow this principal, such as User:alice."),
+            OptionSpec::repeated("allow-host", "address", "Allow only from this address (default: *)."),
+            OptionSpec::repeated("deny-principal", "principal", "Deny this principal. Deny overrides allow."),
+            OptionSpec::repeated("deny-host", "address", "Deny only from this address (default: *)."),
+            OptionSpec::repeated("principal", "principal", "With --list, show only this principal's ACLs."),
         ]],
     },
     &Section {
         title: "Operations",
         options: &[&[
-            OptionSpec::value(
+            OptionSpec::repeated(
                 "operation",
-                Arity::Repeated("name"),
+                "name",
                 "All (default), Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, \
                  AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or TwoPhaseCommit. May be repeated.",
             ),
@@ -275,17 +255,17 @@ The password is read from --password-file, or else from stdin. A terminal prompt
         &Section {
             title: "User and credentials",
             options: &[&[
-                OptionSpec::value("user", Arity::One("name"), "In place of NAME, for a name that contains a colon."),
-                OptionSpec::value("password-file", Arity::One("file"), "Read the password from this one-line file."),
+                OptionSpec::value("user", "name", "In place of NAME, for a name that contains a colon."),
+                OptionSpec::value("password-file", "file", "Read the password from this one-line file."),
                 OptionSpec::value(
                     "mechanism",
-                    Arity::One("name"),
+                    "name",
                     "SCRAM-SHA-256 or SCRAM-SHA-512. The default is both for create, and otherwise those that the \
                      user has.",
                 ),
                 OptionSpec::value(
                     "iterations",
-                    Arity::One("count"),
+                    "count",
                     "The iteration count, from 4096 to 16384. The default is the current count, or 4096.",
                 ),
                 OptionSpec::flag("if-not-exists", "With create, do nothing if the user exists."),

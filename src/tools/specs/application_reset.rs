@@ -4,7 +4,7 @@ use super::CONNECTION;
 use crate::tools::options::Options;
 use crate::tools::rules::Rule::{self, Check, Exclusive};
 use crate::tools::rules::reject_if;
-use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::spec::{CommandSpec, OptionSpec, Section};
 use crate::tools::{ToolError, application_reset};
 
 const RULES: &[Rule] =
@@ -18,20 +18,20 @@ fn has_application_id(options: &Options) -> Result<(), ToolError> {
 const APPLICATION: Section = Section {
     title: "Application and topics",
     options: &[&[
-        OptionSpec::value("application-id", Arity::One("id"), "The application.id of the application to reset."),
-        OptionSpec::value(
+        OptionSpec::value("application-id", "id", "The application.id of the application to reset."),
+        OptionSpec::repeated(
             "input-topics",
-            Arity::Repeated("list"),
+            "list",
             "Comma-separated list of the input topics whose offsets are reset.",
         ),
-        OptionSpec::value(
+        OptionSpec::repeated(
             "internal-topics",
-            Arity::Repeated("list"),
+            "list",
             "Delete only these internal topics. A dry run without this option lists them all.",
         ),
-        OptionSpec::value(
+        OptionSpec::repeated(
             "intermediate-topics",
-            Arity::Repeated("list"),
+            "list",
             "Skip to the end of these topics, which the application both writes and reads. Deprecated.",
         ),
         OptionSpec::flag("dry-run", "Show the changes without applying them."),
@@ -39,7 +39,7 @@ const APPLICATION: Section = Section {
             "force",
             "Remove the group's members instead of waiting for their sessions to expire. Stop all instances first.",
         ),
-        OptionSpec::value("config-file", Arity::One("file"), "Deprecated name of --command-config."),
+        OptionSpec::value("config-file", "file", "Deprecated name of --command-config."),
     ]],
 };
 
@@ -54,7 +54,7 @@ const TARGETS: Section = Section {
         super::BY_DURATION,
         OptionSpec::value(
             "from-file",
-            Arity::One("file"),
+            "file",
             "Read the offsets from a CSV file with one TOPIC,PARTITION,OFFSET row for each input partition.",
         ),
     ]],

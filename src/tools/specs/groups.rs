@@ -17,30 +17,26 @@ const ACTIONS: &[OptionSpec] = &[
 ];
 const VALIDATE_REGEX: &[OptionSpec] = &[OptionSpec::value(
     "validate-regex",
-    Arity::One("pattern"),
+    "pattern",
     "Check that a topic regex is valid RE2 syntax. Does not connect to a broker.",
 )];
 
 const GROUPS: &[OptionSpec] = &[
-    OptionSpec::value(
-        "group",
-        Arity::Repeated("id"),
-        "The group to act on. May be repeated if the action supports several groups.",
-    ),
+    OptionSpec::repeated("group", "id", "The group to act on. May be repeated if the action supports several groups."),
     OptionSpec::flag("all-groups", "Act on all groups of this tool's type."),
 ];
 
 const TOPIC: Arity = Arity::Repeated("topic[:partitions]");
 const TOPIC_HELP: &str = "The topic to act on, optionally with partitions (orders:0,1). May be repeated.";
 const TOPICS: &[OptionSpec] = &[
-    OptionSpec::value("topic", TOPIC, TOPIC_HELP),
+    OptionSpec::new("topic", TOPIC, TOPIC_HELP),
     OptionSpec::flag(
         "all-topics",
         "Act on all topics the group has offsets for (with --reset-offsets or --export-offsets).",
     ),
 ];
 const INPUT_TOPICS: &[OptionSpec] = &[
-    OptionSpec::value("input-topic", TOPIC, TOPIC_HELP),
+    OptionSpec::new("input-topic", TOPIC, TOPIC_HELP),
     OptionSpec::flag("all-input-topics", "Act on the topology's source topics that the group has offsets for."),
 ];
 
@@ -48,14 +44,14 @@ const VIEWS: &[OptionSpec] = &[
     OptionSpec::flag("offsets", "Show the offset and lag of each partition (the default for --describe).")
         .natively("Show the offset and lag of each partition (default)."),
     OptionSpec::flag("members", "Show the members and their assignments."),
-    OptionSpec::value(
+    OptionSpec::new(
         "state",
         Arity::Optional("states"),
         "Show the group state. With --list, optionally filter by state (case-insensitive), for example \
          stable,empty.",
     ),
 ];
-const TYPES: &[OptionSpec] = &[OptionSpec::value(
+const TYPES: &[OptionSpec] = &[OptionSpec::new(
     "type",
     Arity::Optional("types"),
     "With --list, show the group type and optionally filter by it: classic, consumer or classic,consumer.",
@@ -75,7 +71,7 @@ const TARGETS: Section = Section {
         SHIFT_BY,
         TO_DATETIME,
         BY_DURATION,
-        OptionSpec::value("from-file", Arity::One("file"), "Read the offsets from a CSV file (--reset-offsets only).")
+        OptionSpec::value("from-file", "file", "Read the offsets from a CSV file (--reset-offsets only).")
             .natively("Reset to the offsets in a CSV file with TOPIC,PARTITION,OFFSET rows."),
     ]],
 };
@@ -91,9 +87,9 @@ const RESET: &[OptionSpec] = &[
     ),
 ];
 const INTERNAL_TOPICS: &[OptionSpec] = &[
-    OptionSpec::value(
+    OptionSpec::repeated(
         "delete-internal-topic",
-        Arity::Repeated("topic"),
+        "topic",
         "With --execute, also delete this repartition or changelog topic. May be repeated.",
     ),
     OptionSpec::flag(
@@ -192,12 +188,8 @@ const FILTERS: Section = Section {
         ),
         OptionSpec::flag("share", "List share groups."),
         OptionSpec::flag("streams", "List streams groups."),
-        OptionSpec::value(
-            "group-type",
-            Arity::One("type"),
-            "List groups of this type: classic, consumer, share or streams.",
-        ),
-        OptionSpec::value("protocol", Arity::One("protocol"), "List groups that use this protocol, such as connect."),
+        OptionSpec::value("group-type", "type", "List groups of this type: classic, consumer, share or streams."),
+        OptionSpec::value("protocol", "protocol", "List groups that use this protocol, such as connect."),
     ]],
 };
 
@@ -226,11 +218,7 @@ The options below belong to list, describe and delete. Each command has its own 
                 &[
                     OptionSpec::flag("describe", "Same as 'groups describe'."),
                     OptionSpec::flag("delete", "Same as 'groups delete'. The groups must have no active members."),
-                    OptionSpec::value(
-                        "group",
-                        Arity::Repeated("id"),
-                        "The group to act on, instead of the GROUP argument.",
-                    ),
+                    OptionSpec::repeated("group", "id", "The group to act on, instead of the GROUP argument."),
                 ],
                 VIEWS,
                 VERBOSE,
@@ -253,8 +241,8 @@ A Kafka Streams application keeps its state. To clear that too, use `groups rese
         &Section {
             title: "Options",
             options: &[&[
-                OptionSpec::value("group", Arity::One("id"), "The group, instead of the GROUP argument."),
-                OptionSpec::value(
+                OptionSpec::value("group", "id", "The group, instead of the GROUP argument."),
+                OptionSpec::new(
                     "topic",
                     TOPIC,
                     "Reset this topic, optionally with partitions (orders:0,1). May be repeated [default: the input \
@@ -284,13 +272,13 @@ pub(in crate::tools) static COPY: CommandSpec = CommandSpec {
         &Section {
             title: "Options",
             options: &[&[
-                OptionSpec::value("from", Arity::One("id"), "The group to copy offsets from."),
+                OptionSpec::value("from", "id", "The group to copy offsets from."),
                 OptionSpec::value(
                     "to",
-                    Arity::One("id"),
+                    "id",
                     "The group to copy offsets to. It must have no active members, and is created if needed.",
                 ),
-                OptionSpec::value(
+                OptionSpec::new(
                     "topic",
                     TOPIC,
                     "Copy only this topic, optionally with partitions (orders:0,1). May be repeated.",
@@ -317,10 +305,10 @@ pub(in crate::tools) static IMPORT: CommandSpec = CommandSpec {
         &Section {
             title: "Options",
             options: &[&[
-                OptionSpec::value("file", Arity::One("file"), "The file to import, instead of the FILE argument."),
-                OptionSpec::value(
+                OptionSpec::value("file", "file", "The file to import, instead of the FILE argument."),
+                OptionSpec::repeated(
                     "group",
-                    Arity::Repeated("id"),
+                    "id",
                     "The group to import into. If the file has a group column, repeat this option to list the allowed \
                      groups; a row for any other group is an error.",
                 ),

@@ -2,7 +2,7 @@
 
 use super::CONNECTION;
 use crate::tools::rules::Rule::{Conflicts, Excludes, Required};
-use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::spec::{CommandSpec, OptionSpec, Section};
 
 /// The spec of `kafka-get-offsets`.
 pub(in crate::tools) const GET_OFFSETS: CommandSpec = CommandSpec {
@@ -14,24 +14,24 @@ pub(in crate::tools) const GET_OFFSETS: CommandSpec = CommandSpec {
             options: &[&[
                 OptionSpec::value(
                     "topic",
-                    Arity::One("regex"),
+                    "regex",
                     "Comma-separated list of topic names or regexes (default: all topics).",
                 ),
                 OptionSpec::value(
                     "partitions",
-                    Arity::One("list"),
+                    "list",
                     "Comma-separated list of partitions (default: all partitions).",
                 ),
                 OptionSpec::value(
                     "topic-partitions",
-                    Arity::One("patterns"),
+                    "patterns",
                     "Comma-separated list of TOPIC[:PARTITIONS], instead of --topic and --partitions. TOPIC is a \
                      regex, and may be empty. PARTITIONS is a number or a range that excludes its end: 0-3, 5- or -3.",
                 ),
                 OptionSpec::flag("exclude-internal-topics", "Exclude Kafka's internal topics."),
                 OptionSpec::value(
                     "time",
-                    Arity::One("time"),
+                    "time",
                     "The offset to print. One of latest (default), earliest, max-timestamp, earliest-local, \
                      latest-tiered and earliest-pending-upload, or -1 to -6 in that order. A timestamp in milliseconds \
                      selects the first record at or after that time. Partitions without such an offset are omitted.",
@@ -72,7 +72,7 @@ pub(in crate::tools) const DELETE_RECORDS: CommandSpec = CommandSpec {
             title: "Options",
             options: &[&[OptionSpec::value(
                 "offset-json-file",
-                Arity::One("file"),
+                "file",
                 "The file with the first offset to keep in each partition. The offset -1 deletes all records. \
                  Example: {\"partitions\": [{\"topic\": \"orders\", \"partition\": 0, \"offset\": 100}]}",
             )]],

@@ -11,27 +11,25 @@ pub(super) mod topics;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
 
 const TO_LATEST: OptionSpec = OptionSpec::flag("to-latest", "Use the latest offset, skipping all existing records.");
-const TO_OFFSET: OptionSpec =
-    OptionSpec::value("to-offset", Arity::One("offset"), "Use this offset, or the nearest one in range.");
-const SHIFT_BY: OptionSpec = OptionSpec::value(
-    "shift-by",
-    Arity::One("count"),
-    "Shift the current offset by this amount. Negative values move it back.",
-);
+const TO_OFFSET: OptionSpec = OptionSpec::value("to-offset", "offset", "Use this offset, or the nearest one in range.");
+const SHIFT_BY: OptionSpec =
+    OptionSpec::value("shift-by", "count", "Shift the current offset by this amount. Negative values move it back.");
 const TO_DATETIME: OptionSpec = OptionSpec::value(
     "to-datetime",
-    Arity::One("time"),
+    "time",
     "Use the first record at or after this time, for example 2026-01-31T12:00:00.000. The time is UTC \
      unless it ends with an offset such as +02:00.",
 );
-const BY_DURATION: OptionSpec = OptionSpec::value(
+const BY_DURATION: OptionSpec = OptionSpec::new(
     "by-duration",
-    Arity::One("duration"),
+    Arity::IsoDuration,
     "Use the first record no older than this ISO 8601 duration, for example PT30M or P7D.",
 )
 .natively("Use the first record no older than this, such as 30m or 7d.");
+pub(super) const COMMAND_CONFIG: OptionSpec =
+    OptionSpec::value("command-config", "file", "Read client properties from this file.");
 const BOOTSTRAP_SERVER: OptionSpec =
-    OptionSpec::value("bootstrap-server", Arity::One("host:port"), "Comma-separated list of brokers to connect to.")
+    OptionSpec::value("bootstrap-server", "host:port", "Comma-separated list of brokers to connect to.")
         .natively("The broker to connect to. Accepts a comma-separated list [default: 127.0.0.1:9092].");
 
 /// The options that most commands have.
@@ -39,17 +37,13 @@ pub(super) const CONNECTION: Section = Section {
     title: "Connection and output",
     options: &[&[
         BOOTSTRAP_SERVER,
-        OptionSpec::value("command-config", Arity::One("file"), "Read client properties from this file."),
-        OptionSpec::value(
-            "timeout",
-            Arity::One("ms"),
-            "Timeout for each operation, including retries (default: 30000).",
-        )
-        .natively(
-            "Timeout for each operation, such as 500ms or 2m. It includes retries. A number without a unit is in \
+        COMMAND_CONFIG,
+        OptionSpec::new("timeout", Arity::Millis, "Timeout for each operation, including retries (default: 30000).")
+            .natively(
+                "Timeout for each operation, such as 500ms or 2m. It includes retries. A number without a unit is in \
              milliseconds [default: 30s].",
-        ),
-        OptionSpec::value("output", Arity::One("format"), "Output format: text (default) or json."),
+            ),
+        OptionSpec::new("output", Arity::OutputFormat, "Output format: text (default) or json."),
         OptionSpec::flag("help", "Print help."),
         OptionSpec::flag("version", "Print the version."),
     ]],

@@ -6,19 +6,16 @@ use crate::tools::rules::reject_if;
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
 use crate::tools::{ToolError, consume, produce};
 
-const CLIENT: &[OptionSpec] = &[
-    super::BOOTSTRAP_SERVER,
-    OptionSpec::value("command-config", Arity::One("file"), "Read client properties from this file."),
-];
+const CLIENT: &[OptionSpec] = &[super::BOOTSTRAP_SERVER, super::COMMAND_CONFIG];
 const PROPERTIES: &[OptionSpec] =
-    &[OptionSpec::value("command-property", Arity::Repeated("name=value"), "Set a client property. May be repeated.")];
+    &[OptionSpec::repeated("command-property", "name=value", "Set a client property. May be repeated.")];
 const HELP_AND_VERSION: &[OptionSpec] =
     &[OptionSpec::flag("help", "Print help."), OptionSpec::flag("version", "Print the version.")];
 
-const TOPIC: OptionSpec = OptionSpec::value("topic", Arity::One("topic"), "The topic name.");
+const TOPIC: OptionSpec = OptionSpec::value("topic", "topic", "The topic name.");
 const REGISTRY: OptionSpec = OptionSpec::value(
     "schema-registry",
-    Arity::One("url"),
+    "url",
     "Convert between JSON and Avro, Protobuf or JSON Schema records with the schemas in this Confluent-compatible \
      registry. Accepts a comma-separated list.",
 );
@@ -63,20 +60,16 @@ Exits with code 0 only if every record was acknowledged.",
         &Section {
             title: "Input",
             options: &[&[
-                OptionSpec::value(
-                    "topic",
-                    Arity::One("topic"),
-                    "The topic to write to, instead of the TOPIC argument.",
-                ),
-                OptionSpec::value("key", Arity::One("text"), "Use this key for every record."),
+                OptionSpec::value("topic", "topic", "The topic to write to, instead of the TOPIC argument."),
+                OptionSpec::value("key", "text", "Use this key for every record."),
                 OptionSpec::value(
                     "key-separator",
-                    Arity::One("text"),
+                    "text",
                     "Split each line into key and value at this separator. Use \\t for a tab.",
                 ),
-                OptionSpec::value(
+                OptionSpec::repeated(
                     "header",
-                    Arity::Repeated("name=value"),
+                    "name=value",
                     "Add a header to every record. Also accepts name:value, or just a name for a null value. \
                      May be repeated.",
                 ),
@@ -97,33 +90,25 @@ Exits with code 0 only if every record was acknowledged.",
                 REGISTRY,
                 OptionSpec::value(
                     "value-subject",
-                    Arity::One("subject"),
+                    "subject",
                     "The subject of the values' schema (default: TOPIC-value).",
                 ),
-                OptionSpec::value(
-                    "value-version",
-                    Arity::One("version"),
-                    "The subject's version: a number or latest (default).",
-                ),
-                OptionSpec::value(
-                    "value-schema-id",
-                    Arity::One("id"),
-                    "The id of the values' schema, instead of a subject.",
-                ),
+                OptionSpec::value("value-version", "version", "The subject's version: a number or latest (default)."),
+                OptionSpec::value("value-schema-id", "id", "The id of the values' schema, instead of a subject."),
                 OptionSpec::value(
                     "value-message",
-                    Arity::One("name"),
+                    "name",
                     "The Protobuf message of values (default: the schema's first).",
                 ),
                 OptionSpec::flag("plain-value", "Write values unchanged, and encode only keys."),
                 OptionSpec::value(
                     "key-subject",
-                    Arity::One("subject"),
+                    "subject",
                     "The subject of the keys' schema (default: TOPIC-key if it exists, and otherwise none).",
                 ),
-                OptionSpec::value("key-version", Arity::One("version"), "Like --value-version, for keys."),
-                OptionSpec::value("key-schema-id", Arity::One("id"), "Like --value-schema-id, for keys."),
-                OptionSpec::value("key-message", Arity::One("name"), "Like --value-message, for keys."),
+                OptionSpec::value("key-version", "version", "Like --value-version, for keys."),
+                OptionSpec::value("key-schema-id", "id", "Like --value-schema-id, for keys."),
+                OptionSpec::value("key-message", "name", "Like --value-message, for keys."),
                 OptionSpec::flag("plain-key", "Write keys unchanged, even if TOPIC-key exists."),
             ]],
         },
@@ -132,14 +117,14 @@ Exits with code 0 only if every record was acknowledged.",
             options: &[&[
                 OptionSpec::value(
                     "partition",
-                    Arity::One("number"),
+                    "number",
                     "Write to this partition (default: the partition in the JSON record, or chosen by key).",
                 ),
                 OptionSpec::flag("by-key", "With --json, partition by key and ignore the partition in each record."),
-                OptionSpec::value("codec", Arity::One("name"), "Compress batches with gzip, snappy, lz4 or zstd."),
-                OptionSpec::value(
+                OptionSpec::value("codec", "name", "Compress batches with gzip, snappy, lz4 or zstd."),
+                OptionSpec::new(
                     "timeout",
-                    Arity::One("ms"),
+                    Arity::Millis,
                     "Timeout for each batch, such as 500ms or 2m. It includes retries. A number without a unit is in \
                      milliseconds [default: 30s].",
                 ),
@@ -167,19 +152,19 @@ pub(in crate::tools) static CONSOLE_PRODUCER: CommandSpec = CommandSpec {
             title: "Input",
             options: &[&[
                 TOPIC,
-                OptionSpec::value(
+                OptionSpec::repeated(
                     "reader-property",
-                    Arity::Repeated("name=value"),
+                    "name=value",
                     "Set a line reader property: parse.key, key.separator (default: tab), parse.headers, \
                      headers.delimiter (default: tab), headers.separator (default: comma), headers.key.separator \
                      (default: colon), null.marker or ignore.error. To encode JSON, set schema.registry.url, and \
                      optionally value.schema, value.schema.file or value.schema.id. May be repeated.",
                 ),
-                OptionSpec::value("reader-config", Arity::One("file"), "Read line reader properties from this file."),
-                OptionSpec::value("property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                OptionSpec::value("reader-config", "file", "Read line reader properties from this file."),
+                OptionSpec::repeated("property", "name=value", DEPRECATED_ALIAS),
                 OptionSpec::value(
                     "line-reader",
-                    Arity::One("class"),
+                    "class",
                     "Encode JSON with a schema: AvroMessageReader, ProtobufMessageReader or JsonSchemaMessageReader.",
                 ),
             ]],
@@ -187,35 +172,35 @@ pub(in crate::tools) static CONSOLE_PRODUCER: CommandSpec = CommandSpec {
         &Section {
             title: "Producer options",
             options: &[&[
-                OptionSpec::value(
+                OptionSpec::new(
                     "compression-codec",
                     Arity::Optional("name"),
                     "Compression codec: none, gzip, snappy, lz4 or zstd. Without a value, gzip is used.",
                 ),
                 OptionSpec::value(
                     "request-required-acks",
-                    Arity::One("acks"),
+                    "acks",
                     "Required acknowledgements: all or 1 (treated as all).",
                 ),
-                OptionSpec::value(
+                OptionSpec::new(
                     "max-block-ms",
-                    Arity::One("ms"),
+                    Arity::Millis,
                     "Timeout for each batch, including retries (default: 30000).",
                 ),
                 OptionSpec::flag("sync", NO_EFFECT),
-                OptionSpec::value("batch-size", Arity::One("bytes"), NO_EFFECT),
-                OptionSpec::value("timeout", Arity::One("ms"), NO_EFFECT),
-                OptionSpec::value("max-memory-bytes", Arity::One("bytes"), NO_EFFECT),
-                OptionSpec::value("max-partition-memory-bytes", Arity::One("bytes"), NO_EFFECT),
+                OptionSpec::value("batch-size", "bytes", NO_EFFECT),
+                OptionSpec::new("timeout", Arity::Millis, NO_EFFECT),
+                OptionSpec::value("max-memory-bytes", "bytes", NO_EFFECT),
+                OptionSpec::value("max-partition-memory-bytes", "bytes", NO_EFFECT),
                 OptionSpec::value(
                     "message-send-max-retries",
-                    Arity::One("count"),
+                    "count",
                     "Accepted, no effect: a batch is retried until the timeout.",
                 ),
-                OptionSpec::value("metadata-expiry-ms", Arity::One("ms"), "How often to check for new partitions."),
-                OptionSpec::value("request-timeout-ms", Arity::One("ms"), "Timeout for a single request."),
-                OptionSpec::value("retry-backoff-ms", Arity::One("ms"), "Delay before the first retry."),
-                OptionSpec::value("socket-buffer-size", Arity::One("bytes"), NO_EFFECT),
+                OptionSpec::new("metadata-expiry-ms", Arity::Millis, "How often to check for new partitions."),
+                OptionSpec::new("request-timeout-ms", Arity::Millis, "Timeout for a single request."),
+                OptionSpec::new("retry-backoff-ms", Arity::Millis, "Delay before the first retry."),
+                OptionSpec::value("socket-buffer-size", "bytes", NO_EFFECT),
             ]],
         },
         &Section {
@@ -224,8 +209,8 @@ pub(in crate::tools) static CONSOLE_PRODUCER: CommandSpec = CommandSpec {
                 CLIENT,
                 PROPERTIES,
                 &[
-                    OptionSpec::value("producer.config", Arity::One("file"), DEPRECATED_ALIAS),
-                    OptionSpec::value("producer-property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                    OptionSpec::value("producer.config", "file", DEPRECATED_ALIAS),
+                    OptionSpec::repeated("producer-property", "name=value", DEPRECATED_ALIAS),
                 ],
                 HELP_AND_VERSION,
             ],
@@ -260,46 +245,38 @@ Exits after reading the existing records, unless --follow is given.",
         &Section {
             title: "Record selection",
             options: &[&[
-                OptionSpec::value(
+                OptionSpec::repeated(
                     "topic",
-                    Arity::Repeated("topic"),
+                    "topic",
                     "A topic to read, instead of the TOPIC argument. May be repeated.",
                 ),
-                OptionSpec::value("partition", Arity::One("number"), "Read only this partition."),
+                OptionSpec::value("partition", "number", "Read only this partition."),
                 OptionSpec::value(
                     "from",
-                    Arity::One("position"),
+                    "position",
                     "Where to start: beginning (default), end, an offset, a time such as 2026-01-31T12:00:00Z, \
                      or an age such as 30m or 2d.",
                 ),
                 OptionSpec::flag("from-beginning", "Same as --from beginning."),
-                OptionSpec::value(
-                    "last",
-                    Arity::One("count"),
-                    "Read this many of the newest records across all partitions.",
-                ),
+                OptionSpec::value("last", "count", "Read this many of the newest records across all partitions."),
                 OptionSpec::flag("follow", "Keep waiting for new records until interrupted with Ctrl-C."),
-                OptionSpec::value(
-                    "max-messages",
-                    Arity::One("count"),
-                    "Exit after this many records (-1 for no limit).",
-                ),
-                OptionSpec::value(
+                OptionSpec::value("max-messages", "count", "Exit after this many records (-1 for no limit)."),
+                OptionSpec::new(
                     "timeout",
-                    Arity::One("ms"),
+                    Arity::Millis,
                     "Exit if no record arrives for this long, such as 10s. The exit code is 1 if expected \
                      records are missing. It also limits each operation, but to no less than 3s. A number without a unit \
                      is in milliseconds.",
                 ),
-                OptionSpec::value("timeout-ms", Arity::One("ms"), "Like --timeout, but does not limit the operations."),
+                OptionSpec::new("timeout-ms", Arity::Millis, "Like --timeout, but does not limit the operations."),
                 OptionSpec::value(
                     "isolation-level",
-                    Arity::One("level"),
+                    "level",
                     "read_uncommitted (default), or read_committed to skip aborted transactions.",
                 ),
                 OptionSpec::value(
                     "group",
-                    Arity::One("id"),
+                    "id",
                     "Join this consumer group, resume from its committed offsets and commit the printed \
                      records. --from applies only to partitions without a committed offset.",
                 ),
@@ -308,25 +285,25 @@ Exits after reading the existing records, unless --follow is given.",
         &Section {
             title: "Output",
             options: &[&[
-                OptionSpec::value(
+                OptionSpec::new(
                     "output",
-                    Arity::One("format"),
+                    Arity::OutputFormat,
                     "Output format: text (default) or json. JSON has one object with all fields per line, as accepted \
                      by produce --json.",
                 ),
                 OptionSpec::flag("json", "Same as --output json."),
                 OptionSpec::value(
                     "key-separator",
-                    Arity::One("text"),
+                    "text",
                     "Also print keys, followed by this separator. Use \\t for a tab.",
                 ),
                 OptionSpec::value(
                     "value-as",
-                    Arity::One("type"),
+                    "type",
                     "Decode values as this type, such as long, integer, double, bytes (escaped) or schema. With \
                      --schema-registry, the default is to decode the values that name a schema.",
                 ),
-                OptionSpec::value("key-as", Arity::One("type"), "Decode keys as this type (see --value-as)."),
+                OptionSpec::value("key-as", "type", "Decode keys as this type (see --value-as)."),
                 REGISTRY,
                 SKIP_ERRORS,
             ]],
@@ -369,62 +346,46 @@ pub(in crate::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
             title: "Record selection",
             options: &[&[
                 TOPIC,
-                OptionSpec::value(
-                    "include",
-                    Arity::One("pattern"),
-                    "Read all topics that match this regex, instead of --topic.",
-                ),
-                OptionSpec::value("partition", Arity::One("number"), "Read only this partition."),
+                OptionSpec::value("include", "pattern", "Read all topics that match this regex, instead of --topic."),
+                OptionSpec::value("partition", "number", "Read only this partition."),
                 OptionSpec::value(
                     "offset",
-                    Arity::One("offset"),
+                    "offset",
                     "With --partition, the offset to start at: a number, earliest or latest.",
                 ),
                 OptionSpec::flag("from-beginning", "Start at the earliest record instead of the end of the log."),
-                OptionSpec::value(
-                    "max-messages",
-                    Arity::One("count"),
-                    "Exit after this many records (-1 for no limit).",
-                ),
-                OptionSpec::value("timeout-ms", Arity::One("ms"), "Exit if no record arrives for this long."),
+                OptionSpec::value("max-messages", "count", "Exit after this many records (-1 for no limit)."),
+                OptionSpec::new("timeout-ms", Arity::Millis, "Exit if no record arrives for this long."),
                 OptionSpec::value(
                     "isolation-level",
-                    Arity::One("level"),
+                    "level",
                     "read_uncommitted (default), or read_committed to skip aborted transactions.",
                 ),
-                OptionSpec::value(
-                    "group",
-                    Arity::One("id"),
-                    "Join this consumer group and resume from its committed offsets.",
-                ),
+                OptionSpec::value("group", "id", "Join this consumer group and resume from its committed offsets."),
             ]],
         },
         &Section {
             title: "Output",
             options: &[&[
-                OptionSpec::value(
+                OptionSpec::repeated(
                     "formatter-property",
-                    Arity::Repeated("name=value"),
+                    "name=value",
                     "Set a formatter property: print.timestamp, print.partition, print.offset, print.epoch, \
                      print.headers, print.key, print.value (each true or false), key.separator, line.separator, \
                      headers.separator, null.literal, key.deserializer, value.deserializer, header.deserializer, \
                      schema.registry.url, print.schema.ids or schema.id.separator. May be repeated.",
                 ),
-                OptionSpec::value("formatter-config", Arity::One("file"), "Read formatter properties from this file."),
-                OptionSpec::value("property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                OptionSpec::value("formatter-config", "file", "Read formatter properties from this file."),
+                OptionSpec::repeated("property", "name=value", DEPRECATED_ALIAS),
                 OptionSpec::value(
                     "key-deserializer",
-                    Arity::One("class"),
+                    "class",
                     "Deserializer for keys: one of Kafka's built-in classes, such as LongDeserializer.",
                 ),
-                OptionSpec::value(
-                    "value-deserializer",
-                    Arity::One("class"),
-                    "Deserializer for values (see --key-deserializer).",
-                ),
+                OptionSpec::value("value-deserializer", "class", "Deserializer for values (see --key-deserializer)."),
                 OptionSpec::value(
                     "formatter",
-                    Arity::One("class"),
+                    "class",
                     "Message formatter: DefaultMessageFormatter, NoOpMessageFormatter, AvroMessageFormatter, \
                      ProtobufMessageFormatter or JsonSchemaMessageFormatter.",
                 ),
@@ -438,8 +399,8 @@ pub(in crate::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
                 CLIENT,
                 PROPERTIES,
                 &[
-                    OptionSpec::value("consumer.config", Arity::One("file"), DEPRECATED_ALIAS),
-                    OptionSpec::value("consumer-property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                    OptionSpec::value("consumer.config", "file", DEPRECATED_ALIAS),
+                    OptionSpec::repeated("consumer-property", "name=value", DEPRECATED_ALIAS),
                 ],
                 HELP_AND_VERSION,
             ],

@@ -2,7 +2,7 @@
 
 use super::CONNECTION;
 use crate::tools::rules::Rule::{self, All, Conflicts, ExactlyOne, Excludes, Requires};
-use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::spec::{CommandSpec, OptionSpec, Section};
 use crate::tools::topics;
 
 const ACTIONS: Section = Section {
@@ -17,13 +17,13 @@ const ACTIONS: Section = Section {
 };
 
 const SELECTION: &[OptionSpec] = &[
-    OptionSpec::value(
+    OptionSpec::repeated(
         "topic",
-        Arity::Repeated("topic"),
+        "topic",
         "The topic to act on. Except with --create, this may be a comma-separated list or a regex such as \
          'orders-.*'. --list and --describe default to all topics.",
     ),
-    OptionSpec::value("topic-id", Arity::One("id"), "With --describe, select the topic with this ID.")
+    OptionSpec::value("topic-id", "id", "With --describe, select the topic with this ID.")
         .natively("Describe the topic with this ID."),
     OptionSpec::flag("exclude-internal", "Exclude Kafka's internal topics."),
     OptionSpec::flag("if-exists", "Do not fail if the topic does not exist."),
@@ -34,17 +34,13 @@ const SELECTION: &[OptionSpec] = &[
 const PARTITIONS: &[OptionSpec] = &[
     OptionSpec::value(
         "partitions",
-        Arity::One("count"),
+        "count",
         "The number of partitions. --alter can only increase it, which may change the partition that a key maps \
          to.",
     )
     .natively("The number of partitions. It can only grow, which may change the partition that a key maps to."),
-    OptionSpec::value(
-        "replication-factor",
-        Arity::One("count"),
-        "With --create, the number of replicas of each partition.",
-    )
-    .natively("The number of replicas of each partition of a new topic."),
+    OptionSpec::value("replication-factor", "count", "With --create, the number of replicas of each partition.")
+        .natively("The number of replicas of each partition of a new topic."),
 ];
 
 const DESCRIBE_FILTERS: Section = Section {
@@ -133,11 +129,7 @@ pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
             options: &[
                 PARTITIONS,
                 &[
-                    OptionSpec::value(
-                        "config",
-                        Arity::Repeated("name=value"),
-                        "With --create, set a topic config. May be repeated.",
-                    ),
+                    OptionSpec::repeated("config", "name=value", "With --create, set a topic config. May be repeated."),
                     OptionSpec::unsupported(
                         "delete-config",
                         "it was dropped in Kafka 4.0; use streamkeeper topics alter --delete-config",
@@ -169,14 +161,14 @@ pub(in crate::tools) const NATIVE: CommandSpec = CommandSpec {
             options: &[
                 PARTITIONS,
                 &[
-                    OptionSpec::value(
+                    OptionSpec::repeated(
                         "config",
-                        Arity::Repeated("name=value"),
+                        "name=value",
                         "Set a topic config, such as retention.ms=7d or segment.bytes=64MiB. May be repeated.",
                     ),
-                    OptionSpec::value(
+                    OptionSpec::repeated(
                         "delete-config",
-                        Arity::Repeated("name"),
+                        "name",
                         "Reset this topic config to the broker default. May be repeated.",
                     ),
                 ],
