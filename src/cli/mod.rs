@@ -22,6 +22,7 @@ mod torture;
 mod values;
 
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
@@ -102,7 +103,7 @@ fn run() -> ExitCode {
         }
         if let Some(words) = call.help_topic() {
             let is_long = !rest.iter().any(|argument| argument == "-h");
-            return exit_code(print(help::render(&words, is_long)).map_err(|error| error.to_string()));
+            return exit_code(print(help::render(&words, is_long)));
         }
         logging::start();
         return call.run();
@@ -114,25 +115,21 @@ fn run() -> ExitCode {
     };
     logging::start();
 
-    let outcome = match arguments.command {
-        Command::Serve(arguments) => serve::run(arguments).map_err(|error| error.to_string()),
-        Command::CopySchemas(arguments) => copy_schemas::run(&arguments).map_err(|error| error.to_string()),
-        Command::Gateway(arguments) => gateway::run(arguments).map_err(|error| error.to_string()),
-        Command::Explain(arguments) => explain::run(&arguments).map_err(|error| error.to_string()),
-        Command::Top(arguments) => top::run(arguments).map_err(|error| error.to_string()),
-        Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),
-        Command::Backup(arguments) => backup::run(&arguments).map_err(|error| error.to_string()),
-        Command::Offline(command) => offline::run(&command).map_err(|error| error.to_string()),
-        Command::Chaos(arguments) => match chaos::run(&arguments) {
-            Ok(code) => return code,
-            Err(error) => Err(error.to_string()),
-        },
-        Command::Supervise(arguments) => supervise::run(arguments).map_err(|error| error.to_string()),
-        Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
-        Command::Completions(arguments) => completions::run(&arguments).map_err(|error| error.to_string()),
-        Command::Man => man::run().map_err(|error| error.to_string()),
-    };
-    exit_code(outcome)
+    match arguments.command {
+        Command::Serve(arguments) => exit_code(serve::run(arguments)),
+        Command::CopySchemas(arguments) => exit_code(copy_schemas::run(&arguments)),
+        Command::Gateway(arguments) => exit_code(gateway::run(arguments)),
+        Command::Explain(arguments) => exit_code(explain::run(&arguments)),
+        Command::Top(arguments) => exit_code(top::run(arguments)),
+        Command::Health(arguments) => exit_code(health::run(arguments)),
+        Command::Backup(arguments) => exit_code(backup::run(&arguments)),
+        Command::Offline(command) => exit_code(offline::run(&command)),
+        Command::Chaos(arguments) => chaos::run(&arguments).unwrap_or_else(|error| fail(&error)),
+        Command::Supervise(arguments) => exit_code(supervise::run(arguments)),
+        Command::Torture(arguments) => exit_code(torture::run(arguments)),
+        Command::Completions(arguments) => exit_code(completions::run(&arguments)),
+        Command::Man => exit_code(man::run()),
+    }
 }
 
 /// Prints a usage error, or the help or the version, which clap also reports as errors.
@@ -140,7 +137,7 @@ fn print_usage(error: clap::Error, command: &str) -> ExitCode {
     // The full tree is built only here, so that it does not delay the start of a broker.
     let mut error = help::tree().try_get_matches().err().unwrap_or(error);
     if !error.use_stderr() {
-        return exit_code(print(error).map_err(|error| error.to_string()));
+        return exit_code(print(error));
     }
     help::add_address_tip(&mut error, command);
     let text = printable_lines(&error.to_string());
@@ -151,16 +148,18 @@ fn print_usage(error: clap::Error, command: &str) -> ExitCode {
     ExitCode::from(USAGE_EXIT_CODE)
 }
 
-/// Prints the error of a failed command.
-fn exit_code(outcome: Result<(), String>) -> ExitCode {
+fn exit_code(outcome: Result<(), impl Display>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            // If stderr is closed, the exit code still reports the failure.
-            let _ = writeln!(io::stderr(), "streamkeeper: {}", printable(&abbreviated(&error, MESSAGE_BYTES_MAX)));
-            ExitCode::FAILURE
-        }
+        Err(error) => fail(&error),
     }
+}
+
+/// Prints the error of a failed command.
+fn fail(error: &dyn Display) -> ExitCode {
+    // If stderr is closed, the exit code still reports the failure.
+    let _ = writeln!(io::stderr(), "streamkeeper: {}", printable(&abbreviated(&error.to_string(), MESSAGE_BYTES_MAX)));
+    ExitCode::FAILURE
 }
 
 /// Returns the settings found in this process's environment variables.

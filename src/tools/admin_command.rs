@@ -18,8 +18,8 @@ pub(super) fn require_address(style: Style, options: &Options, text: &str) -> Re
 }
 
 /// Whether results are printed as a table, instead of in the sentences of Kafka's tool.
-pub(super) fn prints_table(session: &Session<Style>) -> bool {
-    session.tool == Style::Native || session.output.format() == Format::Json
+pub(super) fn prints_table(session: &Session<()>) -> bool {
+    session.options.style == Style::Native || session.output.format() == Format::Json
 }
 
 /// Creates a table whose columns are as wide as their contents.

@@ -2,6 +2,9 @@
 
 use std::process::ExitCode;
 
+use futures_util::FutureExt;
+use tokio::runtime::{Builder, Runtime};
+
 use super::advice::with_dashes;
 use super::client_properties::ClientKind;
 use super::connection::ConnectionConfig;
@@ -36,6 +39,9 @@ pub(super) struct Invocation<'a> {
 
 /// A function that interprets the positional arguments.
 pub(super) type Positional = fn(&mut Options) -> Result<(), ToolError>;
+
+/// The body of a command. It is boxed so that the steps around it are compiled only once.
+type Execute<'a> = Box<dyn FnOnce(Options, Output) -> Result<Output, ToolError> + 'a>;
 
 /// Runs a command: parses its arguments, connects to the cluster and prints its output.
 #[derive(Clone, Copy)]
@@ -93,6 +99,10 @@ impl<'a> Runner<'a> {
         self,
         execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>,
     ) -> ExitCode {
+        self.run_boxed(Box::new(execute))
+    }
+
+    fn run_boxed(self, execute: Execute<'_>) -> ExitCode {
         let style = self.invocation.style;
         match self.dispatch(execute) {
             Ok(output) => output.finish(),
@@ -111,7 +121,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn dispatch(self, execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>) -> Result<Output, ToolError> {
+    fn dispatch(self, execute: Execute<'_>) -> Result<Output, ToolError> {
         let Invocation { style, spec, arguments } = self.invocation;
         let mut options = spec.parse(style, arguments)?;
         let mut format = output_format(&options)?;
@@ -158,40 +168,31 @@ impl<'a> Runner<'a> {
         output: Output,
         execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
     ) -> Result<(Output, Result<(), String>), ToolError> {
-        let style = self.invocation.style;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let config = ConnectionConfig::read(style, kind, self.client_id, &options);
-        let (output, result) = match (config, runtime) {
-            (Ok(config), Ok(runtime)) => runtime.block_on(run_session(config, tool, options, output, execute)),
-            (Err(error), _) => (output, Err(error)),
-            (_, Err(error)) => (output, Err(ToolError::failed(error.to_string()))),
+        let (runtime, admin) = match self.connect(kind, &options) {
+            Ok(connected) => connected,
+            Err(ToolError::Failed(failure)) => return Ok((output, Err(failure.text(options.style)))),
+            Err(usage) => return Err(usage),
         };
+        let mut session = Session { tool, options, admin, output, clock: Clock::system() };
+        // With boxed futures, all commands share one copy of `block_on`.
+        let result = runtime.block_on(execute(&mut session).boxed_local());
         match result {
-            Ok(()) => Ok((output, Ok(()))),
-            Err(ToolError::Failed(failure)) => Ok((output, Err(failure.text(style)))),
+            Ok(()) => Ok((session.output, Ok(()))),
+            Err(ToolError::Failed(failure)) => {
+                let message = runtime.block_on(session.explain(failure).boxed_local());
+                Ok((session.output, Err(message)))
+            }
             Err(usage) => Err(usage),
         }
     }
-}
 
-/// Connects and calls `execute`. Returns the output even after a failure.
-async fn run_session<T>(
-    config: ConnectionConfig,
-    tool: T,
-    options: Options,
-    output: Output,
-    execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
-) -> (Output, Result<(), ToolError>) {
-    let admin = match config.connect().await {
-        Ok(admin) => admin,
-        Err(error) => return (output, Err(error.into())),
-    };
-    let mut session = Session { tool, options, admin, output, clock: Clock::system() };
-    let outcome = match execute(&mut session).await {
-        Err(ToolError::Failed(failure)) => Err(ToolError::failed(session.explain(failure).await)),
-        outcome => outcome,
-    };
-    (session.output, outcome)
+    fn connect(self, kind: ClientKind, options: &Options) -> Result<(Runtime, Admin), ToolError> {
+        let config = ConnectionConfig::read(options.style, kind, self.client_id, options)?;
+        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| ToolError::failed(error.to_string()))?;
+        let admin = runtime.block_on(config.connect())?;
+        Ok((runtime, admin))
+    }
 }
 
 fn output_format(options: &Options) -> Result<Format, ToolError> {

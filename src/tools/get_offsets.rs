@@ -61,7 +61,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let filters = filters(&options).map_err(usage)?;
         let time = parse_time(options.value("time").unwrap_or("latest")).map_err(usage)?;
         let (mut output, result) =
-            runner.with_admin(style, options, output, async |session| print(session, &filters, time).await)?;
+            runner.with_admin((), options, output, async |session| print(session, &filters, time).await)?;
         if let Err(message) = result {
             output.stderr_error("Error occurred: ", message);
         }
@@ -78,7 +78,7 @@ fn topic_list(options: &mut Options) -> Result<(), ToolError> {
     no_positional(options)
 }
 
-async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpec) -> Result<(), ToolError> {
+async fn print(session: &mut Session<()>, filters: &[Filter], time: OffsetSpec) -> Result<(), ToolError> {
     let excludes_internal = session.options.has("exclude-internal-topics");
     let mut specs = BTreeMap::new();
     let topics = session.admin.list_topics().await?;
@@ -103,7 +103,7 @@ async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpe
     }
 
     let mut listed = Vec::from_iter(session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?);
-    if session.tool == Style::Kafka {
+    if session.options.style == Style::Kafka {
         // Kafka's tool sorts by text, so partition 10 comes before partition 2.
         listed.sort_by_cached_key(|(partition, _)| partition.to_string());
     }

@@ -20,7 +20,7 @@ use crate::stdout;
 use crate::types::access::{CLUSTER_NAME, WILDCARD};
 use crate::types::printable::printable;
 
-type Session = command::Session<Style>;
+type Session = command::Session<()>;
 
 /// ACL entries by resource pattern.
 type Acls = BTreeMap<ResourcePattern, BTreeSet<AclEntry>>;
@@ -39,7 +39,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     // after it has found the address.
     runner.run_without_rules(|options, mut output| {
         let (mut output, result) = match usage::check(invocation, &options, &mut output) {
-            Ok(action) => runner.with_admin(style, options, output, async |session| execute(session, &action).await)?,
+            Ok(action) => runner.with_admin((), options, output, async |session| execute(session, &action).await)?,
             // Report this below, with the same prefix as a failure of the command.
             Err(ToolError::Failed(failure)) => (output, Err(failure.text(style))),
             Err(usage) => return Err(usage),

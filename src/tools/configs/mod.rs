@@ -18,7 +18,7 @@ use super::rules::reject_if;
 use super::style::Style;
 use crate::types::access::EntityName;
 
-type Session = command::Session<Style>;
+type Session = command::Session<()>;
 
 /// Runs the command.
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
@@ -33,7 +33,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let may_be_secret = changes.as_ref().is_some_and(Changes::may_be_secret);
         let secret = if may_be_secret { options.value("add-config") } else { None };
         let command_line = command_line(invocation.arguments, secret);
-        let (mut output, result) = runner.with_admin(style, options, output, async |session| match &changes {
+        let (mut output, result) = runner.with_admin((), options, output, async |session| match &changes {
             Some(changes) => alter(session, &entity, changes).await,
             None => describe(session, &entity).await,
         })?;

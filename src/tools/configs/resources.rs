@@ -55,7 +55,7 @@ pub(super) async fn describe(
     let names = if let Some(entity_name) = &entity.name {
         let name = entity_name.text().unwrap_or_default();
         // A gateway does not list a group that has configs but does not exist yet, so a lookup would miss that group.
-        let is_native_group = session.tool == Style::Native && resource_type == ConfigResourceType::Group;
+        let is_native_group = session.options.style == Style::Native && resource_type == ConfigResourceType::Group;
         let skips_lookup = shows_all || is_native_group || name.is_empty();
         let is_describable = if skips_lookup { true } else { may_exist(session, resource_type, name).await? };
         if !is_describable {
@@ -93,7 +93,7 @@ pub(super) async fn describe(
 
 /// Reports an entity that does not exist. A native command fails, whereas Kafka's tool only prints a notice.
 fn report_missing(session: &mut Session, singular: &str, name: &str) -> Result<(), ToolError> {
-    if session.tool == Style::Native {
+    if session.options.style == Style::Native {
         let failure = Failure::new(format!("The {singular} '{name}' does not exist, or you may not describe it."));
         return Err(if singular == "topic" { failure.lacking(Missing::Topic(name.to_owned())) } else { failure }.into());
     }

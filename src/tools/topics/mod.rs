@@ -28,7 +28,7 @@ enum Action {
     Delete,
 }
 
-type Session = command::Session<Style>;
+type Session = command::Session<()>;
 
 /// Runs the command.
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
@@ -40,7 +40,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     runner.run(|options, output| {
         let action = usage::check(style, &options)?;
         let (mut output, result) =
-            runner.with_admin(style, options, output, async |session| execute(session, action).await)?;
+            runner.with_admin((), options, output, async |session| execute(session, action).await)?;
         if let Err(error) = result {
             output.error("Error while executing topic command : ", error);
         }
@@ -99,7 +99,7 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
 }
 
 async fn create(session: &mut Session) -> Result<(), ToolError> {
-    let topics = usage::new_topics(session.tool, &session.options)?;
+    let topics = usage::new_topics(session.options.style, &session.options)?;
     let mut created = session.admin.create_topics(&topics).await?;
     if session.options.has("if-not-exists") {
         let already_exists = |result: &Result<(), crate::client::AdminError>| {
@@ -141,7 +141,7 @@ fn report(session: &mut Session, results: ByTopic<()>, on_success: fn(&mut Outpu
             Err(error) => {
                 session
                     .output
-                    .error("Error while executing topic command : ", without_class(&error).text(session.tool));
+                    .error("Error while executing topic command : ", without_class(&error).text(session.options.style));
             }
         }
     }
