@@ -1,17 +1,10 @@
-//! The wording of errors in native commands: plain words, the nearest name and the next step.
+//! The wording of errors in native commands: plain words and the next step.
 
-use std::io::{self, IsTerminal};
+use std::io;
 
-use super::ToolError;
-use super::command::Session;
-use super::error::Failure;
 use super::exceptions::message;
-use super::output::eprint_now;
-use super::spec::CommandSpec;
-use super::style::Style;
 use crate::client::ClientError;
-use crate::client::admin::{AdminError, ListGroupsOptions, Subject};
-use crate::config::did_you_mean;
+use crate::client::admin::{AdminError, Subject};
 use crate::types::ErrorCode;
 
 /// A topic or group that the cluster does not show to this client.
@@ -37,53 +30,6 @@ impl Missing {
             Self::Group(id) => ("group", id),
         };
         format!("{kind} '{name}' was not found{suggestion}; `streamkeeper {kind}s list` shows those you may see")
-    }
-}
-
-impl<T> Session<T> {
-    /// Formats a failure. A native command looks up the name that is nearest to a missing one.
-    pub(super) async fn explain(&mut self, failure: Failure) -> String {
-        let style = self.options.style;
-        let Some(missing) = failure.missing().filter(|_| style == Style::Native) else { return failure.text(style) };
-        let text = missing.text(&self.suggestion(missing).await);
-        failure.natively(text).text(style)
-    }
-
-    /// Returns those of the `--topic` values that do not exist. Other errors are left to the command.
-    pub(super) async fn missing_topics(&mut self) -> Result<Vec<String>, ToolError> {
-        let names: Vec<&str> = self.options.values("topic").iter().map(String::as_str).collect();
-        let mut described = self.admin.describe_topics(&names).await?;
-        described.retain(|_, result| result.as_ref().err().and_then(Missing::of).is_some());
-        Ok(described.into_keys().collect())
-    }
-
-    /// Warns before a command creates or waits for a topic whose name may be mistyped. It warns only on a terminal,
-    /// because scripts use similar names on purpose.
-    pub(super) async fn warn_if_mistyped(&mut self) -> Result<(), ToolError> {
-        if self.options.style == Style::Kafka || !io::stderr().is_terminal() {
-            return Ok(());
-        }
-        for name in self.missing_topics().await? {
-            let suggestion = self.suggestion(&Missing::Topic(name.clone())).await;
-            if !suggestion.is_empty() {
-                eprint_now(format_args!("WARN Topic '{name}' does not exist yet{suggestion}"));
-            }
-        }
-        Ok(())
-    }
-
-    /// A failed lookup gives no suggestion, so that it cannot hide the original error.
-    async fn suggestion(&mut self, missing: &Missing) -> String {
-        match missing {
-            Missing::Topic(name) => {
-                let topics = self.admin.list_topics().await.unwrap_or_default();
-                did_you_mean(name, topics.values().filter(|topic| !topic.is_internal).map(|topic| &*topic.name))
-            }
-            Missing::Group(id) => {
-                let groups = self.admin.list_groups(&ListGroupsOptions::default()).await.unwrap_or_default();
-                did_you_mean(id, groups.iter().map(|group| &*group.group_id))
-            }
-        }
     }
 }
 
@@ -148,19 +94,4 @@ pub(super) fn active_group(group_id: &str) -> String {
         "group '{group_id}' has members, so its offsets cannot be changed; stop them first (a killed member stays \
          until its session times out)"
     )
-}
-
-pub(super) fn unknown_action(word: &str, actions: &[&str]) -> ToolError {
-    let suggestion = did_you_mean(word, actions.iter().copied());
-    ToolError::Usage(format!("'{word}' is not a valid action{suggestion}; use one of {}", actions.join(", ")))
-}
-
-/// Writes the options in a usage error as users type them. Kafka's messages have `"[topic]"` for `--topic`.
-pub(super) fn with_dashes(spec: &CommandSpec, mut message: String) -> String {
-    for name in spec.known_names() {
-        for quote in ["\"", "'", ""] {
-            message = message.replace(&format!("{quote}[{name}]{quote}"), &format!("--{name}"));
-        }
-    }
-    message
 }

@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use futures_util::FutureExt;
 use tokio::runtime::{Builder, Runtime};
 
-use super::advice::with_dashes;
 use super::client_properties::ClientKind;
 use super::connection::ConnectionConfig;
 use super::options::Options;
@@ -193,6 +192,16 @@ impl<'a> Runner<'a> {
         let admin = runtime.block_on(config.connect())?;
         Ok((runtime, admin))
     }
+}
+
+/// Writes the options in a usage error as users type them. Kafka's messages have `"[topic]"` for `--topic`.
+fn with_dashes(spec: &CommandSpec, mut message: String) -> String {
+    for name in spec.known_names() {
+        for quote in ["\"", "'", ""] {
+            message = message.replace(&format!("{quote}[{name}]{quote}"), &format!("--{name}"));
+        }
+    }
+    message
 }
 
 fn output_format(options: &Options) -> Result<Format, ToolError> {

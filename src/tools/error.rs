@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::advice::{self, Missing};
+use super::exceptions;
 use super::style::Style;
 use crate::client::admin::AdminError;
 
@@ -98,6 +99,29 @@ impl Failure {
             (Style::Native, _, Some(Native::Missing(missing))) => format!("{prefix}{}", missing.text("")),
             _ => self.to_string(),
         }
+    }
+}
+
+impl From<&AdminError> for Failure {
+    fn from(error: &AdminError) -> Self {
+        let class = match error {
+            AdminError::Refused { code, .. } => exceptions::class(*code),
+            AdminError::TimedOut { .. } => "TimeoutException".to_owned(),
+            AdminError::UnsupportedVersion { .. } => "UnsupportedVersionException".to_owned(),
+            _ => return without_class(error),
+        };
+        Self::exception(format!("org.apache.kafka.common.errors.{class}"), exceptions::message(error)).caused_by(error)
+    }
+}
+
+/// The failure for a place where Kafka's tool prints only the exception's message.
+pub(super) fn without_class(error: &AdminError) -> Failure {
+    Failure::new(exceptions::message(error)).caused_by(error)
+}
+
+impl From<AdminError> for ToolError {
+    fn from(error: AdminError) -> Self {
+        Self::Failed(Failure::from(&error))
     }
 }
 

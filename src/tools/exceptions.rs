@@ -1,6 +1,5 @@
 //! Formats errors as Kafka's Java client does, because scripts match on its exception names and messages.
 
-use super::error::{Failure, ToolError};
 use crate::client::admin::AdminError;
 use crate::types::ErrorCode;
 
@@ -11,29 +10,6 @@ pub(super) const ILLEGAL_ARGUMENT: &str = "java.lang.IllegalArgumentException";
 pub(super) const ILLEGAL_STATE: &str = "java.lang.IllegalStateException";
 pub(super) const PARSE: &str = "java.text.ParseException";
 
-impl From<&AdminError> for Failure {
-    fn from(error: &AdminError) -> Self {
-        let class = match error {
-            AdminError::Refused { code, .. } => class(*code),
-            AdminError::TimedOut { .. } => "TimeoutException".to_owned(),
-            AdminError::UnsupportedVersion { .. } => "UnsupportedVersionException".to_owned(),
-            _ => return without_class(error),
-        };
-        Self::exception(format!("org.apache.kafka.common.errors.{class}"), message(error)).caused_by(error)
-    }
-}
-
-/// The failure for a place where Kafka's tool prints only the exception's message.
-pub(super) fn without_class(error: &AdminError) -> Failure {
-    Failure::new(message(error)).caused_by(error)
-}
-
-impl From<AdminError> for ToolError {
-    fn from(error: AdminError) -> Self {
-        Self::Failed(Failure::from(&error))
-    }
-}
-
 /// Returns the broker's error message, or the Java client's default message for the error code.
 pub(super) fn message(error: &AdminError) -> String {
     match error {
@@ -43,7 +19,7 @@ pub(super) fn message(error: &AdminError) -> String {
     }
 }
 
-fn class(code: ErrorCode) -> String {
+pub(super) fn class(code: ErrorCode) -> String {
     match code {
         ErrorCode::NonEmptyGroup => "GroupNotEmptyException".to_owned(),
         ErrorCode::GroupAuthorizationFailed => "GroupAuthorizationException".to_owned(),
@@ -81,6 +57,7 @@ const fn default_message(code: ErrorCode) -> Option<&'static str> {
 mod tests {
     use super::*;
     use crate::client::admin::Subject;
+    use crate::tools::error::Failure;
     use crate::tools::style::Style;
 
     #[test]

@@ -8,7 +8,7 @@ use super::options::Options;
 use super::output::Output;
 use super::style::Style;
 use super::usage::{self, Action};
-use super::{GroupTool, ToolError, delete, delete_offsets, describe, list, native_tools, reset, transfer};
+use super::{GroupTool, ToolError, delete, delete_offsets, describe, list, mirror, native_tools, reset, transfer};
 use crate::protocol::re2;
 
 /// Runs `kafka-groups` or `streamkeeper groups`.
@@ -122,6 +122,7 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
         Action::Delete => delete::run(session).await,
         Action::DeleteOffsets => delete_offsets::run(session).await,
         Action::ResetOffsets | Action::ExportOffsets => reset::run(session, action).await,
+        Action::CopyOffsets if mirror::options::has_target(&session.options) => mirror::copy(session).await,
         Action::CopyOffsets => transfer::copy(session).await,
         Action::ImportOffsets => transfer::import(session).await,
         Action::ValidateRegex => Ok(()),

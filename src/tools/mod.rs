@@ -48,6 +48,7 @@ mod scope;
 mod spec;
 mod specs;
 mod style;
+mod suggestions;
 mod table;
 mod time;
 mod topics;

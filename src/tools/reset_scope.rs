@@ -26,7 +26,7 @@ impl Session {
     ) -> Result<BTreeSet<TopicPartition>, ToolError> {
         let names: BTreeSet<&str> = topics.iter().map(|topic| topic.topic.as_str()).collect();
         let described = self.admin.describe_topics(&Vec::from_iter(names)).await?;
-        let described = all(described).map_err(|error| super::exceptions::without_class(&error))?;
+        let described = all(described).map_err(|error| super::error::without_class(&error))?;
         let mut partitions = BTreeSet::new();
         let mut missing = BTreeSet::new();
         for TopicArgument { topic, partitions: indexes } in topics {

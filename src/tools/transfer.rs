@@ -11,7 +11,7 @@ use super::group_lookup::{check_inactive, not_found};
 use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::parse_topics;
-use super::{GroupTool, ToolError, mirror};
+use super::{GroupTool, ToolError};
 use crate::client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
 use crate::signals::until_signal;
 
@@ -20,10 +20,6 @@ const NEW_GROUPS_LISTED: usize = 10;
 
 /// Copies the offsets of one group to another.
 pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
-    if mirror::options::has_target(&session.options) {
-        return mirror::copy(session).await;
-    }
-
     let from = session.options.value("from").expect("the rules require --from").to_owned();
     let to = session.options.value("to").expect("the rules require --to without a target cluster").to_owned();
     let topics = parse_topics(session.options.values("topic"))?;

@@ -1,9 +1,9 @@
 //! Selects the action of a group tool, and validates the values of its options.
 
-use super::advice::unknown_action;
 use super::command::no_positional;
 use super::options::Options;
 use super::scope::parse_topics;
+use super::suggestions::unknown_action;
 use super::{GroupTool, ToolError, list};
 
 /// The action of a group command.

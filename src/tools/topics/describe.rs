@@ -21,7 +21,8 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         if topics.is_empty() && !options.has("if-exists") {
             return Err(ToolError::failed(
                 session
-                    .options.style
+                    .options
+                    .style
                     .pick(format!("TopicId '{id}' does not exist as expected"), format!("no topic has the id '{id}'")),
             ));
         }

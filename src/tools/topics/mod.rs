@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use super::ToolError;
-use super::advice::{Missing, unknown_action};
+use super::advice::Missing;
 use super::command::{self, Invocation, Runner, no_positional};
-use super::error::Failure;
-use super::exceptions::without_class;
+use super::error::{Failure, without_class};
 use super::options::Options;
 use super::output::Output;
 use super::scope::whole_name_regex;
 use super::style::Style;
+use super::suggestions::unknown_action;
 use super::table::{Table, Width};
 use crate::client::admin::{ByTopic, TopicDescription};
 use crate::types::ErrorCode;

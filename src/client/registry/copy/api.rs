@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 
-use super::snapshot::Version;
+use super::version::Version;
 use super::{Result, VersionName, describe};
 use crate::client::registry::{RegistryClient, RegistryError, SchemaResponse, segment, versions_path};
 use crate::schema::wire::SchemaKey;

@@ -7,6 +7,7 @@ mod api;
 mod plan;
 mod snapshot;
 mod source;
+mod version;
 
 use std::collections::{BTreeMap, BTreeSet};
 

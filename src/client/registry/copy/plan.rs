@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::api::scope_name;
-use super::snapshot::{Scope, Snapshot, covers};
+use super::snapshot::{Scope, Snapshot};
+use super::version::covers;
 use super::{VersionName, describe};
 
 #[derive(Default)]

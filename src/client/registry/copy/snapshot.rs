@@ -2,34 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::api::{Api, Label, Listed};
+use super::version::Version;
 use super::{Result, VersionName, describe};
-use crate::client::registry::{Reference, RegistryError};
+use crate::client::registry::RegistryError;
 
 /// Four times the default of `schema.registry.max.bytes`.
 const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
-
-/// A version as an import takes it. Registries differ in whether they omit an empty field or send `null`.
-#[derive(Clone, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Version {
-    pub(super) id: i32,
-    #[serde(rename = "version", skip_deserializing)]
-    number: i32,
-    #[serde(skip_deserializing)]
-    pub(super) deleted: bool,
-    guid: Option<String>,
-    schema_type: Option<String>,
-    pub(super) schema: String,
-    references: Option<Vec<Reference>>,
-    #[serde(default)]
-    metadata: Value,
-    #[serde(default)]
-    rule_set: Value,
-}
 
 /// The settings of a subject, or of the whole registry.
 #[derive(Clone)]
@@ -108,9 +89,11 @@ impl Snapshot {
             let name = (subject.to_owned(), number);
             let missing = || RegistryError::Unusable(format!("{} is listed, but was not found", describe(&name)));
             let fetched = api.version(&name).await.and_then(|version| version.ok_or_else(missing));
-            let Some(version) = api.tolerate(fetched, &mut self.failures).await? else { continue };
+            let Some(mut version) = api.tolerate(fetched, &mut self.failures).await? else { continue };
             self.bytes += json!(version).to_string().len();
-            self.versions.insert(name, Version { number, deleted: !live.contains(label), ..version });
+            version.number = number;
+            version.deleted = !live.contains(label);
+            self.versions.insert(name, version);
             if self.bytes > SNAPSHOT_BYTES_MAX {
                 break;
             }
@@ -148,40 +131,5 @@ impl Snapshot {
                 version.schema.clone_from(&wanted.schema);
             }
         }
-    }
-}
-
-impl Version {
-    pub(super) fn referenced(&self) -> impl Iterator<Item = VersionName> {
-        self.references.iter().flatten().map(|reference| (reference.subject.clone(), reference.version))
-    }
-
-    /// Whether both have the same id and content.
-    pub(super) fn has_schema_of(&self, other: &Self) -> bool {
-        self.id == other.id
-            && self.schema == other.schema
-            && self.schema_type.as_deref().unwrap_or("AVRO") == other.schema_type.as_deref().unwrap_or("AVRO")
-            && self.references.iter().flatten().eq(other.references.iter().flatten())
-            && [(self, other), (other, self)].iter().all(|(one, another)| {
-                covers(&one.metadata, &another.metadata) && covers(&one.rule_set, &another.rule_set)
-            })
-    }
-
-    pub(super) fn is_copy_of(&self, source: &Self) -> bool {
-        self.has_schema_of(source)
-            && self.deleted == source.deleted
-            && (source.guid.is_none() || self.guid == source.guid)
-    }
-}
-
-/// Whether `found` has everything that `wanted` sets. Registries omit empty and false values, and reorder sets.
-pub(super) fn covers(found: &Value, wanted: &Value) -> bool {
-    match wanted {
-        Value::Null => true,
-        Value::Object(fields) => fields.iter().all(|(key, it)| covers(found.get(key).unwrap_or(&Value::Null), it)),
-        Value::Array(items) => {
-            items.iter().all(|item| found.as_array().is_some_and(|found| found.iter().any(|it| covers(it, item))))
-        }
-        _ => found == wanted || (found.is_null() && (wanted == false || wanted == "")),
     }
 }
