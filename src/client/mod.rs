@@ -171,12 +171,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let api_key = self.numbering.number(R::KEY).ok_or(ClientError::NotNumbered(R::NAME))?;
         let correlation_id = self.take_correlation_id();
         let frame = request.encode_as(api_key, version, correlation_id, self.id.as_deref())?;
-        self.send_raw(&frame).await?;
-        let response_frame = self.read_frame().await?;
-        let (got, response) = R::decode_answer(version, response_frame)?;
-        if got != correlation_id {
-            return Err(ClientError::Correlation { expected: correlation_id, got });
-        }
+        let (got, response) = R::decode_answer(version, self.round_trip(&frame).await?)?;
+        check_correlation(correlation_id, got)?;
         Ok(response)
     }
 
@@ -232,9 +228,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let request = self.in_flight.pop_front().ok_or(ClientError::NothingAsked)?;
         let frame = self.read_frame().await?;
         let (got, response) = Response::decode(request.api, request.version, frame)?;
-        if got != request.correlation_id {
-            return Err(ClientError::Correlation { expected: request.correlation_id, got });
-        }
+        check_correlation(request.correlation_id, got)?;
         Ok(response)
     }
 
@@ -297,6 +291,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         Ok(self.input.split_to(len).freeze())
     }
 
+    async fn round_trip(&mut self, frame: &[u8]) -> Result<Bytes, ClientError> {
+        self.send_raw(frame).await?;
+        self.read_frame().await
+    }
+
     fn take_correlation_id(&mut self) -> i32 {
         let next = self.next_correlation_id.checked_add(1).unwrap_or(1);
         std::mem::replace(&mut self.next_correlation_id, next)
@@ -320,6 +319,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         }
         Ok(())
     }
+}
+
+fn check_correlation(expected: i32, got: i32) -> Result<(), ClientError> {
+    if got == expected { Ok(()) } else { Err(ClientError::Correlation { expected, got }) }
 }
 
 /// The `ApiVersions` request, which also tells the broker this client's software name and version.

@@ -11,13 +11,14 @@ use futures_util::StreamExt;
 use tokio::time::Instant;
 
 use super::connect::{BrokerConnection, Retries};
+use super::erased::{AdminRequest, AnyRequest, AnyResponse, Api, BuildRequest};
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions, ByGroup, Node};
 use crate::client::{ClientError, Security};
 use crate::protocol::messages::find_coordinator_response::Coordinator;
 use crate::protocol::messages::metadata_response::MetadataResponseBroker;
 use crate::protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
-use crate::protocol::{Exchange, StrBytes, message};
+use crate::protocol::{StrBytes, message};
 use crate::types::ErrorCode;
 
 /// The first `FindCoordinator` version that supports batched lookups (KIP-699).
@@ -62,22 +63,25 @@ impl Versions {
 }
 
 /// The result of one of the requests that [`Cluster::send_to_all`] has sent.
-pub(super) struct NodeResponse<K, A> {
+pub(super) struct NodeResponse<K> {
     pub(super) node_id: i32,
     /// The groups or partitions that the request covers.
     pub(super) items: K,
-    pub(super) result: Result<A, AdminError>,
+    pub(super) result: Result<AnyResponse, AdminError>,
 }
 
 /// The brokers' responses, or the error that prevented a request from being built.
-type Responses<K, A> = Result<Vec<NodeResponse<K, A>>, AdminError>;
+type Responses<K> = Result<Vec<NodeResponse<K>>, AdminError>;
+
+/// Builds the requests for one broker. See [`Cluster::send_to_all`].
+type BuildRequests<'a, K> = &'a (dyn Fn(K, i16) -> Result<Vec<(K, AnyRequest)>, AdminError> + Sync);
 
 /// The outcome of the requests to one broker.
-struct NodeOutcome<K, A> {
+struct NodeOutcome<K> {
     node_id: i32,
     /// The connection, if it is still usable.
     connection: Option<BrokerConnection>,
-    responses: Responses<K, A>,
+    responses: Responses<K>,
 }
 
 impl Cluster {
@@ -167,19 +171,29 @@ impl Cluster {
     }
 
     /// Sends a request to one broker in the newest common version.
-    pub(super) async fn send<R: Exchange>(
+    pub(super) async fn send<R: AdminRequest>(
         &mut self,
         node_id: i32,
         max_version: i16,
-        build: impl FnOnce(i16) -> R,
+        build: impl Fn(i16) -> R + Sync,
     ) -> Result<R::Answer, AdminError> {
+        let build = |version: i16| AnyRequest::new(build(version));
+        Ok(self.send_erased(node_id, Api::of::<R>(max_version), &build).await?.downcast::<R>())
+    }
+
+    async fn send_erased(
+        &mut self,
+        node_id: i32,
+        api: Api,
+        build: BuildRequest<'_>,
+    ) -> Result<AnyResponse, AdminError> {
         let timeout = self.request_timeout();
         // Take the connection out of the map, so that it is closed if this future is cancelled mid-request.
         let mut connection = match self.connections.remove(&node_id) {
             Some(open) => open,
             None => self.open(node_id).await?,
         };
-        let response = connection.send_newest(max_version, build, timeout).await;
+        let response = connection.send_newest(api, build, timeout).await;
         if matches!(response, Err(AdminError::Connection { .. })) {
             self.last_failed = Some(node_id);
         } else {
@@ -194,22 +208,21 @@ impl Cluster {
     /// version. It returns the requests, and pairs each request with the items that it covers.
     ///
     /// Returns each response with its broker and items. Fails if a broker does not support the request.
-    pub(super) async fn send_to_all<R: Exchange, K>(
+    pub(super) async fn send_to_all<K>(
         &mut self,
         items: BTreeMap<i32, K>,
-        max_version: i16,
-        build: impl Fn(K, i16) -> Result<Vec<(K, R)>, AdminError>,
-    ) -> Responses<K, R::Answer> {
+        api: Api,
+        build: BuildRequests<'_, K>,
+    ) -> Responses<K> {
         let targets: Vec<_> = items.into_iter().map(|(id, items)| (id, items, self.connections.remove(&id))).collect();
         let this = &*self;
-        let build = &build;
         let sends = targets.into_iter().map(|(node_id, items, connection)| async move {
             let opened = match connection {
                 Some(connection) => Ok(connection),
                 None => this.open(node_id).await,
             };
             match opened {
-                Ok(connection) => this.send_over(node_id, connection, items, max_version, build).await,
+                Ok(connection) => this.send_over(node_id, connection, items, api, build).await,
                 Err(error) => {
                     let responses = Ok(vec![NodeResponse { node_id, items, result: Err(error) }]);
                     NodeOutcome { node_id, connection: None, responses }
@@ -238,15 +251,15 @@ impl Cluster {
     }
 
     /// Sends the requests for one broker. After an error, the remaining requests get that error without being sent.
-    async fn send_over<R: Exchange, K>(
+    async fn send_over<K>(
         &self,
         node_id: i32,
         mut connection: BrokerConnection,
         items: K,
-        max_version: i16,
-        build: &impl Fn(K, i16) -> Result<Vec<(K, R)>, AdminError>,
-    ) -> NodeOutcome<K, R::Answer> {
-        let version = match connection.version::<R>(max_version) {
+        api: Api,
+        build: BuildRequests<'_, K>,
+    ) -> NodeOutcome<K> {
+        let version = match connection.version(api) {
             Ok(version) => version,
             Err(error) => return NodeOutcome { node_id, connection: Some(connection), responses: Err(error) },
         };
@@ -259,7 +272,7 @@ impl Cluster {
         let mut first_error = None;
         for (items, request) in requests {
             let result = match &first_error {
-                None => connection.send(&request, version, self.request_timeout()).await,
+                None => connection.send(api, &request, version, self.request_timeout()).await,
                 Some(error) => Err(AdminError::clone(error)),
             };
             first_error = result.as_ref().err().cloned();
@@ -276,11 +289,16 @@ impl Cluster {
 
     /// Sends a request to the first broker that responds. Tries connected brokers first, then the other known brokers,
     /// then the bootstrap addresses.
-    pub(super) async fn send_to_any<R: Exchange>(
+    pub(super) async fn send_to_any<R: AdminRequest>(
         &mut self,
         max_version: i16,
-        build: impl Fn(i16) -> R,
+        build: impl Fn(i16) -> R + Sync,
     ) -> Result<R::Answer, AdminError> {
+        let build = |version: i16| AnyRequest::new(build(version));
+        Ok(self.send_erased_to_any(Api::of::<R>(max_version), &build).await?.downcast::<R>())
+    }
+
+    async fn send_erased_to_any(&mut self, api: Api, build: BuildRequest<'_>) -> Result<AnyResponse, AdminError> {
         let mut last_error = AdminError::NoAddress;
         let others = self.nodes.keys().filter(|id| !self.connections.contains_key(id));
         let mut ids: Vec<i32> = self.connections.keys().chain(others).copied().collect();
@@ -288,7 +306,7 @@ impl Cluster {
         ids.sort_by_key(|id| Some(*id) == self.last_failed);
         for id in ids {
             self.last_chosen = Some(id);
-            match self.send(id, max_version, &build).await {
+            match self.send_erased(id, api, build).await {
                 Err(error @ AdminError::Connection { .. }) if !self.request_timeout().is_zero() => last_error = error,
                 result => return result,
             }
@@ -296,7 +314,7 @@ impl Cluster {
         for address in &self.bootstrap {
             let opened = BrokerConnection::open(address, &self.options, &self.security, self.request_timeout()).await;
             let result = match opened {
-                Ok(mut connection) => connection.send_newest(max_version, &build, self.request_timeout()).await,
+                Ok(mut connection) => connection.send_newest(api, build, self.request_timeout()).await,
                 Err(error) => Err(error),
             };
             match result {
@@ -312,11 +330,11 @@ impl Cluster {
     ///
     /// `build` creates the request for a batch of groups in a given version. `read` splits the response into results by
     /// group.
-    pub(super) async fn send_to_coordinators<R: Exchange, T>(
+    pub(super) async fn send_to_coordinators<R: AdminRequest, T>(
         &mut self,
         group_ids: &[&str],
         versions: Versions,
-        build: impl Fn(&[StrBytes], i16) -> R,
+        build: impl Fn(&[StrBytes], i16) -> R + Sync,
         read: impl Fn(&R::Answer, &Node, &[String]) -> ByGroup<T>,
     ) -> Result<ByGroup<T>, AdminError> {
         let mut pending: BTreeSet<String> = group_ids.iter().map(|id| (*id).to_owned()).collect();
@@ -326,20 +344,20 @@ impl Cluster {
             let mut last_error = self.find_coordinators(&pending, &mut done).await?;
             pending.retain(|id| !done.contains_key(id));
 
-            let requests = |ids: Vec<String>, version| {
+            let requests = |ids: Vec<String>, version: i16| -> Result<Vec<_>, AdminError> {
                 let groups_per_request = if version < versions.batched_from { 1 } else { GROUPS_PER_REQUEST_MAX };
                 let request = |batch: &[String]| {
                     let names: Vec<StrBytes> = batch.iter().map(|id| id.as_str().into()).collect();
-                    (batch.to_vec(), build(&names, version))
+                    (batch.to_vec(), AnyRequest::new(build(&names, version)))
                 };
                 Ok(ids.chunks(groups_per_request).map(request).collect())
             };
             let by_node = self.by_coordinator(&pending);
-            let responses = self.send_to_all(by_node, versions.max, requests).await?;
+            let responses = self.send_to_all(by_node, Api::of::<R>(versions.max), &requests).await?;
             for NodeResponse { node_id, items: ids, result } in responses {
                 let by_group = result.and_then(|response| {
                     let node = self.nodes.get(&node_id).ok_or_else(|| unknown_node(node_id))?;
-                    Ok(read(&response, node, &ids))
+                    Ok(read(&response.downcast::<R>(), node, &ids))
                 });
                 let results = match by_group {
                     Ok(results) => fill_missing(&ids, results),

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::erased::{AnyRequest, AnyResponse, Api, BuildRequest};
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions};
-use crate::client::{Client, ClientError, Security, with_timeout};
-use crate::protocol::Exchange;
+use crate::client::{Client, ClientError, Security, check_correlation, with_timeout};
 use crate::security::{Stream, tls};
 
 /// The timeout for establishing a connection (`socket.connection.setup.timeout.ms`).
@@ -67,39 +67,40 @@ impl BrokerConnection {
     }
 
     /// The newest version that both sides support.
-    pub(super) fn version<R: Exchange>(&self, max_version: i16) -> Result<i16, AdminError> {
-        let (min, max) = R::VERSIONS;
-        let broker_range = self.options.numbering.number(R::KEY).and_then(|key| self.versions.get(&key));
+    pub(super) fn version(&self, api: Api) -> Result<i16, AdminError> {
+        let (min, max) = api.versions;
+        let broker_range = self.options.numbering.number(api.key).and_then(|key| self.versions.get(&key));
         if let Some(&(broker_min, broker_max)) = broker_range {
-            let newest = broker_max.min(max).min(max_version);
+            let newest = broker_max.min(max);
             if newest >= broker_min.max(min) {
                 return Ok(newest);
             }
         }
-        Err(AdminError::UnsupportedVersion { api: R::NAME })
+        Err(AdminError::UnsupportedVersion { api: api.name })
     }
 
     /// Builds a request in the newest version that both sides support, and sends it.
-    pub(super) async fn send_newest<R: Exchange>(
+    pub(super) async fn send_newest(
         &mut self,
-        max_version: i16,
-        build: impl FnOnce(i16) -> R,
+        api: Api,
+        build: BuildRequest<'_>,
         timeout: Duration,
-    ) -> Result<R::Answer, AdminError> {
-        let version = self.version::<R>(max_version)?;
-        self.send(&build(version), version, timeout).await
+    ) -> Result<AnyResponse, AdminError> {
+        let version = self.version(api)?;
+        self.send(api, &build(version), version, timeout).await
     }
 
     /// Sends a request and waits for its response. The connection must be dropped after a connection error.
-    pub(super) async fn send<R: Exchange>(
+    pub(super) async fn send(
         &mut self,
-        request: &R,
+        api: Api,
+        request: &AnyRequest,
         version: i16,
         timeout: Duration,
-    ) -> Result<R::Answer, AdminError> {
+    ) -> Result<AnyResponse, AdminError> {
         self.client.set_timeout(timeout);
         self.authenticate_if_due(timeout).await.map_err(|error| connection_error(&self.address, error))?;
-        let response = match self.client.call(request, version).await {
+        let response = match self.call(api, request, version).await {
             Err(ClientError::Io(error)) if self.may_need_sasl && error.kind() == io::ErrorKind::UnexpectedEof => {
                 let message =
                     "closed on the first request; if the broker requires authentication, set security.protocol";
@@ -109,6 +110,16 @@ impl BrokerConnection {
         };
         self.may_need_sasl = false;
         response.map_err(|error| connection_error(&self.address, error))
+    }
+
+    /// Like [`Client::call`], for a request of any type.
+    async fn call(&mut self, api: Api, request: &AnyRequest, version: i16) -> Result<AnyResponse, ClientError> {
+        let api_key = self.options.numbering.number(api.key).ok_or(ClientError::NotNumbered(api.name))?;
+        let correlation_id = self.client.take_correlation_id();
+        let frame = (request.encode)(api_key, version, correlation_id, Some(self.options.client_id.as_str()))?;
+        let (got, response) = (api.decode)(version, self.client.round_trip(&frame).await?)?;
+        check_correlation(correlation_id, got)?;
+        Ok(response)
     }
 
     async fn authenticate_if_due(&mut self, timeout: Duration) -> Result<(), ClientError> {

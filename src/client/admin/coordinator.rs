@@ -1,5 +1,6 @@
 //! Sends requests to the coordinator of a single group or transactional id.
 
+use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::{Admin, AdminError, Node};
 use crate::protocol::messages::FindCoordinatorRequest;
@@ -45,7 +46,7 @@ impl CoordinatorRoute {
 impl Admin {
     /// Sends a request to the coordinator, and retries on retriable errors until the call times out. `code_of` extracts
     /// the error code from a response.
-    pub(crate) async fn send_to_coordinator<R: Exchange + Clone>(
+    pub(crate) async fn send_to_coordinator<R: AdminRequest + Clone>(
         &mut self,
         route: &mut CoordinatorRoute,
         (request, max_version): (&R, i16),
@@ -72,7 +73,7 @@ impl Admin {
         }
     }
 
-    async fn send_to_coordinator_once<R: Exchange + Clone>(
+    async fn send_to_coordinator_once<R: AdminRequest + Clone>(
         &mut self,
         route: &mut CoordinatorRoute,
         request: &R,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cluster::{NodeResponse, Versions};
+use super::erased::{AnyRequest, Api};
 use super::error::{Subject, check};
 use super::{AclOperation, Admin, AdminError, ByGroup, GroupState, GroupType, Node};
 use crate::protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, ListGroupsRequest, ListGroupsResponse};
@@ -83,17 +84,18 @@ impl Admin {
         // `send_to_all` returns each request's items with its response. `ListGroups` has no items, so `request` passes
         // the negotiated version as the items instead. The initial 0 is only a placeholder.
         let brokers = self.cluster.nodes().keys().map(|id| (*id, 0)).collect();
-        let request = |_, version| {
+        let request = |_: i16, version: i16| {
             let lacks_state_filter = version < STATES_FROM && !options.states.is_empty();
             let lacks_type_filter = version < TYPES_FROM && !options.types.is_empty();
             if lacks_state_filter || lacks_type_filter {
                 return Err(AdminError::UnsupportedVersion { api: ListGroupsRequest::NAME });
             }
-            Ok(vec![(version, list_request(options))])
+            Ok(vec![(version, AnyRequest::new(list_request(options)))])
         };
+        let api = Api::of::<ListGroupsRequest>(i16::MAX);
         let mut listed = BTreeMap::new();
-        for NodeResponse { items: version, result, .. } in self.cluster.send_to_all(brokers, i16::MAX, request).await? {
-            let response = result?;
+        for NodeResponse { items: version, result, .. } in self.cluster.send_to_all(brokers, api, &request).await? {
+            let response = result?.downcast::<ListGroupsRequest>();
             check(response.error_code, None, || Subject::Request(ListGroupsRequest::NAME))?;
             listed.extend(listings(&response, version).map(|group| (group.group_id.clone(), group)));
         }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cluster::NodeResponse;
 use super::connect::Retries;
+use super::erased::{AdminRequest, AnyRequest, Api};
 use super::error::Subject;
 use super::{Admin, AdminError, ByPartition, ByTopic, TopicDescription, TopicPartition};
-use crate::protocol::Exchange;
 use crate::types::ErrorCode;
 
 /// When to stop retrying.
@@ -23,12 +23,12 @@ impl Admin {
     ///
     /// `build` creates the request for one leader's partitions in a version of at most `max_version`. `read` splits the
     /// response into results by partition.
-    pub(super) async fn send_to_leaders<R: Exchange, V: Clone, T>(
+    pub(super) async fn send_to_leaders<R: AdminRequest, V: Clone, T>(
         &mut self,
         mut pending: BTreeMap<TopicPartition, V>,
         max_version: i16,
         until: Until,
-        build: impl Fn(&BTreeMap<TopicPartition, V>, i16) -> Result<R, AdminError>,
+        build: impl Fn(&BTreeMap<TopicPartition, V>, i16) -> Result<R, AdminError> + Sync,
         read: impl Fn(R::Answer) -> Vec<(TopicPartition, Result<T, AdminError>)>,
     ) -> Result<ByPartition<T>, AdminError> {
         let mut done = ByPartition::new();
@@ -41,16 +41,17 @@ impl Admin {
                     by_leader.entry(*leader).or_default().insert(partition.clone(), value.clone());
                 }
             }
-            let request = |partitions, version| {
+            let request = |partitions, version| -> Result<_, AdminError> {
                 let request = build(&partitions, version)?;
-                Ok(vec![(partitions, request)])
+                Ok(vec![(partitions, AnyRequest::new(request))])
             };
 
-            let responses = self.cluster.send_to_all(by_leader, max_version, request).await?;
+            let responses = self.cluster.send_to_all(by_leader, Api::of::<R>(max_version), &request).await?;
             for NodeResponse { node_id: leader, items: partitions, result } in responses {
                 match result {
                     Ok(response) => {
-                        last_error = self.collect_results(read(response), &mut pending, &mut done).or(last_error);
+                        let results = read(response.downcast::<R>());
+                        last_error = self.collect_results(results, &mut pending, &mut done).or(last_error);
                         // A retriable error clears the cached leader. So a pending partition that still has a cached
                         // leader was missing from the response.
                         for partition in partitions.into_keys().filter(|key| self.leaders.contains_key(key)) {

@@ -30,6 +30,7 @@ mod credentials;
 mod delete_records;
 mod describe;
 mod details;
+mod erased;
 mod error;
 mod groups;
 mod leaders;
@@ -73,6 +74,7 @@ pub(crate) use self::acls::{AclEntry, AclFilter, ResourcePattern};
 use self::cluster::Cluster;
 pub(crate) use self::coordinator::CoordinatorRoute;
 pub(crate) use self::credentials::NewCredential;
+use self::erased::AdminRequest;
 pub(crate) use self::new_topics::creatable_topic;
 pub(crate) use self::offset_change::{OffsetChange, OffsetChangeError, Offsets};
 pub(crate) use self::quotas::ClientQuotaEntity;
@@ -82,7 +84,7 @@ pub(crate) use self::transactions::TransactionalWriter;
 use super::{API_VERSIONS_VERSION, Security, api_versions_request};
 use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use crate::protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};
-use crate::protocol::{Exchange, Numbering, message};
+use crate::protocol::{Numbering, message};
 
 /// Options for an admin client.
 #[derive(Clone, Debug)]
@@ -196,7 +198,7 @@ impl Admin {
     }
 
     /// Sends a request to any broker in the newest common version, and retries until one responds.
-    pub(crate) async fn send_to_any<R: Exchange + Clone>(&mut self, request: &R) -> Result<R::Answer, AdminError> {
+    pub(crate) async fn send_to_any<R: AdminRequest + Clone>(&mut self, request: &R) -> Result<R::Answer, AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
             match self.cluster.send_to_any(i16::MAX, |_| request.clone()).await {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::configs::alterable_config;
+use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::{Admin, AdminError};
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -48,7 +49,7 @@ type ConfigsByResource = BTreeMap<String, Result<Vec<DescribeConfigsResourceResu
 
 impl Admin {
     /// Sends a request to the broker `node_id`, with retries. If `node_id` is `None`, sends it to any broker.
-    pub(super) async fn send_to_node<R: Exchange + Clone>(
+    pub(super) async fn send_to_node<R: AdminRequest + Clone>(
         &mut self,
         node_id: Option<i32>,
         request: &R,

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::connect::Retries;
+use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::{Admin, AdminError, ByTopic, Node};
 use crate::protocol::messages::delete_topics_request::DeleteTopicState;
 use crate::protocol::messages::metadata_request::MetadataRequestTopic;
 use crate::protocol::messages::metadata_response::MetadataResponseTopic;
 use crate::protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
-use crate::protocol::{Exchange, message, topic_id};
+use crate::protocol::{message, topic_id};
 use crate::types::{ErrorCode, TopicId};
 
 /// The first `DeleteTopics` version that identifies topics by name or id.
@@ -152,9 +153,9 @@ impl Admin {
 
     /// Sends a topic mutation to the controller, with retries. `build` creates the request from a version and a timeout
     /// in milliseconds. `read` extracts each topic's result from the response.
-    pub(super) async fn change_topics<R: Exchange>(
+    pub(super) async fn change_topics<R: AdminRequest>(
         &mut self,
-        build: impl Fn(i16, i32) -> R,
+        build: impl Fn(i16, i32) -> R + Sync,
         read: impl Fn(&R::Answer) -> Vec<TopicResult>,
     ) -> Result<ByTopic<()>, AdminError> {
         let is_throttled = |error: &AdminError| error.code() == Some(ErrorCode::ThrottlingQuotaExceeded);
@@ -189,9 +190,9 @@ impl Admin {
     }
 
     /// Makes one attempt. If any topic has the error `NOT_CONTROLLER`, the whole attempt fails.
-    async fn change_topics_once<R: Exchange>(
+    async fn change_topics_once<R: AdminRequest>(
         &mut self,
-        build: impl Fn(i16, i32) -> R,
+        build: impl Fn(i16, i32) -> R + Sync,
         read: impl Fn(&R::Answer) -> Vec<TopicResult>,
     ) -> Result<ByTopic<()>, AdminError> {
         let timeout_ms = self.cluster.request_timeout_ms();
