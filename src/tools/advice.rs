@@ -72,7 +72,7 @@ pub(super) fn admin_error(error: &AdminError) -> String {
         AdminError::Connection { error: cause, .. } if suggests_wrong_address(cause) => {
             format!("{error}; check that the broker is running and that this is its Kafka address")
         }
-        AdminError::Connection { .. } if error.to_string().contains("set security.protocol") => {
+        _ if error.needs_security_protocol() => {
             format!("{error} in the file of --command-config")
         }
         _ => error.to_string(),

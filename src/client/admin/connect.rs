@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::erased::{AnyRequest, AnyResponse, Api, BuildRequest};
-use super::error::{Subject, check};
+use super::error::{MayNeedSasl, NEEDS_TLS, Subject, check};
 use super::{AdminError, AdminOptions};
 use crate::client::{Client, ClientError, Security, check_correlation, with_timeout};
 use crate::security::{Stream, tls};
@@ -102,9 +102,7 @@ impl BrokerConnection {
         self.authenticate_if_due(timeout).await.map_err(|error| connection_error(&self.address, error))?;
         let response = match self.call(api, request, version).await {
             Err(ClientError::Io(error)) if self.may_need_sasl && error.kind() == io::ErrorKind::UnexpectedEof => {
-                let message =
-                    "closed on the first request; if the broker requires authentication, set security.protocol";
-                Err(io::Error::new(error.kind(), message).into())
+                Err(io::Error::new(error.kind(), MayNeedSasl).into())
             }
             result => result,
         };
@@ -139,9 +137,7 @@ impl BrokerConnection {
 fn connection_error(address: &str, error: ClientError) -> AdminError {
     let tls_failure = match &error {
         ClientError::Io(error) => tls::describe_failure(error),
-        ClientError::Length(length) if TLS_ALERT_AS_SIZE.contains(length) => {
-            Some("the broker requires TLS; set security.protocol to SSL or SASL_SSL".to_owned())
-        }
+        ClientError::Length(length) if TLS_ALERT_AS_SIZE.contains(length) => Some(NEEDS_TLS.to_owned()),
         _ => None,
     };
     let error = match tls_failure {

@@ -8,6 +8,13 @@ use super::types::TopicPartition;
 use crate::client::ClientError;
 use crate::types::ErrorCode;
 
+/// The reason in [`ClientError::Tls`] when only the broker uses TLS.
+pub(super) const NEEDS_TLS: &str = "the broker requires TLS; set security.protocol to SSL or SASL_SSL";
+
+#[derive(Debug, thiserror::Error)]
+#[error("closed on the first request; if the broker requires authentication, set security.protocol")]
+pub(super) struct MayNeedSasl;
+
 /// An error returned by the admin client.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -106,6 +113,17 @@ impl AdminError {
     #[must_use]
     pub fn is_group_not_found(&self) -> bool {
         self.code() == Some(ErrorCode::GroupIdNotFound)
+    }
+
+    /// Whether the broker seems to require TLS or SASL, which the client does not use.
+    #[cfg(feature = "cli")]
+    pub(crate) fn needs_security_protocol(&self) -> bool {
+        let Self::Connection { error, .. } = self else { return false };
+        match &**error {
+            ClientError::Io(error) => matches!(error.get_ref(), Some(cause) if cause.is::<MayNeedSasl>()),
+            ClientError::Tls(reason) => reason == NEEDS_TLS,
+            _ => false,
+        }
     }
 
     /// Whether a single request timed out.
