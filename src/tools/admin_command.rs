@@ -9,8 +9,8 @@ use super::style::Style;
 use super::table::{Table, Width};
 
 /// Rejects a call of a Kafka tool without an address, with that tool's message.
-pub(super) fn require_address(style: Style, options: &Options, text: &str) -> Result<(), ToolError> {
-    if style == Style::Native || options.has("bootstrap-server") {
+pub(super) fn require_address(options: &Options, text: &str) -> Result<(), ToolError> {
+    if options.style == Style::Native || options.has("bootstrap-server") {
         return Ok(());
     }
     let client = options.client()?;

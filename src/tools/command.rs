@@ -186,7 +186,7 @@ impl<'a> Runner<'a> {
     }
 
     fn connect(self, kind: ClientKind, options: &Options) -> Result<(Runtime, Admin), ToolError> {
-        let config = ConnectionConfig::read(options.style, kind, self.client_id, options)?;
+        let config = ConnectionConfig::read(kind, self.client_id, options)?;
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| ToolError::failed(error.to_string()))?;
         let admin = runtime.block_on(config.connect())?;

@@ -28,14 +28,14 @@ pub(super) struct ConnectionConfig {
 
 impl ConnectionConfig {
     /// Reads the settings, and warns about properties that have no effect. `client_id` is the default `client.id`.
-    pub(super) fn read(style: Style, kind: ClientKind, client_id: &str, options: &Options) -> Result<Self, ToolError> {
+    pub(super) fn read(kind: ClientKind, client_id: &str, options: &Options) -> Result<Self, ToolError> {
         let client = options.client()?;
-        let bootstrap = addresses(style, options)?;
+        let bootstrap = addresses(options)?;
 
         let defaults = AdminOptions::default();
         let admin = AdminOptions {
             client_id: client.text("client.id").unwrap_or(client_id).to_owned(),
-            timeout: timeout(style, kind, options)?,
+            timeout: timeout(kind, options)?,
             request_timeout: millis(options, "request-timeout-ms", "request.timeout.ms")?
                 .unwrap_or(defaults.request_timeout),
             retry_backoff: millis(options, "retry-backoff-ms", "retry.backoff.ms")?.unwrap_or(defaults.retry_backoff),
@@ -58,15 +58,15 @@ impl ConnectionConfig {
 
 /// Connects an admin client as the native commands do.
 pub(super) async fn connect(client_id: &str, options: &Options) -> Result<Admin, ToolError> {
-    let config = ConnectionConfig::read(Style::Native, ClientKind::Admin, client_id, options)?;
+    let config = ConnectionConfig::read(ClientKind::Admin, client_id, options)?;
     Ok(config.connect().await?)
 }
 
 /// Returns the timeout of each operation.
-fn timeout(style: Style, kind: ClientKind, options: &Options) -> Result<Duration, ToolError> {
+fn timeout(kind: ClientKind, options: &Options) -> Result<Duration, ToolError> {
     let is_producer = kind == ClientKind::Producer;
     // Kafka's console producer uses `--max-block-ms` for this. Its `--timeout` is the time to wait for a batch to fill.
-    let option = if is_producer && style == Style::Kafka { "max-block-ms" } else { "timeout" };
+    let option = if is_producer && options.style == Style::Kafka { "max-block-ms" } else { "timeout" };
     let mut timeout = millis(options, option, "default.api.timeout.ms")?;
     if is_producer && !options.has(option) {
         let client = options.client()?;
@@ -89,18 +89,18 @@ fn millis(options: &Options, option: &str, property: &str) -> Result<Option<Dura
 }
 
 /// Returns the addresses from `--bootstrap-server`, falling back to `bootstrap.servers` and then to the default.
-fn addresses(style: Style, options: &Options) -> Result<Vec<String>, ToolError> {
+fn addresses(options: &Options) -> Result<Vec<String>, ToolError> {
     let property = options.client()?.text("bootstrap.servers");
     let list = match options.value("bootstrap-server").or(property) {
         Some(list) => list,
-        None if style == Style::Native => DEFAULT_BOOTSTRAP,
+        None if options.style == Style::Native => DEFAULT_BOOTSTRAP,
         None => return Err(ToolError::Usage("Missing required argument \"[bootstrap-server]\"".to_owned())),
     };
 
     let mut addresses = Vec::new();
     for address in bootstrap_addresses(list) {
         let is_host_only = !address.contains(':') || address.ends_with(']');
-        if is_host_only && style == Style::Native {
+        if is_host_only && options.style == Style::Native {
             addresses.push(format!("{address}:{DEFAULT_PORT}"));
         } else {
             addresses.push(address.to_owned());
@@ -109,7 +109,7 @@ fn addresses(style: Style, options: &Options) -> Result<Vec<String>, ToolError> 
     if !addresses.iter().any(|address| has_port(address)) {
         return Err(ToolError::Usage(format!(
             "{}: '{list}' is not HOST:PORT",
-            style.pick("Invalid url in bootstrap.servers", "invalid broker address")
+            options.style.pick("Invalid url in bootstrap.servers", "invalid broker address")
         )));
     }
     Ok(addresses)

@@ -53,24 +53,23 @@ pub(super) enum Action {
 
 /// Validates the options, and warns about those that have no effect.
 pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut Output) -> Result<Action, ToolError> {
-    let style = invocation.style;
-    require_address(style, options, "One of --bootstrap-server or --bootstrap-controller must be specified")?;
+    require_address(options, "One of --bootstrap-server or --bootstrap-controller must be specified")?;
     rules::check(invocation.spec.rules, options)?;
-    let pattern = parse_pattern_type(style, options)?;
+    let pattern = parse_pattern_type(options)?;
     reject_if(
         options.has("add") && PatternType::from_code(pattern).is_none(),
         &format!("A '--resource-pattern-type' value of '{}' is not valid when adding acls.", pattern_type(pattern)),
     )?;
     let resources = resources(options, pattern);
     let action = if options.has("list") {
-        Action::List { resources, principals: principals(style, options, "principal")? }
+        Action::List { resources, principals: principals(options, "principal")? }
     } else {
         reject_if(
             resources.is_empty(),
             "You must provide at least one resource: --topic <topic> or --cluster or --group <group> or \
              --delegation-token <Delegation Token ID>",
         )?;
-        let acls = expand(style, options, resources)?;
+        let acls = expand(options, resources)?;
         let has_no_principal = acls.values().any(BTreeSet::is_empty);
         reject_if(
             has_no_principal && options.has("add"),
@@ -91,7 +90,7 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
 
     for (option, reason) in ignored(options, pattern) {
         // Kafka's tool ignores these options, so existing scripts may pass them. Only native commands reject them.
-        reject_if(style == Style::Native, &format!("--{option} cannot be used {reason}"))?;
+        reject_if(options.style == Style::Native, &format!("--{option} cannot be used {reason}"))?;
         output.warning(format_args!("WARN --{option} has no effect {reason}"));
     }
     Ok(action)
@@ -129,11 +128,11 @@ fn ignored(options: &Options, pattern: i8) -> Vec<(&'static str, &'static str)> 
     ignored
 }
 
-fn parse_pattern_type(style: Style, options: &Options) -> Result<i8, ToolError> {
+fn parse_pattern_type(options: &Options) -> Result<i8, ToolError> {
     let name = options.value("resource-pattern-type").unwrap_or("literal");
     let codes = [PatternType::Literal.code(), PatternType::Prefixed.code(), AclFilter::ANY, AclFilter::MATCH];
     codes.into_iter().find(|code| pattern_type(*code).eq_ignore_ascii_case(name)).ok_or_else(|| {
-        let hint = if style == Style::Native { "; use literal, prefixed, any or match" } else { "" };
+        let hint = if options.style == Style::Native { "; use literal, prefixed, any or match" } else { "" };
         ToolError::failed(format!("Cannot parse argument '{name}' of option resource-pattern-type{hint}"))
     })
 }
@@ -159,10 +158,10 @@ fn resources(options: &Options, pattern_type: i8) -> BTreeSet<ResourcePattern> {
     resources
 }
 
-fn principals(style: Style, options: &Options, option: &str) -> Result<BTreeSet<String>, ToolError> {
+fn principals(options: &Options, option: &str) -> Result<BTreeSet<String>, ToolError> {
     let parse = |text: &String| match text.trim() {
         principal if principal.contains(':') => Ok(principal.to_owned()),
-        name if style == Style::Native && !name.is_empty() => Ok(format!("User:{name}")),
+        name if options.style == Style::Native && !name.is_empty() => Ok(format!("User:{name}")),
         name => {
             Err(ToolError::failed(format!("expected a string in format principalType:principalName but got {name}")))
         }
@@ -171,12 +170,12 @@ fn principals(style: Style, options: &Options, option: &str) -> Result<BTreeSet<
 }
 
 /// Combines the resources with every operation, principal and host.
-fn expand(style: Style, options: &Options, resources: BTreeSet<ResourcePattern>) -> Result<Acls, ToolError> {
+fn expand(options: &Options, resources: BTreeSet<ResourcePattern>) -> Result<Acls, ToolError> {
     let mut acls = Acls::new();
     let mut count = 0_usize;
     for resource in resources {
         let Some(resource_type) = ResourceType::from_code(resource.resource_type) else { continue };
-        let operations = operations(style, options, resource_type)?;
+        let operations = operations(options, resource_type)?;
         if operations.is_empty() {
             continue;
         }
@@ -186,7 +185,7 @@ fn expand(style: Style, options: &Options, resources: BTreeSet<ResourcePattern>)
             if hosts.is_empty() {
                 hosts.insert(WILDCARD);
             }
-            for principal in principals(style, options, principal_option)? {
+            for principal in principals(options, principal_option)? {
                 count += hosts.len() * operations.len();
                 reject_if(
                     count > ACLS_MAX,
@@ -207,7 +206,7 @@ fn expand(style: Style, options: &Options, resources: BTreeSet<ResourcePattern>)
 }
 
 /// Returns the operations that `--producer`, `--consumer` or `--operation` select for a type of resource.
-fn operations(style: Style, options: &Options, resource_type: ResourceType) -> Result<BTreeSet<Operation>, ToolError> {
+fn operations(options: &Options, resource_type: ResourceType) -> Result<BTreeSet<Operation>, ToolError> {
     if options.has_any(&["producer", "consumer"]) {
         return Ok(role_operations(options, resource_type));
     }
@@ -228,7 +227,7 @@ fn operations(style: Style, options: &Options, resource_type: ResourceType) -> R
     let mut operations = BTreeSet::new();
     for value in options.values("operation") {
         // Native commands also accept a list, and names such as `describe-configs`.
-        let names: Vec<String> = match style {
+        let names: Vec<String> = match options.style {
             Style::Kafka => vec![value.trim().to_owned()],
             Style::Native => value.split(',').map(|name| name.trim().replace(['_', '-'], "")).collect(),
         };

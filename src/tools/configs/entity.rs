@@ -129,7 +129,7 @@ fn entity_name(name: Option<&str>) -> EntityName {
 }
 
 impl Target {
-    pub(super) fn parse(style: Style, options: &Options) -> Result<Self, ToolError> {
+    pub(super) fn parse(options: &Options) -> Result<Self, ToolError> {
         let short = short_form(options);
         let mut types = Vec::new();
         for plural in options.values("entity-type") {
@@ -156,7 +156,7 @@ impl Target {
         names.extend(short.iter().map(|(_, name)| *name));
         // An empty name may come from an unset shell variable. Kafka's tool takes it to mean the defaults, but native
         // commands reject it.
-        reject_if(style == Style::Native && names.contains(&Some("")), "The entity name is empty")?;
+        reject_if(options.style == Style::Native && names.contains(&Some("")), "The entity name is empty")?;
         let name_at = |index: usize| names.get(index).copied().map(entity_name);
         let second = types.get(1).map(|second| (*second, name_at(1)));
         let entity = Self { entity_type, name: name_at(0), second };

@@ -28,7 +28,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         Style::Native => Runner::new(invocation, "streamkeeper-configs", short_form),
     };
     runner.run(|options, mut output| {
-        let entity = Target::parse(style, &options)?;
+        let entity = Target::parse(&options)?;
         let changes = parse_changes(&options, &entity, &mut output)?;
         let may_be_secret = changes.as_ref().is_some_and(Changes::may_be_secret);
         let secret = if may_be_secret { options.value("add-config") } else { None };
@@ -110,9 +110,9 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
 }
 
 /// Checks that the options give an address and select a valid entity.
-pub(super) fn check_entity(style: Style, options: &Options) -> Result<(), ToolError> {
-    require_address(style, options, "Either --bootstrap-server or --bootstrap-controller must be specified.")?;
-    Target::parse(style, options)?;
+pub(super) fn check_entity(options: &Options) -> Result<(), ToolError> {
+    require_address(options, "Either --bootstrap-server or --bootstrap-controller must be specified.")?;
+    Target::parse(options)?;
     Ok(())
 }
 

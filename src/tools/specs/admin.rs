@@ -4,7 +4,6 @@ use super::{ACTIONS_TITLE, CONNECTION};
 use crate::tools::configs;
 use crate::tools::rules::Rule::{self, All, Check, Conflicts, ExactlyOne, Excludes, Requires, Unless};
 use crate::tools::spec::{CommandSpec, OptionSpec, Section};
-use crate::tools::style::Style;
 
 const UNSUPPORTED: Section = Section {
     title: "",
@@ -83,11 +82,7 @@ pub(in crate::tools) const KAFKA_CONFIGS: CommandSpec = CommandSpec {
     command: "kafka-configs",
     about: "Describe and alter configs, client quotas and SCRAM credentials.",
     sections: CONFIGS_SECTIONS,
-    rules: &[
-        All(CONFIGS_ACTION_RULES),
-        Check(|options| configs::check_entity(Style::Kafka, options)),
-        ONE_CONFIG_SOURCE,
-    ],
+    rules: &[All(CONFIGS_ACTION_RULES), Check(configs::check_entity), ONE_CONFIG_SOURCE],
     shares_code_with: &[],
     examples: &[
         ("Set a topic's retention to one day", "--alter --topic orders --add-config retention.ms=86400000"),
@@ -103,11 +98,7 @@ pub(in crate::tools) const CONFIGS: CommandSpec = CommandSpec {
 TYPE is topic, group, broker, broker-logger, client-metrics, user, client or ip. An entity option can \
 replace TYPE and NAME. The options are those of kafka-configs, whose syntax is also accepted.",
     sections: CONFIGS_SECTIONS,
-    rules: &[
-        All(CONFIGS_ACTION_RULES),
-        Check(|options| configs::check_entity(Style::Native, options)),
-        ONE_CONFIG_SOURCE,
-    ],
+    rules: &[All(CONFIGS_ACTION_RULES), Check(configs::check_entity), ONE_CONFIG_SOURCE],
     shares_code_with: &[],
     examples: &[
         (

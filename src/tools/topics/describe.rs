@@ -19,12 +19,9 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     if let Some(id) = options.value("topic-id") {
         topics.retain(|topic| Some(topic.topic_id) == TopicId::parse(id));
         if topics.is_empty() && !options.has("if-exists") {
-            return Err(ToolError::failed(
-                session
-                    .options
-                    .style
-                    .pick(format!("TopicId '{id}' does not exist as expected"), format!("no topic has the id '{id}'")),
-            ));
+            let kafka = format!("TopicId '{id}' does not exist as expected");
+            let native = format!("no topic has the id '{id}'");
+            return Err(ToolError::failed(session.options.style.pick(kafka, native)));
         }
     }
     topics.retain(|topic| !(topic.is_internal && options.has("exclude-internal")));

@@ -32,13 +32,12 @@ type Session = command::Session<()>;
 
 /// Runs the command.
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let style = invocation.style;
-    let runner = match style {
+    let runner = match invocation.style {
         Style::Kafka => Runner::new(invocation, "kafka-topics", no_positional),
         Style::Native => Runner::new(invocation, "streamkeeper-topics", action_and_topics),
     };
     runner.run(|options, output| {
-        let action = usage::check(style, &options)?;
+        let action = usage::check(&options)?;
         let (mut output, result) =
             runner.with_admin((), options, output, async |session| execute(session, action).await)?;
         if let Err(error) = result {
@@ -99,7 +98,7 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
 }
 
 async fn create(session: &mut Session) -> Result<(), ToolError> {
-    let topics = usage::new_topics(session.options.style, &session.options)?;
+    let topics = usage::new_topics(&session.options)?;
     let mut created = session.admin.create_topics(&topics).await?;
     if session.options.has("if-not-exists") {
         let already_exists = |result: &Result<(), crate::client::AdminError>| {

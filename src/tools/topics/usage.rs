@@ -18,25 +18,25 @@ const ACTIONS: [(&str, Action); 5] = [
 ];
 
 /// Validates the values of the options, and returns the action they select.
-pub(super) fn check(style: Style, options: &Options) -> Result<Action, ToolError> {
+pub(super) fn check(options: &Options) -> Result<Action, ToolError> {
     let (_, action) = ACTIONS.into_iter().find(|(name, _)| options.has(name)).expect("the rules require an action");
     partitions(options)?;
     configs(options)?;
     if action == Action::Create {
-        new_topics(style, options)?;
+        new_topics(options)?;
     }
     Ok(action)
 }
 
 /// Returns the topics to create.
-pub(super) fn new_topics(style: Style, options: &Options) -> Result<Vec<NewTopic>, ToolError> {
+pub(super) fn new_topics(options: &Options) -> Result<Vec<NewTopic>, ToolError> {
     let partitions = partitions(options)?;
     let factor = options.number::<i16>("replication-factor")?;
     let configs = configs(options)?;
 
     let mut topics = Vec::new();
     for name in options.values("topic") {
-        let mut topic = match style {
+        let mut topic = match options.style {
             Style::Kafka => NewTopic::new(name),
             Style::Native => name.parse().map_err(|error| usage_error(&format!("{error}")))?,
         };
