@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::clients::{self, ClientKind, Role, Worker, WorkerError};
+use super::clients::{self, ClientKind, DynWorker, Role, WorkerError};
 use super::configuration::Variation;
 use super::fault::{Fault, FaultKind};
 use super::rng::WorkloadRng;
@@ -27,7 +27,7 @@ pub struct Workload {
 
 struct WorkloadClient {
     role: Role,
-    worker: Box<dyn Worker>,
+    worker: Box<dyn DynWorker>,
     /// The number of operations that succeeded.
     completed: u64,
     /// The number of operations and checks that failed with a retriable error under load.
@@ -427,34 +427,33 @@ impl WorkloadClient {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::future::BoxFuture;
-
     use super::*;
+    use crate::torture::clients::Worker;
 
     struct RejectedWorker {
         has_stepped: bool,
     }
 
     impl Worker for RejectedWorker {
-        fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
             assert!(
                 !std::mem::replace(&mut self.has_stepped, true),
                 "the client must not start a step while the previous one is in doubt"
             );
-            self.check(broker)
+            Worker::check(self, broker).await
         }
 
-        fn check<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-            Box::pin(async { Err(WorkerError::Retriable(ErrorCode::KafkaStorageError)) })
+        async fn check(&mut self, _: &mut Client) -> Result<(), WorkerError> {
+            Err(WorkerError::Retriable(ErrorCode::KafkaStorageError))
         }
 
         fn mark(&mut self) {}
 
-        fn check_backup<'a>(&'a self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async fn check_backup(&self, _: &mut Client) -> Result<(), WorkerError> {
             unreachable!("the test takes no backup")
         }
 
-        fn roll_back<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async fn roll_back(&mut self, _: &mut Client) -> Result<(), WorkerError> {
             unreachable!("the test loses no writes")
         }
     }

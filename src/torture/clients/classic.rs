@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::offsets::{Committer, Offsets};
@@ -129,23 +127,6 @@ impl ClassicMember {
         Ok(true)
     }
 
-    async fn run_step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let Some(generation) = self.generation else { return self.join(broker).await };
-        if !self.generations.is_stable(self.group_size) {
-            return self.heartbeat(broker, generation).await;
-        }
-        if self.rng.one_in(300) {
-            self.generations.remove(self.index);
-            self.is_leaving = true;
-            return self.leave(broker).await;
-        }
-        if self.rng.one_in(2) {
-            let committer = Committer::Member(&self.member_id, generation);
-            return self.offsets.commit(broker, committer).await;
-        }
-        self.heartbeat(broker, generation).await
-    }
-
     async fn heartbeat(&mut self, broker: &mut Client, generation: i32) -> Result<(), WorkerError> {
         let request = message!(HeartbeatRequest {
             group_id: self.group.as_str().into(),
@@ -234,23 +215,27 @@ impl ClassicMember {
         self.member_id.clear();
         Ok(())
     }
+}
 
-    /// Starts over as a new member. The broker may have lost any join or leave, so this sends `LeaveGroup` for every
-    /// earlier member id.
-    async fn start_over(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.offsets.roll_back(broker).await?;
-        self.generations.remove(self.index);
-        self.generation = None;
-        self.is_leaving = false;
-        self.member_id.clear();
-        let members = self.all_member_ids.iter().map(|id| message!(MemberIdentity { member_id: id.as_str().into() }));
-        let request = message!(LeaveGroupRequest { group_id: self.group.as_str().into(), members: members.collect() });
-        // The broker no longer knows most of these ids, so ignore the errors in the response.
-        broker.call(&request, 5).await?;
-        Ok(())
+impl Worker for ClassicMember {
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let Some(generation) = self.generation else { return self.join(broker).await };
+        if !self.generations.is_stable(self.group_size) {
+            return self.heartbeat(broker, generation).await;
+        }
+        if self.rng.one_in(300) {
+            self.generations.remove(self.index);
+            self.is_leaving = true;
+            return self.leave(broker).await;
+        }
+        if self.rng.one_in(2) {
+            let committer = Committer::Member(&self.member_id, generation);
+            return self.offsets.commit(broker, committer).await;
+        }
+        self.heartbeat(broker, generation).await
     }
 
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.offsets.check(broker).await?;
         if self.is_leaving {
             return self.leave(broker).await;
@@ -268,26 +253,27 @@ impl ClassicMember {
         }
         self.check_assignment(&sync_response, generation)
     }
-}
-
-impl Worker for ClassicMember {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.run_step(broker).boxed()
-    }
-
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
-    }
 
     fn mark(&mut self) {
         self.offsets.mark();
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.offsets.check_backup(broker)
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.check_backup(broker).await
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.start_over(broker).boxed()
+    /// Starts over as a new member. The broker may have lost any join or leave, so this sends `LeaveGroup` for every
+    /// earlier member id.
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.roll_back(broker).await?;
+        self.generations.remove(self.index);
+        self.generation = None;
+        self.is_leaving = false;
+        self.member_id.clear();
+        let members = self.all_member_ids.iter().map(|id| message!(MemberIdentity { member_id: id.as_str().into() }));
+        let request = message!(LeaveGroupRequest { group_id: self.group.as_str().into(), members: members.collect() });
+        // The broker no longer knows most of these ids, so ignore the errors in the response.
+        broker.call(&request, 5).await?;
+        Ok(())
     }
 }

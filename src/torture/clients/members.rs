@@ -4,9 +4,6 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-
 use super::offsets::{Committer, Offsets};
 use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
@@ -113,39 +110,6 @@ impl<D: GroupProtocol> Group<D> {
         }
     }
 
-    async fn run_step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let count = self.members.len();
-        let adds_member = count < MEMBERS_MIN || (count < MEMBERS_MAX && self.rng.one_in(60));
-        if adds_member {
-            let instance_id = self.has_static_members.then(|| format!("instance-{}", self.all_members.len() + 1));
-            self.add_member(Member { instance_id, ..Member::default() });
-        } else if count > MEMBERS_MIN && self.rng.one_in(60) {
-            return self.leave(broker, LEAVE_EPOCH).await;
-        } else if self.has_static_members && self.rng.one_in(60) {
-            return self.leave(broker, LEAVE_STATIC_EPOCH).await;
-        }
-
-        let Some((id, member)) = self.members.iter().nth(self.next_member % self.members.len()) else { return Ok(()) };
-        let id = id.clone();
-        let epoch = member.epoch;
-        if epoch > 0 && self.rng.one_in(2) {
-            return self.offsets.commit(broker, Committer::Member(&id, epoch)).await;
-        }
-        self.next_member += 1;
-        self.heartbeat(broker, &id).await?;
-        if self.stable_description.is_none()
-            && self.unchanged_heartbeats > self.members.len()
-            && self.has_final_assignment()
-        {
-            let description = self.describe(broker).await?;
-            let (_, state) = D::state(&description);
-            if state == "Stable" {
-                self.stable_description = Some(description);
-            }
-        }
-        Ok(())
-    }
-
     fn has_final_assignment(&self) -> bool {
         let counts = || self.members.values().map(|member| member.partitions.len());
         !D::BALANCES_IN_STEPS || counts().max() <= counts().min().map(|count| count + 1)
@@ -244,20 +208,43 @@ impl<D: GroupProtocol> Group<D> {
         check_error(&location, error_code)?;
         Ok(group)
     }
+}
 
-    /// Starts over with an empty group. The broker may have lost the join or the leave of any member.
-    async fn start_over(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.offsets.roll_back(broker).await?;
-        self.members.clear();
-        self.leaving = None;
-        self.mark_unstable();
-        for id in self.all_members.keys().cloned().collect::<Vec<_>>() {
-            self.ensure_left(broker, &id).await?;
+impl<D: GroupProtocol> Worker for Group<D> {
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let count = self.members.len();
+        let adds_member = count < MEMBERS_MIN || (count < MEMBERS_MAX && self.rng.one_in(60));
+        if adds_member {
+            let instance_id = self.has_static_members.then(|| format!("instance-{}", self.all_members.len() + 1));
+            self.add_member(Member { instance_id, ..Member::default() });
+        } else if count > MEMBERS_MIN && self.rng.one_in(60) {
+            return self.leave(broker, LEAVE_EPOCH).await;
+        } else if self.has_static_members && self.rng.one_in(60) {
+            return self.leave(broker, LEAVE_STATIC_EPOCH).await;
+        }
+
+        let Some((id, member)) = self.members.iter().nth(self.next_member % self.members.len()) else { return Ok(()) };
+        let id = id.clone();
+        let epoch = member.epoch;
+        if epoch > 0 && self.rng.one_in(2) {
+            return self.offsets.commit(broker, Committer::Member(&id, epoch)).await;
+        }
+        self.next_member += 1;
+        self.heartbeat(broker, &id).await?;
+        if self.stable_description.is_none()
+            && self.unchanged_heartbeats > self.members.len()
+            && self.has_final_assignment()
+        {
+            let description = self.describe(broker).await?;
+            let (_, state) = D::state(&description);
+            if state == "Stable" {
+                self.stable_description = Some(description);
+            }
         }
         Ok(())
     }
 
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.offsets.check(broker).await?;
         if let Some(id) = self.leaving.clone() {
             self.ensure_left(broker, &id).await?;
@@ -275,26 +262,24 @@ impl<D: GroupProtocol> Group<D> {
         }
         Ok(())
     }
-}
-
-impl<D: GroupProtocol> Worker for Group<D> {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.run_step(broker).boxed()
-    }
-
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
-    }
 
     fn mark(&mut self) {
         self.offsets.mark();
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.offsets.check_backup(broker)
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.check_backup(broker).await
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.start_over(broker).boxed()
+    /// Starts over with an empty group. The broker may have lost the join or the leave of any member.
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.roll_back(broker).await?;
+        self.members.clear();
+        self.leaving = None;
+        self.mark_unstable();
+        for id in self.all_members.keys().cloned().collect::<Vec<_>>() {
+            self.ensure_left(broker, &id).await?;
+        }
+        Ok(())
     }
 }

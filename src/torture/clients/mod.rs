@@ -60,22 +60,22 @@ impl From<ClientError> for WorkerError {
 /// all.
 pub(super) trait Worker: Send + Sync {
     /// Performs one operation and records what was acknowledged.
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn step(&mut self, broker: &mut Client) -> impl Future<Output = Result<(), WorkerError>> + Send;
 
     /// Checks the broker's state against all acknowledged writes, and resolves the in-doubt request if it was applied.
     /// A request whose effect is not visible stays in doubt until the next step, because a failing broker may have
     /// written the change without exposing it yet.
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn check(&mut self, broker: &mut Client) -> impl Future<Output = Result<(), WorkerError>> + Send;
 
     /// Remembers what has been acknowledged so far. A later backup or rollback must include it.
     fn mark(&mut self);
 
     /// Checks that a restored backup has the state of some moment since the last mark.
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn check_backup(&self, broker: &mut Client) -> impl Future<Output = Result<(), WorkerError>> + Send;
 
     /// Checks that the broker has the state of some moment since the last mark, and continues from that state. Replaces
     /// [`Worker::check`] after a power loss with relaxed durability.
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn roll_back(&mut self, broker: &mut Client) -> impl Future<Output = Result<(), WorkerError>> + Send;
 
     /// Whether the running broker offers what this client needs.
     fn is_served(&self) -> bool {
@@ -84,6 +84,47 @@ pub(super) trait Worker: Send + Sync {
 
     /// Sets the schema registry's address for the following steps and checks. An empty address means no registry.
     fn set_registry(&mut self, _address: &str) {}
+}
+
+/// A [`Worker`] with boxed futures, which a trait object needs.
+pub(super) trait DynWorker: Send + Sync {
+    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn mark(&mut self);
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+    fn is_served(&self) -> bool;
+    fn set_registry(&mut self, address: &str);
+}
+
+impl<W: Worker> DynWorker for W {
+    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        Box::pin(Worker::step(self, broker))
+    }
+
+    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        Box::pin(Worker::check(self, broker))
+    }
+
+    fn mark(&mut self) {
+        Worker::mark(self);
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        Box::pin(Worker::check_backup(self, broker))
+    }
+
+    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        Box::pin(Worker::roll_back(self, broker))
+    }
+
+    fn is_served(&self) -> bool {
+        Worker::is_served(self)
+    }
+
+    fn set_registry(&mut self, address: &str) {
+        Worker::set_registry(self, address);
+    }
 }
 
 /// The kinds of clients that can be selected through the public API. [`Workload::of_all`](super::Workload::of_all) runs
@@ -124,11 +165,16 @@ impl ClientKind {
 
     /// Creates the clients of this kind. Their record timestamps start at `base_timestamp` and increase with the
     /// offset, so segments roll often, at offsets that are reproducible from the seed.
-    fn workers(self, variation: Variation, base_timestamp: TimestampMs, rng: &mut WorkloadRng) -> Vec<Box<dyn Worker>> {
+    fn workers(
+        self,
+        variation: Variation,
+        base_timestamp: TimestampMs,
+        rng: &mut WorkloadRng,
+    ) -> Vec<Box<dyn DynWorker>> {
         match self {
             Self::Offsets => {
                 let tool = offsets::Offsets::new("tool", "orders", 0..ORDERS_PARTITIONS, rng.split());
-                let mut workers: Vec<Box<dyn Worker>> = vec![Box::new(tool)];
+                let mut workers: Vec<Box<dyn DynWorker>> = vec![Box::new(tool)];
                 if variation.reads_offsets_topic {
                     workers.push(Box::new(monitor::Monitor::new(rng.split())));
                 }
@@ -199,7 +245,7 @@ impl Role {
         variation: Variation,
         base_timestamp: TimestampMs,
         rng: &mut WorkloadRng,
-    ) -> Vec<Box<dyn Worker>> {
+    ) -> Vec<Box<dyn DynWorker>> {
         match self {
             Self::Kind(kind) => kind.workers(variation, base_timestamp, rng),
             Self::Consumers => vec![group("readers", consumer::Consumers::new("orders"), variation, rng)],
@@ -207,7 +253,7 @@ impl Role {
                 let halves = [0..ORDERS_PARTITIONS / 2, ORDERS_PARTITIONS / 2..ORDERS_PARTITIONS];
                 let offsets = halves.map(|half| offsets::Offsets::new("veterans", "orders", half, rng.split()));
                 let members = classic::members("veterans", offsets.into_iter(), rng).into_iter();
-                members.map(|member| -> Box<dyn Worker> { Box::new(member) }).collect()
+                members.map(|member| -> Box<dyn DynWorker> { Box::new(member) }).collect()
             }
             Self::Queue => vec![Box::new(queue::Queue::new(base_timestamp, rng.split()))],
             Self::Schemas => vec![Box::new(schemas::Schemas::new(variation.has_data_contracts, rng.split()))],
@@ -231,7 +277,7 @@ fn group<D: members::GroupProtocol + 'static>(
     protocol: D,
     variation: Variation,
     rng: &mut WorkloadRng,
-) -> Box<dyn Worker> {
+) -> Box<dyn DynWorker> {
     let offsets = offsets::Offsets::new(id, "orders", 0..ORDERS_PARTITIONS, rng.split());
     Box::new(members::Group::new(id, protocol, offsets, variation.has_static_members, rng.split()))
 }

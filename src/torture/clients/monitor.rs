@@ -2,8 +2,6 @@
 //! continues to read from its previous position.
 
 use bytes::{Buf, BufMut};
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 
 use super::offsets::{Committed, Committer, Offsets};
 use super::reader::{Isolation, read};
@@ -78,38 +76,29 @@ fn parse(mut value: &[u8]) -> Option<(i64, String)> {
 }
 
 impl Worker for Monitor {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            self.offsets.commit(broker, Committer::Admin).await?;
-            self.catch_up(broker).await
-        }
-        .boxed()
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.commit(broker, Committer::Admin).await?;
+        self.catch_up(broker).await
     }
 
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            self.offsets.check(broker).await?;
-            self.catch_up(broker).await
-        }
-        .boxed()
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.check(broker).await?;
+        self.catch_up(broker).await
     }
 
     fn mark(&mut self) {
         self.offsets.mark();
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.offsets.check_backup(broker)
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.check_backup(broker).await
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            self.offsets.roll_back(broker).await?;
-            // A consumer would detect the truncation and start over.
-            self.position = 0;
-            self.published.clear();
-            self.catch_up(broker).await
-        }
-        .boxed()
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.offsets.roll_back(broker).await?;
+        // A consumer would detect the truncation and start over.
+        self.position = 0;
+        self.published.clear();
+        self.catch_up(broker).await
     }
 }

@@ -3,9 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-
 use super::acknowledged::Acknowledged;
 use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
@@ -86,14 +83,6 @@ impl Offsets {
         format!("offsets of group {} on {}", self.group, self.topic)
     }
 
-    /// Fetches the offsets and checks them against the acknowledged commits.
-    pub(super) async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let fetched = self.fetch(broker).await?;
-        self.committed
-            .verify(fetched, PartialEq::eq)
-            .map_err(|fetched| self.violation(self.location(), &fetched).into())
-    }
-
     /// Checks a copy of the offsets, which was found in `source`, against the acknowledged commits.
     pub(super) fn check_copy(&self, source: &str, copy: &Committed) -> Result<(), Fault> {
         if copy == self.committed.acked() || copy == self.committed.if_applied() {
@@ -143,31 +132,29 @@ fn format_offsets(offsets: &Committed) -> String {
 
 /// Commits offsets as an admin client.
 impl Worker for Offsets {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.commit(broker, Committer::Admin).boxed()
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.commit(broker, Committer::Admin).await
     }
 
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        Self::check(self, broker).boxed()
+    /// Fetches the offsets and checks them against the acknowledged commits.
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let fetched = self.fetch(broker).await?;
+        self.committed
+            .verify(fetched, PartialEq::eq)
+            .map_err(|fetched| self.violation(self.location(), &fetched).into())
     }
 
     fn mark(&mut self) {
         self.committed.mark();
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            let fetched = self.fetch(broker).await?;
-            Ok(self.committed.verify_since_mark(&self.location(), &fetched, PartialEq::eq)?)
-        }
-        .boxed()
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        let fetched = self.fetch(broker).await?;
+        Ok(self.committed.verify_since_mark(&self.location(), &fetched, PartialEq::eq)?)
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            let fetched = self.fetch(broker).await?;
-            Ok(self.committed.roll_back(&self.location(), fetched, PartialEq::eq)?)
-        }
-        .boxed()
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let fetched = self.fetch(broker).await?;
+        Ok(self.committed.roll_back(&self.location(), fetched, PartialEq::eq)?)
     }
 }

@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 
 use super::reader::{FetchedRecord, Isolation, end_offset, read};
 use super::{Worker, WorkerError, check_error, single};
@@ -128,8 +126,48 @@ impl Producer {
         self.id = Some(id);
         Ok(id)
     }
+}
 
-    async fn produce(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+impl Partition {
+    fn loss_violation(&self, location: &str, end: i64) -> Fault {
+        let detail = format!("offsets up to {} were acknowledged, but the partition ends at {end}", self.end());
+        Fault::new(FaultKind::Lost, location, detail).of(usize::try_from(self.end() - end).unwrap_or(1))
+    }
+
+    /// Compares the values read from `start_offset` onwards with the expected ones.
+    fn find_violation(&self, location: &str, values: &[Vec<u8>]) -> Option<Fault> {
+        let Some((expected_part, extra)) = values.split_at_checked(self.acknowledged.len()) else {
+            return Some(self.loss_violation(location, self.start_offset + i64::try_from(values.len()).unwrap_or(0)));
+        };
+        let mismatch_count =
+            expected_part.iter().zip(&self.acknowledged).filter(|(value, acknowledged)| value != acknowledged).count();
+        if mismatch_count > 0 {
+            let detail = format!(
+                "{mismatch_count} records at or after offset {} differ from those acknowledged",
+                self.start_offset
+            );
+            return Some(Fault::new(FaultKind::Strange, location, detail).of(mismatch_count));
+        }
+        if extra.is_empty() || extra == self.in_doubt {
+            return None;
+        }
+        let detail = format!("found {} records of a batch of {}", extra.len(), self.in_doubt.len());
+        Some(Fault::new(FaultKind::HalfThere, location, detail))
+    }
+}
+
+fn new_records(rng: &mut WorkloadRng, partition: i32, offset: i64, len_max: usize) -> Vec<Vec<u8>> {
+    let count = i64::try_from(1 + rng.below(4)).unwrap_or(1);
+    let mut records = Vec::new();
+    for record_offset in offset..offset + count {
+        let padding = "x".repeat(rng.len_below(len_max));
+        records.push(format!("{partition} {record_offset} {padding}").into_bytes());
+    }
+    records
+}
+
+impl Worker for Producer {
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let none_in_doubt = self.partitions.values().all(|partition| partition.in_doubt.is_empty());
         let is_restarting = none_in_doubt && (self.was_rejected || self.rng.one_in(100));
         let (id, epoch) = match self.id {
@@ -182,7 +220,7 @@ impl Producer {
         result
     }
 
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let mut first_violation: Option<Fault> = None;
         let mut changes = 0;
         for (index, partition) in &self.partitions {
@@ -206,20 +244,14 @@ impl Producer {
         }
     }
 
-    /// Forgets the records that were lost, which must be the most recent ones.
-    async fn adopt_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.check_restored(broker).await?;
-        for (index, partition) in &mut self.partitions {
-            let end = end_offset(broker, &self.topic, *index).await?;
-            if end < partition.end() {
-                partition.truncate(end);
-            }
+    fn mark(&mut self) {
+        for partition in self.partitions.values_mut() {
+            partition.marked_end = partition.end();
         }
-        self.check_state(broker).await
     }
 
     /// Checks the end of each partition, and that its last records are the ones that were written at their offsets.
-    async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
         for (index, partition) in &self.partitions {
             let location = format!("{}-{index}", self.topic);
             let end = end_offset(broker, &self.topic, *index).await?;
@@ -244,66 +276,16 @@ impl Producer {
         }
         Ok(())
     }
-}
 
-impl Partition {
-    fn loss_violation(&self, location: &str, end: i64) -> Fault {
-        let detail = format!("offsets up to {} were acknowledged, but the partition ends at {end}", self.end());
-        Fault::new(FaultKind::Lost, location, detail).of(usize::try_from(self.end() - end).unwrap_or(1))
-    }
-
-    /// Compares the values read from `start_offset` onwards with the expected ones.
-    fn find_violation(&self, location: &str, values: &[Vec<u8>]) -> Option<Fault> {
-        let Some((expected_part, extra)) = values.split_at_checked(self.acknowledged.len()) else {
-            return Some(self.loss_violation(location, self.start_offset + i64::try_from(values.len()).unwrap_or(0)));
-        };
-        let mismatch_count =
-            expected_part.iter().zip(&self.acknowledged).filter(|(value, acknowledged)| value != acknowledged).count();
-        if mismatch_count > 0 {
-            let detail = format!(
-                "{mismatch_count} records at or after offset {} differ from those acknowledged",
-                self.start_offset
-            );
-            return Some(Fault::new(FaultKind::Strange, location, detail).of(mismatch_count));
+    /// Forgets the records that were lost, which must be the most recent ones.
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.check_backup(broker).await?;
+        for (index, partition) in &mut self.partitions {
+            let end = end_offset(broker, &self.topic, *index).await?;
+            if end < partition.end() {
+                partition.truncate(end);
+            }
         }
-        if extra.is_empty() || extra == self.in_doubt {
-            return None;
-        }
-        let detail = format!("found {} records of a batch of {}", extra.len(), self.in_doubt.len());
-        Some(Fault::new(FaultKind::HalfThere, location, detail))
-    }
-}
-
-fn new_records(rng: &mut WorkloadRng, partition: i32, offset: i64, len_max: usize) -> Vec<Vec<u8>> {
-    let count = i64::try_from(1 + rng.below(4)).unwrap_or(1);
-    let mut records = Vec::new();
-    for record_offset in offset..offset + count {
-        let padding = "x".repeat(rng.len_below(len_max));
-        records.push(format!("{partition} {record_offset} {padding}").into_bytes());
-    }
-    records
-}
-
-impl Worker for Producer {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.produce(broker).boxed()
-    }
-
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
-    }
-
-    fn mark(&mut self) {
-        for partition in self.partitions.values_mut() {
-            partition.marked_end = partition.end();
-        }
-    }
-
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_restored(broker).boxed()
-    }
-
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.adopt_state(broker).boxed()
+        self.check(broker).await
     }
 }

@@ -4,9 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-
 use super::reader::{Isolation, end_offset, read};
 use super::{Configs, Worker, WorkerError, check_error, single, topics};
 use crate::client::Client;
@@ -85,17 +82,6 @@ impl Queue {
             done_since_mark: BTreeSet::new(),
             base_timestamp,
             rng,
-        }
-    }
-
-    async fn run_step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let Some(topic_id) = self.topic_id else { return self.heartbeat(broker).await };
-        if self.rng.one_in(20) {
-            self.heartbeat(broker).await
-        } else if self.rng.one_in(3) {
-            self.produce(broker).await
-        } else {
-            self.fetch(broker, topic_id).await
         }
     }
 
@@ -264,35 +250,6 @@ impl Queue {
         }
     }
 
-    /// Checks the log end offset, the share partition's lag and the dead-letter topic, and makes the next fetch open a
-    /// new share session. The first call only creates the topics and the group config.
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.session_epoch = 0;
-        if !self.is_prepared {
-            return self.prepare(broker).await;
-        }
-        // The broker counts a rejected job as done only once its dead-letter record is written. So the lower bound
-        // includes a rejected job only if the share partition's start offset has passed it.
-        let done_min_at = |start_offset| {
-            self.done.iter().filter(|(offset, ack_type)| **ack_type == ACCEPT || **offset < start_offset).count()
-        };
-        let start_offset = self.check_progress(broker, self.produced_end, done_min_at).await?;
-        self.check_dead_letters(broker, start_offset).await
-    }
-
-    /// Forgets the jobs that were lost, and treats the acknowledgements since the last mark as in doubt.
-    async fn adopt_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.check_backup(broker).await?;
-        self.produced_end = end_offset(broker, TOPIC, 0).await?;
-        for offset in std::mem::take(&mut self.done_since_mark) {
-            self.in_doubt.extend(self.done.remove_entry(&offset));
-        }
-        self.in_doubt.retain(|offset, _| *offset < self.produced_end);
-        self.member_epoch = 0;
-        self.topic_id = None;
-        self.check_state(broker).await
-    }
-
     /// Checks the number of produced jobs and the number of done jobs. Returns the share partition's start offset.
     /// `done_min_at` maps that start offset to the minimum number of done jobs.
     async fn check_progress(
@@ -359,12 +316,31 @@ impl Queue {
 }
 
 impl Worker for Queue {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.run_step(broker).boxed()
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let Some(topic_id) = self.topic_id else { return self.heartbeat(broker).await };
+        if self.rng.one_in(20) {
+            self.heartbeat(broker).await
+        } else if self.rng.one_in(3) {
+            self.produce(broker).await
+        } else {
+            self.fetch(broker, topic_id).await
+        }
     }
 
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
+    /// Checks the log end offset, the share partition's lag and the dead-letter topic, and makes the next fetch open a
+    /// new share session. The first call only creates the topics and the group config.
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.session_epoch = 0;
+        if !self.is_prepared {
+            return self.prepare(broker).await;
+        }
+        // The broker counts a rejected job as done only once its dead-letter record is written. So the lower bound
+        // includes a rejected job only if the share partition's start offset has passed it.
+        let done_min_at = |start_offset| {
+            self.done.iter().filter(|(offset, ack_type)| **ack_type == ACCEPT || **offset < start_offset).count()
+        };
+        let start_offset = self.check_progress(broker, self.produced_end, done_min_at).await?;
+        self.check_dead_letters(broker, start_offset).await
     }
 
     fn mark(&mut self) {
@@ -372,17 +348,23 @@ impl Worker for Queue {
         self.done_since_mark.clear();
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            let done_at_mark = self.done.iter().filter(|(offset, _)| !self.done_since_mark.contains(offset));
-            let accepted = done_at_mark.filter(|(_, ack_type)| **ack_type == ACCEPT).count();
-            let start_offset = self.check_progress(broker, self.marked_end, |_| accepted).await?;
-            self.check_dead_letters(broker, start_offset).await
-        }
-        .boxed()
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        let done_at_mark = self.done.iter().filter(|(offset, _)| !self.done_since_mark.contains(offset));
+        let accepted = done_at_mark.filter(|(_, ack_type)| **ack_type == ACCEPT).count();
+        let start_offset = self.check_progress(broker, self.marked_end, |_| accepted).await?;
+        self.check_dead_letters(broker, start_offset).await
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.adopt_state(broker).boxed()
+    /// Forgets the jobs that were lost, and treats the acknowledgements since the last mark as in doubt.
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.check_backup(broker).await?;
+        self.produced_end = end_offset(broker, TOPIC, 0).await?;
+        for offset in std::mem::take(&mut self.done_since_mark) {
+            self.in_doubt.extend(self.done.remove_entry(&offset));
+        }
+        self.in_doubt.retain(|offset, _| *offset < self.produced_end);
+        self.member_epoch = 0;
+        self.topic_id = None;
+        self.check(broker).await
     }
 }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use hyper::Method;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -186,25 +184,6 @@ impl Schemas {
         Self { address: String::new(), registry: Registry::new(""), expected, ids, last_serial: 0, has_contracts, rng }
     }
 
-    async fn change(&mut self) -> Result<(), WorkerError> {
-        let mut after = self.expected.acked().clone();
-        let index = self.rng.len_below(SUBJECTS.len());
-        let Some((subject, versions)) = SUBJECTS.into_iter().zip(&mut after.subjects).nth(index) else { return Ok(()) };
-        // The number of leading versions that must not be deleted.
-        let kept = usize::from(subject == CONFIGURED);
-        let ChangeRequest { method, path, body } = if !versions.is_empty() && self.rng.one_in(5) {
-            self.change_level(&mut after, subject)
-        } else if versions.len() <= kept || (versions.len() < VERSIONS_MAX && self.rng.percent(60)) {
-            return self.register(subject, index).await;
-        } else {
-            ChangeRequest { method: Method::DELETE, path: self.delete(subject, versions, kept), body: None }
-        };
-        self.expected.begin_write(after);
-        self.registry.send::<IgnoredAny>(&method, &path, body.as_ref()).await?;
-        self.expected.acknowledge();
-        Ok(())
-    }
-
     /// Changes a level in `state`, and returns the request that does the same.
     fn change_level(&mut self, state: &mut State, subject: &str) -> ChangeRequest {
         let (path, level) = if subject == CONFIGURED {
@@ -281,8 +260,29 @@ impl Schemas {
         }
         Ok(())
     }
+}
 
-    async fn check_state(&mut self) -> Result<(), WorkerError> {
+impl Worker for Schemas {
+    async fn step(&mut self, _: &mut Client) -> Result<(), WorkerError> {
+        let mut after = self.expected.acked().clone();
+        let index = self.rng.len_below(SUBJECTS.len());
+        let Some((subject, versions)) = SUBJECTS.into_iter().zip(&mut after.subjects).nth(index) else { return Ok(()) };
+        // The number of leading versions that must not be deleted.
+        let kept = usize::from(subject == CONFIGURED);
+        let ChangeRequest { method, path, body } = if !versions.is_empty() && self.rng.one_in(5) {
+            self.change_level(&mut after, subject)
+        } else if versions.len() <= kept || (versions.len() < VERSIONS_MAX && self.rng.percent(60)) {
+            return self.register(subject, index).await;
+        } else {
+            ChangeRequest { method: Method::DELETE, path: self.delete(subject, versions, kept), body: None }
+        };
+        self.expected.begin_write(after);
+        self.registry.send::<IgnoredAny>(&method, &path, body.as_ref()).await?;
+        self.expected.acknowledge();
+        Ok(())
+    }
+
+    async fn check(&mut self, _: &mut Client) -> Result<(), WorkerError> {
         let actual = read_state(&mut self.registry, self.has_contracts).await?;
         for version in actual.subjects.iter().flatten() {
             if let Some(id) = version.id {
@@ -300,32 +300,19 @@ impl Schemas {
             Fault::new(FaultKind::Lost, "schemas", detail).into()
         })
     }
-}
-
-impl Worker for Schemas {
-    fn step<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.change().boxed()
-    }
-
-    fn check<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state().boxed()
-    }
 
     fn mark(&mut self) {
         self.expected.mark();
     }
 
-    fn check_backup<'a>(&'a self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            let actual = read_state(&mut Registry::new(&self.address), self.has_contracts).await?;
-            Ok(self.expected.verify_since_mark("schemas", &actual, is_same)?)
-        }
-        .boxed()
+    async fn check_backup(&self, _: &mut Client) -> Result<(), WorkerError> {
+        let actual = read_state(&mut Registry::new(&self.address), self.has_contracts).await?;
+        Ok(self.expected.verify_since_mark("schemas", &actual, is_same)?)
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         // Changes to the registry are synced even with relaxed durability, so none may be lost.
-        self.check(broker)
+        self.check(broker).await
     }
 
     fn is_served(&self) -> bool {

@@ -3,9 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-
 use super::acknowledged::Acknowledged;
 use super::reader::{Isolation, read};
 use super::transactional::TransactionalProducer;
@@ -59,79 +56,6 @@ impl Table {
         let partitions = (0..partition_count).map(|index| Partition { topic, index, ..Partition::default() });
         let transactional = variation.is_table_transactional.then(|| TransactionalProducer::new(topic));
         Self { topic, partitions: partitions.collect(), transactional, base_timestamp, rng }
-    }
-
-    async fn write(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let mut empty_batch = BatchBuilder::new();
-        let mut is_commit = true;
-        if let Some(producer) = &mut self.transactional {
-            let (id, epoch) = producer.identity(broker).await?;
-            empty_batch = empty_batch.producer(id, epoch, 0).transactional();
-            is_commit = !self.rng.one_in(5);
-        }
-
-        let draws = 0..=self.rng.below(PARTITIONS_MAX);
-        let chosen: BTreeSet<usize> = draws.map(|_| self.rng.len_below(self.partitions.len())).collect();
-        let mut written = Vec::new();
-        let mut data = Vec::new();
-        for (_, partition) in self.partitions.iter_mut().enumerate().filter(|(index, _)| chosen.contains(index)) {
-            let mut batch = empty_batch.clone();
-            let after = partition.add_records(&mut batch, self.base_timestamp, &mut self.rng);
-            let records = batch.build().expect("a small batch").freeze();
-            data.push(message!(PartitionProduceData { index: partition.index, records: Some(records) }));
-            if is_commit {
-                partition.latest.begin_write(after);
-                written.push(partition);
-            }
-        }
-
-        let request = message!(ProduceRequest {
-            transactional_id: if self.transactional.is_some() { Some(self.topic.into()) } else { None },
-            acks: -1,
-            timeout_ms: 30_000,
-            topic_data: vec![message!(TopicProduceData { name: self.topic.into(), partition_data: data })],
-        });
-        let response = broker.call(&request, 12).await?;
-        let topic_response = single(self.topic, response.responses)?;
-        for result in topic_response.partition_responses {
-            check_error(self.topic, result.error_code)?;
-        }
-        if let Some(producer) = &mut self.transactional {
-            producer.end(broker, is_commit).await?;
-        }
-        for partition in written {
-            partition.latest.acknowledge();
-        }
-        Ok(())
-    }
-
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        if let Some(producer) = &mut self.transactional {
-            producer.init(broker).await?;
-        }
-        for partition in &mut self.partitions {
-            partition.check(broker).await?;
-        }
-        Ok(())
-    }
-
-    async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
-        for partition in &self.partitions {
-            let actual = partition.read_table(broker).await?;
-            partition.latest.verify_since_mark(&partition.location(), &actual, PartialEq::eq)?;
-        }
-        Ok(())
-    }
-
-    async fn adopt_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        if let Some(producer) = &mut self.transactional {
-            producer.check_fenced(broker).await?;
-        }
-        for partition in &mut self.partitions {
-            let actual = partition.read_table(broker).await?;
-            partition.latest.roll_back(&partition.location(), actual, PartialEq::eq)?;
-        }
-        Ok(())
     }
 }
 
@@ -213,23 +137,80 @@ fn abbreviate(value: &[u8]) -> String {
 }
 
 impl Worker for Table {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.write(broker).boxed()
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let mut empty_batch = BatchBuilder::new();
+        let mut is_commit = true;
+        if let Some(producer) = &mut self.transactional {
+            let (id, epoch) = producer.identity(broker).await?;
+            empty_batch = empty_batch.producer(id, epoch, 0).transactional();
+            is_commit = !self.rng.one_in(5);
+        }
+
+        let draws = 0..=self.rng.below(PARTITIONS_MAX);
+        let chosen: BTreeSet<usize> = draws.map(|_| self.rng.len_below(self.partitions.len())).collect();
+        let mut written = Vec::new();
+        let mut data = Vec::new();
+        for (_, partition) in self.partitions.iter_mut().enumerate().filter(|(index, _)| chosen.contains(index)) {
+            let mut batch = empty_batch.clone();
+            let after = partition.add_records(&mut batch, self.base_timestamp, &mut self.rng);
+            let records = batch.build().expect("a small batch").freeze();
+            data.push(message!(PartitionProduceData { index: partition.index, records: Some(records) }));
+            if is_commit {
+                partition.latest.begin_write(after);
+                written.push(partition);
+            }
+        }
+
+        let request = message!(ProduceRequest {
+            transactional_id: if self.transactional.is_some() { Some(self.topic.into()) } else { None },
+            acks: -1,
+            timeout_ms: 30_000,
+            topic_data: vec![message!(TopicProduceData { name: self.topic.into(), partition_data: data })],
+        });
+        let response = broker.call(&request, 12).await?;
+        let topic_response = single(self.topic, response.responses)?;
+        for result in topic_response.partition_responses {
+            check_error(self.topic, result.error_code)?;
+        }
+        if let Some(producer) = &mut self.transactional {
+            producer.end(broker, is_commit).await?;
+        }
+        for partition in written {
+            partition.latest.acknowledge();
+        }
+        Ok(())
     }
 
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        if let Some(producer) = &mut self.transactional {
+            producer.init(broker).await?;
+        }
+        for partition in &mut self.partitions {
+            partition.check(broker).await?;
+        }
+        Ok(())
     }
 
     fn mark(&mut self) {
         self.partitions.iter_mut().for_each(|partition| partition.latest.mark());
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_restored(broker).boxed()
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        for partition in &self.partitions {
+            let actual = partition.read_table(broker).await?;
+            partition.latest.verify_since_mark(&partition.location(), &actual, PartialEq::eq)?;
+        }
+        Ok(())
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.adopt_state(broker).boxed()
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        if let Some(producer) = &mut self.transactional {
+            producer.check_fenced(broker).await?;
+        }
+        for partition in &mut self.partitions {
+            let actual = partition.read_table(broker).await?;
+            partition.latest.roll_back(&partition.location(), actual, PartialEq::eq)?;
+        }
+        Ok(())
     }
 }

@@ -2,9 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-
 use super::acknowledged::Acknowledged;
 use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
@@ -93,8 +90,21 @@ impl Topics {
     pub(super) fn new(rng: WorkloadRng) -> Self {
         Self { expected: Acknowledged::default(), created_count: 0, rng }
     }
+}
 
-    async fn create_or_delete(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+/// Whether `actual` matches `expected`. An unknown expected id matches any id.
+fn is_same(expected: &TopicMap, actual: &TopicMap) -> bool {
+    if !expected.keys().eq(actual.keys()) {
+        return false;
+    }
+    expected.values().zip(actual.values()).all(|(expected, actual)| {
+        let has_same_id = expected.id.is_none() || expected.id == actual.id;
+        has_same_id && expected.partition_count == actual.partition_count
+    })
+}
+
+impl Worker for Topics {
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let mut after = self.expected.acked().clone();
         if after.len() < TOPICS_MAX && !self.rng.one_in(3) {
             self.created_count += 1;
@@ -121,7 +131,7 @@ impl Topics {
         Ok(())
     }
 
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let listed = list_own(broker).await?;
         let Err(actual) = self.expected.verify(listed, is_same) else { return Ok(()) };
 
@@ -132,46 +142,19 @@ impl Topics {
         let detail = format!("found {actual:?}; expected {acked:?}, or {if_applied:?} if the last request was applied");
         Err(Fault::new(kind, "topics", detail).of(lost.max(1)).into())
     }
-}
-
-/// Whether `actual` matches `expected`. An unknown expected id matches any id.
-fn is_same(expected: &TopicMap, actual: &TopicMap) -> bool {
-    if !expected.keys().eq(actual.keys()) {
-        return false;
-    }
-    expected.values().zip(actual.values()).all(|(expected, actual)| {
-        let has_same_id = expected.id.is_none() || expected.id == actual.id;
-        has_same_id && expected.partition_count == actual.partition_count
-    })
-}
-
-impl Worker for Topics {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.create_or_delete(broker).boxed()
-    }
-
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
-    }
 
     fn mark(&mut self) {
         self.expected.mark();
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            let actual = list_own(broker).await?;
-            Ok(self.expected.verify_since_mark("topics", &actual, is_same)?)
-        }
-        .boxed()
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        let actual = list_own(broker).await?;
+        Ok(self.expected.verify_since_mark("topics", &actual, is_same)?)
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async {
-            let actual = list_own(broker).await?;
-            Ok(self.expected.roll_back("topics", actual, is_same)?)
-        }
-        .boxed()
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let actual = list_own(broker).await?;
+        Ok(self.expected.roll_back("topics", actual, is_same)?)
     }
 }
 

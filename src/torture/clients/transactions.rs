@@ -3,9 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-
 use super::reader::{FetchedRecord, Isolation, read};
 use super::transactional::{Identity, TransactionalProducer};
 use super::{Worker, WorkerError, check_error, single};
@@ -85,31 +82,6 @@ impl Transactions {
         self.producer.location()
     }
 
-    async fn transact(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let identity = self.producer.identity(broker).await?;
-        self.last_number += 1;
-        let number = self.last_number;
-        let partition_count = i32::try_from(self.partitions.len()).unwrap_or(i32::MAX);
-        let mut records = BTreeMap::new();
-        for index in self.rng.some_of(partition_count) {
-            records.insert(index, if self.rng.one_in(3) { 3 } else { 1 });
-        }
-        self.open = Some(OpenTransaction { number, records: records.clone(), commit_sent: false });
-        self.write(broker, identity, number, &records).await?;
-        self.send_offsets(broker, identity, number, &records).await?;
-
-        let is_commit = !self.rng.one_in(3);
-        if let Some(open) = &mut self.open {
-            open.commit_sent = is_commit;
-        }
-        self.producer.end(broker, is_commit).await?;
-        let ended = self.open.take();
-        if is_commit && let Some(ended) = ended {
-            self.record_commit(&ended);
-        }
-        Ok(())
-    }
-
     async fn write(
         &self,
         broker: &mut Client,
@@ -182,76 +154,6 @@ impl Transactions {
         }
     }
 
-    async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.producer.init(broker).await?;
-        let offsets = self.committed_offsets(broker).await?;
-        if let Some(open) = self.open.take() {
-            // If any of the transaction's offsets is visible, it committed, and the checks below expect all its other
-            // writes too.
-            let is_committed = open.records.keys().any(|index| offsets.get(index) == Some(&open.number));
-            if is_committed && !open.commit_sent {
-                let detail = format!("transaction {} is visible although it was never committed", open.number);
-                return Err(Fault::new(FaultKind::Strange, self.location(), detail).into());
-            }
-            if is_committed {
-                self.record_commit(&open);
-            }
-        }
-
-        let expected: BTreeMap<i32, i64> =
-            self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset)).collect();
-        if offsets != expected {
-            let lost = expected.iter().filter(|(index, offset)| offsets.get(index) != Some(offset)).count();
-            let detail = format!("found offsets {offsets:?}, expected {expected:?}");
-            return Err(Fault::new(FaultKind::Lost, self.location(), detail).of(lost).into());
-        }
-        for (index, partition) in &mut self.partitions {
-            let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
-            partition.check_records(&format!("{}-{index}", self.topic), &records.unwrap_or_default())?;
-        }
-        Ok(())
-    }
-
-    /// Checks that the records and the offsets are exactly those of the transactions up to some number. The broker
-    /// must have no open transaction.
-    async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
-        let offsets = self.committed_offsets(broker).await?;
-        let last = offsets.values().copied().fold(self.marked_number, i64::max);
-        for (index, partition) in &self.partitions {
-            let mut committed = partition.committed.clone();
-            if let Some(open) = &self.open
-                && open.commit_sent
-                && let Some(count) = open.records.get(index)
-            {
-                committed.extend(std::iter::repeat_n(open.number, *count));
-            }
-            committed.retain(|number| *number <= last);
-
-            let mut expected = Partition { committed, ..*partition };
-            let location = format!("{}-{index}", self.topic);
-            let offset = expected.committed.last().copied().unwrap_or(0);
-            if offsets.get(index) != Some(&offset) {
-                let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
-                return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
-            }
-            let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
-            expected.check_records(&location, &records.unwrap_or_default())?;
-        }
-        Ok(())
-    }
-
-    /// Forgets the transactions that were lost. They must be the most recent ones, and each must be lost completely.
-    async fn adopt_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.producer.check_fenced(broker).await?;
-        let offsets = self.committed_offsets(broker).await?;
-        let last = offsets.values().copied().fold(self.marked_number, i64::max);
-        for partition in self.partitions.values_mut() {
-            partition.committed.retain(|number| *number <= last);
-            partition.committed_offset = partition.committed.last().copied().unwrap_or(0);
-        }
-        self.check_state(broker).await
-    }
-
     /// Fetches the committed offset of each partition with `require_stable`, since no transaction should be open.
     async fn committed_offsets(&self, broker: &mut Client) -> Result<BTreeMap<i32, i64>, WorkerError> {
         let indexes = self.partitions.keys().copied().collect();
@@ -307,23 +209,102 @@ fn transaction_number(record: &FetchedRecord) -> i64 {
 }
 
 impl Worker for Transactions {
-    fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.transact(broker).boxed()
+    async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        let identity = self.producer.identity(broker).await?;
+        self.last_number += 1;
+        let number = self.last_number;
+        let partition_count = i32::try_from(self.partitions.len()).unwrap_or(i32::MAX);
+        let mut records = BTreeMap::new();
+        for index in self.rng.some_of(partition_count) {
+            records.insert(index, if self.rng.one_in(3) { 3 } else { 1 });
+        }
+        self.open = Some(OpenTransaction { number, records: records.clone(), commit_sent: false });
+        self.write(broker, identity, number, &records).await?;
+        self.send_offsets(broker, identity, number, &records).await?;
+
+        let is_commit = !self.rng.one_in(3);
+        if let Some(open) = &mut self.open {
+            open.commit_sent = is_commit;
+        }
+        self.producer.end(broker, is_commit).await?;
+        let ended = self.open.take();
+        if is_commit && let Some(ended) = ended {
+            self.record_commit(&ended);
+        }
+        Ok(())
     }
 
-    fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_state(broker).boxed()
+    async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.producer.init(broker).await?;
+        let offsets = self.committed_offsets(broker).await?;
+        if let Some(open) = self.open.take() {
+            // If any of the transaction's offsets is visible, it committed, and the checks below expect all its other
+            // writes too.
+            let is_committed = open.records.keys().any(|index| offsets.get(index) == Some(&open.number));
+            if is_committed && !open.commit_sent {
+                let detail = format!("transaction {} is visible although it was never committed", open.number);
+                return Err(Fault::new(FaultKind::Strange, self.location(), detail).into());
+            }
+            if is_committed {
+                self.record_commit(&open);
+            }
+        }
+
+        let expected: BTreeMap<i32, i64> =
+            self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset)).collect();
+        if offsets != expected {
+            let lost = expected.iter().filter(|(index, offset)| offsets.get(index) != Some(offset)).count();
+            let detail = format!("found offsets {offsets:?}, expected {expected:?}");
+            return Err(Fault::new(FaultKind::Lost, self.location(), detail).of(lost).into());
+        }
+        for (index, partition) in &mut self.partitions {
+            let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
+            partition.check_records(&format!("{}-{index}", self.topic), &records.unwrap_or_default())?;
+        }
+        Ok(())
     }
 
     fn mark(&mut self) {
         self.marked_number = self.last_number;
     }
 
-    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.check_restored(broker).boxed()
+    /// Checks that the records and the offsets are exactly those of the transactions up to some number. The broker
+    /// must have no open transaction.
+    async fn check_backup(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        let offsets = self.committed_offsets(broker).await?;
+        let last = offsets.values().copied().fold(self.marked_number, i64::max);
+        for (index, partition) in &self.partitions {
+            let mut committed = partition.committed.clone();
+            if let Some(open) = &self.open
+                && open.commit_sent
+                && let Some(count) = open.records.get(index)
+            {
+                committed.extend(std::iter::repeat_n(open.number, *count));
+            }
+            committed.retain(|number| *number <= last);
+
+            let mut expected = Partition { committed, ..*partition };
+            let location = format!("{}-{index}", self.topic);
+            let offset = expected.committed.last().copied().unwrap_or(0);
+            if offsets.get(index) != Some(&offset) {
+                let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
+                return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
+            }
+            let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
+            expected.check_records(&location, &records.unwrap_or_default())?;
+        }
+        Ok(())
     }
 
-    fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        self.adopt_state(broker).boxed()
+    /// Forgets the transactions that were lost. They must be the most recent ones, and each must be lost completely.
+    async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
+        self.producer.check_fenced(broker).await?;
+        let offsets = self.committed_offsets(broker).await?;
+        let last = offsets.values().copied().fold(self.marked_number, i64::max);
+        for partition in self.partitions.values_mut() {
+            partition.committed.retain(|number| *number <= last);
+            partition.committed_offset = partition.committed.last().copied().unwrap_or(0);
+        }
+        self.check(broker).await
     }
 }
