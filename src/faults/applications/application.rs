@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::process::{Caller, Process};
+use super::process::Process;
 use crate::runtime::Handle;
 use crate::types::printable::{abbreviated, printable, quoted};
 
@@ -215,8 +215,9 @@ impl Application {
         text
     }
 
-    pub(super) fn caller(self: &Arc<Self>) -> Caller {
-        Caller { application: Arc::clone(self), process: self.process() }
+    /// Forgets a transactional id that a new producer takes over.
+    pub(in crate::faults) fn disown(&self, transactional_id: &str) {
+        self.process().transactional_ids.lock().remove(transactional_id);
     }
 
     pub(super) fn process(&self) -> Arc<Process> {

@@ -4,6 +4,7 @@
 //! [`Order`]. Each application has its own listener, because nothing else tells its clients from those of the test.
 
 mod application;
+mod caller;
 mod process;
 
 use std::collections::BTreeMap;
@@ -16,8 +17,8 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 pub(crate) use application::{Application, Ending, LINE_BYTES_MAX, LINES_MAX, Order, STOP_GRACE};
-pub(super) use process::has_records;
-pub(crate) use process::{Caller, PendingKill};
+pub(super) use caller::has_records;
+pub(crate) use caller::{Caller, PendingKill};
 
 use crate::platform::net::{self, ListenSocket};
 
@@ -107,7 +108,7 @@ impl Applications {
         self.acceptor.register(context.waker());
         for (application, socket) in self.entries.lock().open.values() {
             if let Poll::Ready(accepted) = socket.poll_accept(context) {
-                return Poll::Ready(accepted.map(|(stream, _)| (stream, application.caller())));
+                return Poll::Ready(accepted.map(|(stream, _)| (stream, Caller::of(application))));
             }
         }
         Poll::Pending

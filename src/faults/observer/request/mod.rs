@@ -1,12 +1,13 @@
 //! Follows a connection's requests from their arrival to their response, and passes what happens to the observer.
 
 mod messages;
+mod partitions;
 mod produce;
 
 use std::sync::{Arc, OnceLock};
 
-pub(in crate::faults) use messages::Partitions;
 use messages::RequestSummary;
+pub(in crate::faults) use partitions::Partitions;
 
 use super::consumers::{Commit, FetchPoint};
 use super::fault_log::{FaultId, FaultKind};

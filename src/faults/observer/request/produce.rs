@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ObservedRequest;
-use super::messages::Partitions;
+use super::partitions::Partitions;
 use crate::faults::context::Context;
 use crate::faults::observer::History;
 use crate::faults::observer::fault_log::{FaultId, FaultKind};

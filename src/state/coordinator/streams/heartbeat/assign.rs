@@ -3,31 +3,15 @@
 use std::collections::BTreeMap;
 
 use super::HeartbeatView;
-use super::plan::HeartbeatPlan;
+use super::plan::{HeartbeatPlan, TargetUpdate};
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::state::coordinator::streams::config::{self, AssignorKind};
 use crate::state::coordinator::streams::records::StreamsGroupMetadataValue;
 use crate::state::coordinator::streams::soft::steps::Steps;
-use crate::state::coordinator::streams::target::{self, Candidate, Delay, Target};
+use crate::state::coordinator::streams::target::{self, Candidate, Delay};
 use crate::state::coordinator::{AssignmentTask, TaskInput};
 use crate::types::MemberId;
-
-/// The heartbeat's effect on the target assignment.
-#[derive(Default)]
-pub(super) struct TargetUpdate {
-    /// The new target assignment, if this heartbeat computed one.
-    pub(super) computed: Option<Target>,
-    /// Whether the assignor ran inline.
-    pub(super) has_run: bool,
-    /// The moves that remain after that run.
-    pub(super) moves: Option<PendingMoves>,
-    /// The reason a due assignment was delayed.
-    pub(super) delay: Option<Delay>,
-    /// The assignment to compute on a background thread.
-    pub(super) offloaded: Option<Box<AssignmentTask>>,
-}
 
 impl TargetUpdate {
     fn delayed(delay: Delay) -> Self {

@@ -174,6 +174,8 @@ fn update_member(
         group_id,
     };
     let mut plan = plan::build(&view, context, offered)?;
+    let target = assign::update_target(&view, &plan)?;
+    plan.complete(target)?;
     let HeartbeatView { config, group_id, .. } = view;
     let mut records = records::from_plan(&group_id, &plan);
     if let Some(update) = &update {

@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::HeartbeatView;
-use super::assign::{self, TargetUpdate};
 use super::lookup::{self, ResolvedMember};
 use super::report::{self, ReportedOffsets};
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::RequestContext;
-use crate::state::coordinator::GroupError;
+use crate::state::coordinator::streams::assignor::PendingMoves;
 use crate::state::coordinator::streams::config::AssignorKind;
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
 use crate::state::coordinator::streams::group::NO_TOPOLOGY_EPOCH;
@@ -23,9 +22,11 @@ use crate::state::coordinator::streams::records::{
     StreamsGroupTopologyValue,
 };
 use crate::state::coordinator::streams::soft::configured;
+use crate::state::coordinator::streams::target::{Delay, Target};
 use crate::state::coordinator::streams::tasks::Tasks;
 use crate::state::coordinator::streams::topology_update::OfferedTopology;
 use crate::state::coordinator::streams::{StreamsGroup, member, source_regex, wire};
+use crate::state::coordinator::{AssignmentTask, GroupError};
 use crate::types::{MemberId, ProcessId};
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
@@ -48,7 +49,32 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) next_current: Option<StreamsGroupCurrentMemberAssignmentValue>,
 }
 
+/// The heartbeat's effect on the target assignment.
+#[derive(Default)]
+pub(super) struct TargetUpdate {
+    /// The new target assignment, if this heartbeat computed one.
+    pub(super) computed: Option<Target>,
+    /// Whether the assignor ran inline.
+    pub(super) has_run: bool,
+    /// The moves that remain after that run.
+    pub(super) moves: Option<PendingMoves>,
+    /// The reason a due assignment was delayed.
+    pub(super) delay: Option<Delay>,
+    /// The assignment to compute on a background thread.
+    pub(super) offloaded: Option<Box<AssignmentTask>>,
+}
+
 impl HeartbeatPlan<'_> {
+    /// Completes the plan with the assignor's result, and reconciles the member with it.
+    pub(super) fn complete(&mut self, mut target: TargetUpdate) -> Result<(), GroupError> {
+        if let Some(bumped) = target.computed.as_mut().and_then(|computed| computed.bumped_group.take()) {
+            self.next_group_metadata = Some(bumped);
+        }
+        self.target = target;
+        self.next_current = reconcile_member(self)?;
+        Ok(())
+    }
+
     /// Returns the member's metadata after the heartbeat.
     pub(super) fn metadata(&self) -> &StreamsGroupMemberMetadataValue {
         self.next_metadata.as_ref().unwrap_or(&self.member.metadata)
@@ -70,7 +96,7 @@ impl HeartbeatPlan<'_> {
     }
 }
 
-/// Plans a join or a regular heartbeat.
+/// Plans a join or a regular heartbeat, up to the target assignment. [`HeartbeatPlan::complete`] must follow.
 pub(super) fn build<'a>(
     view: &HeartbeatView<'a, '_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
@@ -102,7 +128,7 @@ pub(super) fn build<'a>(
     let starts_initial_delay =
         view.group.is_empty() && view.config.streams_initial_rebalance_delay_ms > 0 && !view.initial_delay_is_running;
 
-    let mut plan = HeartbeatPlan {
+    Ok(HeartbeatPlan {
         group: view.group,
         is_new_group: view.is_new_group,
         is_join: request.member_epoch == JOIN_EPOCH,
@@ -118,12 +144,7 @@ pub(super) fn build<'a>(
         target: TargetUpdate::default(),
         next_current: None,
         member,
-    };
-    plan.target = assign::update_target(view, &plan)?;
-    let bumped = plan.target.computed.as_mut().and_then(|target| target.bumped_group.take());
-    plan.next_group_metadata = bumped.or(plan.next_group_metadata);
-    plan.next_current = reconcile_member(&plan)?;
-    Ok(plan)
+    })
 }
 
 /// Returns the other members of a new member's process, if the assignor can wait for their next heartbeats.

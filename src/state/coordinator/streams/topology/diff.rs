@@ -9,9 +9,10 @@ use std::hash::{BuildHasher, BuildHasherDefault};
 use crc32c::Crc32cHasher;
 
 use super::finding::{Finding, Severity};
+use super::indexed::{Indexed, TopicRole};
 use super::state_changes;
 use super::topic_offsets::TopicOffsets;
-use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
+use crate::state::coordinator::streams::configure::from_source_topics;
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use crate::types::{MetadataImage, TopicName};
@@ -33,15 +34,6 @@ pub(crate) struct TopologyDiff {
 pub(crate) struct Bounded<T> {
     pub(crate) first: Vec<T>,
     pub(crate) omitted_count: usize,
-}
-
-/// How a subtopology uses a topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum TopicRole {
-    Source,
-    RepartitionSink,
-    RepartitionSource,
-    Changelog,
 }
 
 /// One difference between two topologies. Long subtopology ids and settings are abbreviated.
@@ -132,16 +124,6 @@ const fn role_name(role: TopicRole) -> &'static str {
     }
 }
 
-/// A topology, indexed for the comparison.
-pub(super) struct Indexed<'a> {
-    subtopologies: BTreeMap<&'a str, &'a Subtopology>,
-    /// The subtopologies that use each topic in each role.
-    users: BTreeMap<(TopicRole, &'a TopicName), BTreeSet<&'a str>>,
-    internal_topics: BTreeMap<&'a TopicName, &'a TopicInfo>,
-    /// Empty if the partition counts cannot be derived from the source topics.
-    pub(super) configured: ConfiguredSubtopologies,
-}
-
 impl TopologyDiff {
     /// `run` is a number that changes when the application runs again.
     pub(crate) fn new(
@@ -208,51 +190,6 @@ impl<T> Bounded<T> {
         entries.truncate(ENTRIES_MAX);
         entries.shrink_to_fit();
         Self { first: entries, omitted_count }
-    }
-}
-
-impl<'a> Indexed<'a> {
-    fn new(topology: &'a StreamsGroupTopologyValue, image: &MetadataImage) -> Self {
-        let mut indexed = Self {
-            subtopologies: BTreeMap::new(),
-            users: BTreeMap::new(),
-            internal_topics: BTreeMap::new(),
-            configured: from_source_topics(topology, image).unwrap_or_default(),
-        };
-        for subtopology in &topology.subtopologies {
-            let id = &*subtopology.subtopology_id;
-            indexed.subtopologies.insert(id, subtopology);
-            indexed.internal_topics.extend(subtopology.internal_topics().map(|info| (&info.name, info)));
-            let names = |infos: &'a [TopicInfo]| infos.iter().map(|info| &info.name);
-            indexed.add_user(id, TopicRole::Source, subtopology.sources());
-            indexed.add_user(id, TopicRole::RepartitionSink, subtopology.repartition_sink_topics.iter());
-            indexed.add_user(id, TopicRole::RepartitionSource, names(&subtopology.repartition_source_topics));
-            indexed.add_user(id, TopicRole::Changelog, names(&subtopology.state_changelog_topics));
-        }
-        indexed
-    }
-
-    fn add_user(&mut self, id: &'a str, role: TopicRole, topics: impl Iterator<Item = &'a TopicName>) {
-        for topic in topics {
-            self.users.entry((role, topic)).or_default().insert(id);
-        }
-    }
-
-    /// Returns the source and repartition topics that each subtopology reads.
-    pub(super) fn inputs(&self) -> BTreeMap<&'a str, BTreeSet<&'a TopicName>> {
-        self.subtopologies.iter().map(|(id, subtopology)| (*id, subtopology.inputs().collect())).collect()
-    }
-
-    /// Returns a config that the topology requests for an internal topic.
-    pub(super) fn config(&self, topic: &TopicName, name: &str) -> Option<&'a str> {
-        let (_, value) = self.internal_topics.get(topic)?.topic_configs.iter().find(|(key, _)| key == name)?;
-        Some(value)
-    }
-
-    /// Returns the topics that have `role`, each with the first subtopology that uses it.
-    pub(super) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
-        let with_role = self.users.iter().filter(|(key, _)| key.0 == role);
-        with_role.filter_map(|(key, users)| Some((key.1, *users.first()?))).collect()
     }
 }
 

@@ -5,6 +5,7 @@
 
 pub(super) mod diff;
 pub(super) mod finding;
+mod indexed;
 mod state_changes;
 pub(super) mod topic_offsets;
 

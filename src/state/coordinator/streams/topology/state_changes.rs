@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::{Indexed, TopicRole};
 use super::finding::{Finding, Kind};
+use super::indexed::{Indexed, TopicRole};
 use super::topic_offsets::TopicOffsets;
 use crate::state::coordinator::streams::configure::ConfiguredSubtopologies;
 use crate::types::{MetadataImage, TopicName};

@@ -1,0 +1,71 @@
+//! Indexes a topology by subtopology and by topic, so that it can be compared with another.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
+use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
+use crate::types::{MetadataImage, TopicName};
+
+/// How a subtopology uses a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TopicRole {
+    Source,
+    RepartitionSink,
+    RepartitionSource,
+    Changelog,
+}
+
+/// A topology, indexed for the comparison.
+pub(super) struct Indexed<'a> {
+    pub(super) subtopologies: BTreeMap<&'a str, &'a Subtopology>,
+    /// The subtopologies that use each topic in each role.
+    pub(super) users: BTreeMap<(TopicRole, &'a TopicName), BTreeSet<&'a str>>,
+    pub(super) internal_topics: BTreeMap<&'a TopicName, &'a TopicInfo>,
+    /// Empty if the partition counts cannot be derived from the source topics.
+    pub(super) configured: ConfiguredSubtopologies,
+}
+
+impl<'a> Indexed<'a> {
+    pub(super) fn new(topology: &'a StreamsGroupTopologyValue, image: &MetadataImage) -> Self {
+        let mut indexed = Self {
+            subtopologies: BTreeMap::new(),
+            users: BTreeMap::new(),
+            internal_topics: BTreeMap::new(),
+            configured: from_source_topics(topology, image).unwrap_or_default(),
+        };
+        for subtopology in &topology.subtopologies {
+            let id = &*subtopology.subtopology_id;
+            indexed.subtopologies.insert(id, subtopology);
+            indexed.internal_topics.extend(subtopology.internal_topics().map(|info| (&info.name, info)));
+            let names = |infos: &'a [TopicInfo]| infos.iter().map(|info| &info.name);
+            indexed.add_user(id, TopicRole::Source, subtopology.sources());
+            indexed.add_user(id, TopicRole::RepartitionSink, subtopology.repartition_sink_topics.iter());
+            indexed.add_user(id, TopicRole::RepartitionSource, names(&subtopology.repartition_source_topics));
+            indexed.add_user(id, TopicRole::Changelog, names(&subtopology.state_changelog_topics));
+        }
+        indexed
+    }
+
+    fn add_user(&mut self, id: &'a str, role: TopicRole, topics: impl Iterator<Item = &'a TopicName>) {
+        for topic in topics {
+            self.users.entry((role, topic)).or_default().insert(id);
+        }
+    }
+
+    /// Returns the source and repartition topics that each subtopology reads.
+    pub(super) fn inputs(&self) -> BTreeMap<&'a str, BTreeSet<&'a TopicName>> {
+        self.subtopologies.iter().map(|(id, subtopology)| (*id, subtopology.inputs().collect())).collect()
+    }
+
+    /// Returns a config that the topology requests for an internal topic.
+    pub(super) fn config(&self, topic: &TopicName, name: &str) -> Option<&'a str> {
+        let (_, value) = self.internal_topics.get(topic)?.topic_configs.iter().find(|(key, _)| key == name)?;
+        Some(value)
+    }
+
+    /// Returns the topics that have `role`, each with the first subtopology that uses it.
+    pub(super) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
+        let with_role = self.users.iter().filter(|(key, _)| key.0 == role);
+        with_role.filter_map(|(key, users)| Some((key.1, *users.first()?))).collect()
+    }
+}
