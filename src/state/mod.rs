@@ -72,11 +72,15 @@ pub trait StateMachine: Default {
     /// Builds the soft state after a load. Timers restart with their full duration.
     fn on_loaded(&self, env: &mut Env) -> Self::Soft;
 
-    /// The earliest timer deadline, at which [`StateMachine::pop_due`] will return an input.
-    fn next_deadline(soft: &Self::Soft) -> Option<TimestampMs>;
+    /// The earliest timer deadline, at which [`StateMachine::pop_due`] will return an input. The default has no timers.
+    fn next_deadline(_soft: &Self::Soft) -> Option<TimestampMs> {
+        None
+    }
 
     /// Removes one expired timer and returns it as an input.
-    fn pop_due(soft: &mut Self::Soft, now: TimestampMs) -> Option<Self::Input>;
+    fn pop_due(_soft: &mut Self::Soft, _now: TimestampMs) -> Option<Self::Input> {
+        None
+    }
 
     /// The part of the soft state that `input` can affect. The runtime keeps this scope, so that it can reset that part
     /// if [`StateMachine::decide`] panics.

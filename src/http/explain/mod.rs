@@ -37,7 +37,7 @@ const NEAREST_CANDIDATES_MAX: usize = 10_000;
 const NEAREST_NAME_BYTES_MAX: usize = 128;
 
 /// The explanation of a group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Explanation {
     /// The group id.
     pub(crate) group: String,

@@ -14,14 +14,10 @@ use crate::protocol::messages::DescribeConfigsRequest;
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use crate::protocol::{message, shortened};
-use crate::state::metadata::describe_configs;
+use crate::state::metadata::{config_resource, config_source, describe_configs};
 use crate::types::access::{Acl, ScramCredentials};
 
 const DESCRIBE_CONFIGS_VERSION: i16 = 4;
-const BROKER_RESOURCE: i8 = 4;
-/// Config source ids from Kafka's `DescribeConfigsResponse.ConfigSource`.
-const STATIC_SOURCE: i8 = 4;
-const DEFAULT_SOURCE: i8 = 5;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -37,7 +33,7 @@ pub(in crate::http) fn settings(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let handle = &call.running()?.handle;
     let image = handle.image();
     let broker = message!(DescribeConfigsResource {
-        resource_type: BROKER_RESOURCE,
+        resource_type: config_resource::BROKER,
         resource_name: image.node_id.to_string().into(),
     });
     let request = message!(DescribeConfigsRequest { resources: vec![broker], include_documentation: true });
@@ -74,8 +70,8 @@ pub(in crate::http) fn users(call: &Call<'_>) -> Result<Bytes, HttpError> {
 
 fn source(entry: &DescribeConfigsResourceResult) -> Source {
     match entry.config_source {
-        DEFAULT_SOURCE => Source::Default,
-        STATIC_SOURCE => Source::Static,
+        config_source::DEFAULT => Source::Default,
+        config_source::STATIC => Source::Static,
         _ => Source::Dynamic,
     }
 }

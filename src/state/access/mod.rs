@@ -24,7 +24,7 @@ use crate::protocol::messages::{
 use crate::protocol::{ErrorMessages, ResponseMeter, StrBytes, TooLarge};
 use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine};
 use crate::types::access::{Acl, QuotaEntity};
-use crate::types::{AccessImage, ErrorCode, Lsn, TimestampMs};
+use crate::types::{AccessImage, ErrorCode, Lsn};
 use id_map::IdMap;
 
 /// Maximum number of records that one request may write, as in Kafka.
@@ -101,14 +101,6 @@ impl StateMachine for AccessControl {
     }
 
     fn on_loaded(&self, _: &mut Env) {}
-
-    fn next_deadline((): &()) -> Option<TimestampMs> {
-        None
-    }
-
-    fn pop_due((): &mut (), _: TimestampMs) -> Option<Input> {
-        None
-    }
 
     fn scope(_: &Input) {}
 

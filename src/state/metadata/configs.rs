@@ -10,12 +10,12 @@ use crate::types::ErrorCode;
 pub(super) type Configs = BTreeMap<String, String>;
 
 /// Resource type ids from Kafka's `ConfigResource.Type`.
-pub(super) mod resource {
-    pub(in crate::state::metadata) const TOPIC: i8 = 2;
-    pub(in crate::state::metadata) const BROKER: i8 = 4;
-    pub(in crate::state::metadata) const BROKER_LOGGER: i8 = 8;
-    pub(in crate::state::metadata) const CLIENT_METRICS: i8 = 16;
-    pub(in crate::state::metadata) const GROUP: i8 = 32;
+pub(crate) mod resource {
+    pub(crate) const TOPIC: i8 = 2;
+    pub(crate) const BROKER: i8 = 4;
+    pub(crate) const BROKER_LOGGER: i8 = 8;
+    pub(crate) const CLIENT_METRICS: i8 = 16;
+    pub(crate) const GROUP: i8 = 32;
 }
 
 /// Operation ids from Kafka's `AlterConfigOp.OpType`.

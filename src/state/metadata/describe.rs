@@ -23,13 +23,13 @@ use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message};
 use crate::types::{ErrorCode, MetadataImage};
 
 /// Config source ids from Kafka's `DescribeConfigsResponse.ConfigSource`.
-mod source {
-    pub(super) const TOPIC: i8 = 1;
-    pub(super) const DYNAMIC_BROKER: i8 = 2;
-    pub(super) const DYNAMIC_DEFAULT_BROKER: i8 = 3;
-    pub(super) const STATIC: i8 = 4;
-    pub(super) const DEFAULT: i8 = 5;
-    pub(super) const GROUP: i8 = 8;
+pub(crate) mod source {
+    pub(crate) const TOPIC: i8 = 1;
+    pub(crate) const DYNAMIC_BROKER: i8 = 2;
+    pub(crate) const DYNAMIC_DEFAULT_BROKER: i8 = 3;
+    pub(crate) const STATIC: i8 = 4;
+    pub(crate) const DEFAULT: i8 = 5;
+    pub(crate) const GROUP: i8 = 8;
 }
 
 /// The first `DescribeConfigs` version whose response has each config's type and documentation.

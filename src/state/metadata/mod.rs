@@ -30,7 +30,8 @@ mod replicas;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use describe::{describe_configs, list_config_resources};
+pub(crate) use configs::resource as config_resource;
+pub(crate) use describe::{describe_configs, list_config_resources, source as config_source};
 pub(crate) use discovery::{describe_cluster, describe_topic_partitions, metadata, missing_topic_error};
 pub(crate) use error::MetadataError;
 pub(crate) use records::{ClusterValue, ConfigValue, Record, TopicValue};
@@ -43,7 +44,7 @@ use crate::protocol::messages::{
     IncrementalAlterConfigsRequest,
 };
 use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine};
-use crate::types::{ClusterId, GroupId, Lsn, MetadataImage, TimestampMs, TopicId, TopicName};
+use crate::types::{ClusterId, GroupId, Lsn, MetadataImage, TopicId, TopicName};
 
 /// Maximum number of partitions that one request may create, as in Kafka.
 const PARTITIONS_PER_REQUEST_MAX: i64 = 10_000;
@@ -143,14 +144,6 @@ impl StateMachine for ClusterMetadata {
     }
 
     fn on_loaded(&self, _env: &mut Env) {}
-
-    fn next_deadline(_soft: &()) -> Option<TimestampMs> {
-        None
-    }
-
-    fn pop_due(_soft: &mut (), _now: TimestampMs) -> Option<Input> {
-        None
-    }
 
     fn scope(_input: &Input) {}
 

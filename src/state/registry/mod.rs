@@ -150,14 +150,6 @@ impl StateMachine for SchemaRegistry {
 
     fn on_loaded(&self, _: &mut Env) {}
 
-    fn next_deadline((): &()) -> Option<TimestampMs> {
-        None
-    }
-
-    fn pop_due((): &mut (), _: TimestampMs) -> Option<Input> {
-        None
-    }
-
     fn scope(_: &Input) {}
 
     fn reset(&self, (): &mut (), _: &mut Env, (): ()) -> Vec<ReplyTo> {

@@ -1,6 +1,6 @@
 //! The text of explanations for classic groups.
 
-use super::{decision, format_span, missed_heartbeats, rejected_join};
+use super::{format_span, from_history, missed_heartbeats};
 use crate::http::explain::{AssignedPartitions, Explanation, Member};
 use crate::state::coordinator::{
     ClassicGroupState, ClassicWait, ExplainedClassicGroup, ExplainedClassicMember, GroupType,
@@ -19,21 +19,15 @@ pub(super) fn explanation(
         .iter()
         .map(|member| Member::new(&member.member_id, &member.client_id, &member.client_host, explained.generation));
     let resources = if explained.uses_consumer_protocol { "partitions" } else { "resources" };
-    let decisions = explained.history.decisions.iter().rev();
     Explanation {
         group: group.to_owned(),
         group_type: GroupType::Classic.name().to_owned(),
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
-        warnings: Vec::new(),
-        diagnoses: Vec::new(),
         waits: explained.waits.iter().map(|wait| wait_text(wait, now)).collect(),
         members: members.collect(),
-        tasks: Vec::new(),
         partitions: explained.members.iter().flat_map(assigned_partitions).collect(),
-        deliveries: Vec::new(),
-        refused_join: rejected_join(&explained.history, now),
-        decisions: decisions.map(|entry| decision(entry, resources, now, wall)).collect(),
+        ..from_history(&explained.history, resources, now, wall)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{decision, describe_partly_idle, format_partitions, format_span, missed_heartbeats, rejected_join};
+use super::{describe_partly_idle, format_partitions, format_span, from_history, missed_heartbeats};
 use crate::http::explain::{AssignedPartitions, Explanation, Member};
 use crate::state::coordinator::consumer::explain::{AssignmentWait, ExplainedGroup, ExplainedMember, MemberWait};
 use crate::state::coordinator::{ConsumerGroupState, GroupType};
@@ -18,21 +18,15 @@ pub(super) fn explanation(group: &str, explained: &ExplainedGroup, now: Timestam
         .members
         .iter()
         .map(|member| Member::new(&member.member_id, &member.client_id, &member.client_host, member.epoch));
-    let decisions = explained.history.decisions.iter().rev();
     Explanation {
         group: group.to_owned(),
         group_type: GroupType::Consumer.name().to_owned(),
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
-        warnings: Vec::new(),
-        diagnoses: Vec::new(),
         waits,
         members: members.collect(),
-        tasks: Vec::new(),
         partitions: explained.members.iter().flat_map(assigned_partitions).collect(),
-        deliveries: Vec::new(),
-        refused_join: rejected_join(&explained.history, now),
-        decisions: decisions.map(|entry| decision(entry, "partitions", now, wall)).collect(),
+        ..from_history(&explained.history, "partitions", now, wall)
     }
 }
 

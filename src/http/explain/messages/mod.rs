@@ -34,15 +34,7 @@ pub(super) fn explanation(
             group_type: GroupType::Classic.name().to_owned(),
             state: StreamsGroupState::Empty.name().to_owned(),
             why: format!("It has no members, only {}.", pluralize(*offset_count, "committed offset")),
-            warnings: Vec::new(),
-            diagnoses: Vec::new(),
-            waits: Vec::new(),
-            members: Vec::new(),
-            tasks: Vec::new(),
-            partitions: Vec::new(),
-            deliveries: Vec::new(),
-            refused_join: None,
-            decisions: Vec::new(),
+            ..Explanation::default()
         }),
         GroupExplanation::Consumer(explained) => Some(consumers::explanation(group, explained, now, wall)),
         GroupExplanation::Classic(explained) => Some(classic::explanation(group, explained, now, wall)),
@@ -61,22 +53,22 @@ fn streams_explanation(group: &str, explained: &ExplainedGroup, now: TimestampMs
         .members
         .iter()
         .map(|member| Member::new(&member.member_id, &member.client_id, &member.client_host, member.epoch));
-    let decisions = explained.history.decisions.iter().rev();
     Explanation {
         group: group.to_owned(),
         group_type: GroupType::Streams.name().to_owned(),
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
-        warnings: Vec::new(),
-        diagnoses: Vec::new(),
         waits,
         members: members.collect(),
         tasks: explained.members.iter().flat_map(assigned_tasks).collect(),
-        partitions: Vec::new(),
-        deliveries: Vec::new(),
-        refused_join: rejected_join(&explained.history, now),
-        decisions: decisions.map(|entry| decision(entry, "tasks", now, wall)).collect(),
+        ..from_history(&explained.history, "tasks", now, wall)
     }
+}
+
+/// An explanation with only the parts that come from the group's history.
+fn from_history(history: &History, resources: &str, now: TimestampMs, wall: TimestampMs) -> Explanation {
+    let decisions = history.decisions.iter().rev().map(|entry| decision(entry, resources, now, wall));
+    Explanation { refused_join: rejected_join(history, now), decisions: decisions.collect(), ..Explanation::default() }
 }
 
 /// Describes a stable group in which only `busy_count` members have partitions.

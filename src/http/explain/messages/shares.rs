@@ -1,6 +1,6 @@
 //! The text of explanations for share groups (KIP-932).
 
-use super::{decision, format_span, missed_heartbeats, rejected_join};
+use super::{format_span, from_history, missed_heartbeats};
 use crate::http::explain::{AssignedPartitions, Explanation, Member, SharePartitionProgress};
 use crate::state::coordinator::GroupType;
 use crate::state::coordinator::share::explain::ExplainedShareGroup;
@@ -30,21 +30,16 @@ pub(super) fn explanation(
     let mut deliveries: Vec<SharePartitionProgress> =
         explained.progress.iter().filter_map(partition_progress).collect();
     deliveries.sort_by(|a, b| a.topic.cmp(&b.topic));
-    let decisions = explained.history.decisions.iter().rev();
     Explanation {
         group: group.to_owned(),
         group_type: GroupType::Share.name().to_owned(),
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
-        warnings: Vec::new(),
-        diagnoses: Vec::new(),
         waits: waits(explained, now),
         members,
-        tasks: Vec::new(),
         partitions: assigned,
         deliveries,
-        refused_join: rejected_join(&explained.history, now),
-        decisions: decisions.map(|entry| decision(entry, "partitions", now, wall)).collect(),
+        ..from_history(&explained.history, "partitions", now, wall)
     }
 }
 

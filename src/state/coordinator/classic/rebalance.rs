@@ -118,7 +118,7 @@ impl GroupUpdate<'_> {
             if let Some(caller) = self.group.take_join(&member_id) {
                 let response = join_response(self.group, &member_id, JoinResponseKind::Full);
                 self.group.outbox.push(caller.reply(response));
-                self.set_activity(&member_id, Activity::Idle);
+                self.unstored.set_activity((self.group_id.clone(), member_id.clone()), Activity::Idle);
             }
             self.renew_session(&member_id);
         }

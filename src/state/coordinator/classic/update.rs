@@ -5,7 +5,7 @@ use super::live::{LiveGroup, Member};
 use super::records::GroupMetadataValue;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::{Coordinator, TimerKey};
-use crate::state::{Activity, Env, Evictable, Timers};
+use crate::state::{Env, Evictable, Timers};
 use crate::types::{GroupId, MemberId};
 
 /// The memory of a live group without its members.
@@ -60,10 +60,6 @@ impl GroupUpdate<'_> {
         while let Some((group_id, member_id)) = self.unstored.pop_excess_at(self.env.limits.decision_bytes, now) {
             self.timers.set(TimerKey::Session(group_id, member_id), self.env.now);
         }
-    }
-
-    pub(super) fn set_activity(&mut self, member_id: &MemberId, activity: Activity) {
-        self.unstored.set_activity((self.group_id.clone(), member_id.clone()), activity);
     }
 
     /// Stops accounting for a member that has been stored or removed.

@@ -17,7 +17,7 @@ use crate::protocol::messages::create_topics_request::{CreatableTopic, Creatable
 use crate::protocol::messages::create_topics_response::CreatableTopicResult;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::protocol::{Response, message};
-use crate::types::{Authorizer, Rng};
+use crate::types::{Authorizer, Rng, TimestampMs};
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
