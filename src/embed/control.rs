@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+
 use super::host::{Host, Shutdown};
 use super::{Server, StartError};
 use crate::faults::Faults;
@@ -151,7 +153,7 @@ impl Server {
         F: Future<Output = Result<(), E>> + Send + 'static,
         E: From<StartError> + Send + 'static,
     {
-        let result = tokio::spawn(operation(Arc::clone(&self.host))).await;
+        let result = tokio::spawn(operation(Arc::clone(&self.host)).boxed()).await;
         result.map_err(|error| StartError::Internal(error.to_string()))?
     }
 }

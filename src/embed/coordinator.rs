@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::assignor::TaskAssignor;
 use crate::config::Config;
+use crate::http::blocking::run_blocking;
 use crate::metrics::Metrics;
 use crate::protocol::errors::error_response;
 use crate::protocol::{Request, Response, messages};
@@ -143,7 +144,7 @@ impl Coordinator {
             assignors,
             predecessor: None,
         };
-        let loaded = tokio::task::spawn_blocking(move || Runtime::load(&options)).await;
+        let loaded = run_blocking(move || Runtime::load(&options)).await;
         let loaded = loaded.map_err(|error| StartError::Internal(error.to_string()))??;
         Ok(Self { runtime: loaded.start(), client_id: Arc::from("embedded"), client_host: Arc::from("/127.0.0.1") })
     }

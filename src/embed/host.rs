@@ -21,6 +21,7 @@ use crate::backup::LocalAccess;
 use crate::config::{Address, Config, NewTopic};
 use crate::faults::Faults;
 use crate::faults::chaos::{Chaos, Downtime};
+use crate::http::blocking::run_blocking;
 use crate::http::{ControlError, Waiter};
 use crate::metrics::Metrics;
 use crate::protocol::messages::InitProducerIdRequest;
@@ -404,7 +405,7 @@ impl Host {
             assignors: self.options.assignors.clone(),
             predecessor: predecessor.as_ref().map(|predecessor| predecessor.state.clone()),
         };
-        let opened = tokio::task::spawn_blocking(move || Runtime::load(&options)).await;
+        let opened = run_blocking(move || Runtime::load(&options)).await;
         let mut opened = opened.map_err(|error| StartError::Internal(error.to_string()))??;
         LocalAccess::publish(self.options.backup_access.as_ref(), &data_dir);
         opened.reuse_topic_ids(predecessor.map(|predecessor| predecessor.topic_ids).unwrap_or_default());
@@ -514,7 +515,7 @@ fn advertised_address(listener: &KafkaListener) -> String {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StartError> + Send + 'static,
 ) -> Result<T, StartError> {
-    let result = tokio::task::spawn_blocking(work).await;
+    let result = run_blocking(work).await;
     result.map_err(|error| StartError::Internal(error.to_string()))?
 }
 

@@ -13,6 +13,7 @@ use hyper::StatusCode;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use tokio::net::TcpStream;
 
+use super::blocking::run_blocking;
 use super::responses::{HttpResponse, text};
 use crate::backup::LocalAccess;
 use crate::config::{Config, ConfigError};
@@ -109,7 +110,7 @@ impl HttpAuth {
                     token.refresh(&BTreeMap::new());
                 }
             };
-            let _ = tokio::task::spawn_blocking(refresh).await;
+            let _ = run_blocking(refresh).await;
         }
     }
 

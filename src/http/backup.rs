@@ -12,6 +12,7 @@ use hyper::StatusCode;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::blocking::run_blocking;
 use super::call::Call;
 use super::parameters::{Parameter, ParameterValue};
 use super::responses::{HttpError, HttpResult, done, ok, with_content_type};
@@ -200,6 +201,6 @@ fn crc_of(view: &BackupView, file: usize, range: Range<u64>) -> Result<u32, Http
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, HttpError> {
-    let result = tokio::task::spawn_blocking(work).await;
+    let result = run_blocking(work).await;
     result.map_err(|error| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
 }

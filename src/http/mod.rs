@@ -6,6 +6,7 @@
 mod auth;
 mod backlog;
 mod backup;
+pub(crate) mod blocking;
 mod body;
 mod call;
 pub(crate) mod control;

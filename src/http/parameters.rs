@@ -77,8 +77,7 @@ impl<T: ParameterValue> Parameter<T> {
 pub(super) trait AnyParameter: Sync {
     fn name(&self) -> &'static str;
 
-    /// The OpenAPI parameter object. `location` is `path` or `query`.
-    fn to_openapi(&self, location: &str) -> Value;
+    fn doc(&self) -> ParameterDoc;
 }
 
 impl<T: ParameterValue> AnyParameter for Parameter<T> {
@@ -86,8 +85,27 @@ impl<T: ParameterValue> AnyParameter for Parameter<T> {
         self.name
     }
 
-    fn to_openapi(&self, location: &str) -> Value {
-        let mut schema = T::schema();
+    fn doc(&self) -> ParameterDoc {
+        let Self { name, description, default, minimum, .. } = *self;
+        let is_required = default.is_none() && T::absent().is_none();
+        ParameterDoc { name, description, default, minimum, is_required, schema: T::schema() }
+    }
+}
+
+/// What the OpenAPI description says about a parameter.
+pub(super) struct ParameterDoc {
+    name: &'static str,
+    description: &'static str,
+    default: Option<&'static str>,
+    minimum: Option<u64>,
+    is_required: bool,
+    schema: Value,
+}
+
+impl ParameterDoc {
+    /// The OpenAPI parameter object. `location` is `path` or `query`.
+    pub(super) fn into_openapi(self, location: &str) -> Value {
+        let mut schema = self.schema;
         let keywords = schema.as_object_mut().expect("the schema of every parameter type is an object");
         if let Some(text) = self.default {
             // A number or a boolean is valid JSON, and any other default is a string.
@@ -101,7 +119,7 @@ impl<T: ParameterValue> AnyParameter for Parameter<T> {
             "name": self.name,
             "in": location,
             "description": self.description,
-            "required": self.default.is_none() && T::absent().is_none(),
+            "required": self.is_required,
             "schema": schema,
         })
     }

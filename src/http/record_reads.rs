@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::blocking::run_blocking;
 use super::responses::HttpError;
 use crate::memory::{Budget, Purpose};
 use crate::runtime::Unavailable;
@@ -50,7 +51,7 @@ impl RecordReads {
         let allowance = (pool.capacity() / 2).clamp(ALLOWANCE_BYTES_MIN, ALLOWANCE_BYTES_MAX);
         let memory = pool.reserve(allowance).await;
 
-        let task = tokio::task::spawn_blocking(move || {
+        let task = run_blocking(move || {
             let json = read(memory.bytes())?;
             if json.len() <= UNRESERVED_RESPONSE_BYTES {
                 return Ok(json);

@@ -33,6 +33,7 @@ pub(crate) use contract::has_rules;
 pub(crate) use limits::{Work, check_parsed_size};
 pub(crate) use parsed::ParsedSchemas;
 
+use super::blocking::run_blocking;
 use super::body::ReceivedBody;
 use super::responses::{HttpResponse, with_content_type};
 use super::{HttpAuth, Service};
@@ -210,7 +211,7 @@ impl Registry<'_> {
             default_level: self.default_level(),
             work: Work::default(),
         };
-        let task = tokio::task::spawn_blocking(move || {
+        let task = run_blocking(move || {
             let _permit = permit;
             work(&context)
         });

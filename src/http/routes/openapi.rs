@@ -142,7 +142,7 @@ fn parameters(route: &Route) -> Value {
     let mut described = Vec::new();
     for parameter in route.parameters {
         let location = if route.is_path_parameter(parameter.name()) { "path" } else { "query" };
-        described.push(parameter.to_openapi(location));
+        described.push(parameter.doc().into_openapi(location));
     }
     described.into()
 }

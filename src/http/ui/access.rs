@@ -29,6 +29,8 @@ pub(crate) struct UiAccess {
     requires_auth: bool,
     /// The reason records are hidden, or `None` if they are shown.
     pub(super) records_hidden_reason: Option<&'static str>,
+    /// Whether `http.records.enable` is false.
+    pub(super) are_records_disabled: bool,
     /// Whether the listener of the bootstrap address uses TLS or SASL. Always false in a gateway.
     pub(super) is_bootstrap_secured: bool,
 }
@@ -62,12 +64,8 @@ impl UiAccess {
             Some(true) | None => None,
         };
         let is_bootstrap_secured = listeners.first().is_some_and(|listener| !listener.security.is_plaintext());
-        Self { allowed_hosts, requires_auth, records_hidden_reason, is_bootstrap_secured }
-    }
-
-    /// Whether `http.records.enable` is false.
-    pub(super) fn are_records_disabled(&self) -> bool {
-        self.records_hidden_reason == Some(RECORDS_DISABLED)
+        let are_records_disabled = config.http_records_enable == Some(false);
+        Self { allowed_hosts, requires_auth, records_hidden_reason, are_records_disabled, is_bootstrap_secured }
     }
 
     /// Rejects a request whose `Host` is not an IP address or a known name.

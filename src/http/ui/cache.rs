@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use hyper::Uri;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -40,7 +41,7 @@ impl ViewCache {
     pub(super) async fn get_or_build(
         &self,
         uri: &Uri,
-        build: impl Future<Output = Result<Bytes, HttpError>>,
+        build: BoxFuture<'_, Result<Bytes, HttpError>>,
     ) -> Result<Bytes, HttpError> {
         let uri = uri.to_string();
         // The lock is held while the view is built, so requests queue here.
@@ -71,7 +72,7 @@ mod tests {
     async fn repeated_request_is_served_from_cache_until_expiry() {
         let cache = ViewCache::default();
         let get = async |uri, body: &'static str| {
-            cache.get_or_build(&Uri::from_static(uri), async { Ok(Bytes::from(body)) }).await.unwrap()
+            cache.get_or_build(&Uri::from_static(uri), Box::pin(async { Ok(Bytes::from(body)) })).await.unwrap()
         };
         assert_eq!([get("/a", "1").await, get("/a", "2").await, get("/a?b", "3").await], ["1", "1", "3"]);
         tokio::time::advance(TTL_MIN).await;

@@ -86,7 +86,7 @@ impl WebUi {
     /// Fails if `http.records.enable` is false. Test control needs no stricter rule: it is served only on loopback or
     /// with authentication, rejects web pages, and bypasses the ACLs for every other operation.
     pub(super) fn check_records_enabled(&self) -> Result<(), HttpError> {
-        if self.access.are_records_disabled() {
+        if self.access.are_records_disabled {
             return Err(HttpError::forbidden(access::RECORDS_DISABLED));
         }
         Ok(())
@@ -138,8 +138,11 @@ async fn run_within(timeout: Duration, handler: Handler, call: &Call<'_>) -> Htt
 }
 
 /// Responds with the cached view for the request's URL, or else with the JSON that `build` returns.
-pub(super) async fn cached(call: &Call<'_>, build: impl Future<Output = Result<Bytes, HttpError>>) -> HttpResult {
-    let json = call.context.ui.cache.get_or_build(&call.head.uri, build).await?;
+pub(super) async fn cached(
+    call: &Call<'_>,
+    build: impl Future<Output = Result<Bytes, HttpError>> + Send,
+) -> HttpResult {
+    let json = call.context.ui.cache.get_or_build(&call.head.uri, Box::pin(build)).await?;
     Ok(with_content_type("application/json", json))
 }
 

@@ -2,11 +2,11 @@
 //!
 //! The table in [`super`] generates an implementation for every API.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use kafka_wire::ResponseHeader;
 use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
-use super::frame::{append_frame, decoder, request_header};
+use super::frame::{decoder, request_frame};
 use super::{ApiKey, WireError};
 
 /// A request type with its corresponding response type.
@@ -35,11 +35,9 @@ pub trait Exchange: KafkaEncode {
         correlation_id: i32,
         client_id: Option<&str>,
     ) -> Result<Bytes, WireError> {
-        let (header, header_version) =
-            request_header(api_key, version, Self::has_tags(version), correlation_id, client_id);
-        let mut bytes = BytesMut::new();
-        append_frame(&header, header_version, self, version, &mut bytes)?;
-        Ok(bytes.freeze())
+        request_frame(api_key, version, Self::has_tags(version), correlation_id, client_id, &|encoder| {
+            self.encode(encoder, ApiVersion::new(version))
+        })
     }
 
     /// Decodes a response's correlation id and body.
@@ -58,7 +56,10 @@ pub trait Exchange: KafkaEncode {
 
 #[cfg(test)]
 mod tests {
+    use bytes::BytesMut;
+
     use super::*;
+    use crate::protocol::apis::frame::append_frame;
     use crate::protocol::message;
     use crate::protocol::messages::consumer_group_describe_response::{DescribedGroup, Member};
     use crate::protocol::messages::{ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
@@ -78,7 +79,8 @@ mod tests {
         let response = message!(ConsumerGroupDescribeResponse { groups: vec![group] });
         let mut frame = BytesMut::new();
         let header = message!(ResponseHeader { correlation_id: 7 });
-        append_frame(&header, ApiVersion::new(1), &response, 1, &mut frame).unwrap();
+        let version = ApiVersion::new(1);
+        append_frame(&header, version, &mut frame, &|encoder| response.encode(encoder, version)).unwrap();
         let frame = frame.freeze().slice(4..);
         assert_eq!(ConsumerGroupDescribeRequest::decode_answer(1, frame.clone()).unwrap(), (7, response));
         assert!(ConsumerGroupDescribeRequest::decode_answer(1, frame.slice(..20)).is_err());

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 use kafka_wire::RequestHeader;
-use kafka_wire_core::{ApiVersion, DecodeLimits, Decoder, Encoder, KafkaEncode};
+use kafka_wire_core::{ApiVersion, BufferTarget, DecodeLimits, Decoder, EncodeError, Encoder, KafkaEncode};
 
 use super::{ApiKey, WireError};
 use crate::protocol::message;
@@ -17,6 +17,9 @@ const FRAME_BYTES_MAX: usize = i32::MAX as usize;
 
 /// Maximum length of a string in a request. Flexible versions can encode longer ones, but Kafka rejects those.
 const REQUEST_STRING_BYTES_MAX: usize = i16::MAX as usize;
+
+/// Encodes a message's body. It is a trait object so that the framing is not compiled again for each message type.
+type EncodeBody<'a> = &'a dyn Fn(&mut Encoder<BufferTarget<'_>>) -> Result<(), EncodeError>;
 
 pub(in crate::protocol) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
     let string_bytes_max = bytes.len();
@@ -38,21 +41,25 @@ fn decoder_with(bytes: Bytes, string_bytes_max: usize) -> Result<Decoder, WireEr
     Ok(Decoder::new(bytes, limits)?)
 }
 
-/// Builds a request's header, and returns it with its version. `is_flexible` says whether the request has tagged fields.
-pub(super) fn request_header(
+/// Encodes a complete request frame. `is_flexible` says whether the request has tagged fields.
+pub(super) fn request_frame(
     api_key: i16,
     version: i16,
     is_flexible: bool,
     correlation_id: i32,
     client_id: Option<&str>,
-) -> (RequestHeader, ApiVersion) {
+    encode_body: EncodeBody<'_>,
+) -> Result<Bytes, WireError> {
     let header = message!(RequestHeader {
         request_api_key: api_key,
         request_api_version: version,
         correlation_id: correlation_id,
         client_id: client_id.map(Into::into),
     });
-    (header, ApiVersion::new(if is_flexible { 2 } else { 1 }))
+    let header_version = ApiVersion::new(if is_flexible { 2 } else { 1 });
+    let mut bytes = BytesMut::new();
+    append_frame(&header, header_version, &mut bytes, encode_body)?;
+    Ok(bytes.freeze())
 }
 
 pub(super) fn response_header_version(api: ApiKey, version: i16) -> ApiVersion {
@@ -61,27 +68,15 @@ pub(super) fn response_header_version(api: ApiKey, version: i16) -> ApiVersion {
     ApiVersion::new(i16::from(has_tags))
 }
 
-pub(super) fn encode_frame<H: KafkaEncode, B: KafkaEncode>(
-    header: &H,
+pub(super) fn append_frame(
+    header: &impl KafkaEncode,
     header_version: ApiVersion,
-    body: &B,
-    version: i16,
-) -> Result<Bytes, WireError> {
-    let mut bytes = BytesMut::new();
-    append_frame(header, header_version, body, version, &mut bytes)?;
-    Ok(bytes.freeze())
-}
-
-pub(super) fn append_frame<H: KafkaEncode, B: KafkaEncode + ?Sized>(
-    header: &H,
-    header_version: ApiVersion,
-    body: &B,
-    version: i16,
     out: &mut BytesMut,
+    encode_body: EncodeBody<'_>,
 ) -> Result<(), WireError> {
     let start = out.len();
     out.reserve(INITIAL_FRAME_CAPACITY);
-    let result = write_frame(header, header_version, body, ApiVersion::new(version), out);
+    let result = write_frame(header, header_version, out, encode_body);
     if result.is_err() {
         out.truncate(start);
     }
@@ -90,20 +85,19 @@ pub(super) fn append_frame<H: KafkaEncode, B: KafkaEncode + ?Sized>(
 
 /// Appends a frame to `out`. The length prefix is filled in last, because computing a message's size in advance costs
 /// nearly as much as encoding it.
-fn write_frame<H: KafkaEncode, B: KafkaEncode + ?Sized>(
-    header: &H,
+fn write_frame(
+    header: &impl KafkaEncode,
     header_version: ApiVersion,
-    body: &B,
-    version: ApiVersion,
     out: &mut BytesMut,
-) -> Result<(), kafka_wire_core::EncodeError> {
+    encode_body: EncodeBody<'_>,
+) -> Result<(), EncodeError> {
     let start = out.len();
     out.extend_from_slice(&[0; PREFIX_BYTES]);
     let mut encoder = Encoder::new(out);
     header.encode(&mut encoder, header_version)?;
-    body.encode(&mut encoder, version)?;
+    encode_body(&mut encoder)?;
     let bytes = encoder.len();
-    let len = i32::try_from(bytes).map_err(|_| kafka_wire_core::EncodeError::FrameTooLarge { bytes })?;
+    let len = i32::try_from(bytes).map_err(|_| EncodeError::FrameTooLarge { bytes })?;
     if let Some(prefix) = out.get_mut(start..).and_then(<[u8]>::first_chunk_mut::<PREFIX_BYTES>) {
         *prefix = len.to_be_bytes();
     }

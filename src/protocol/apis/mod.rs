@@ -15,14 +15,14 @@ mod specs;
 
 use bytes::{Bytes, BytesMut};
 use kafka_wire::{KafkaMessage, ResponseHeader, RetainedFootprint, RetainedSize};
-use kafka_wire_core::{ApiVersion, KafkaDecode};
+use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
 pub(crate) use self::columns::{CoordinatorType, Membership, Outage, Payload, Traffic};
 use self::columns::{RecordsField, for_each_field, optional};
 pub use self::error::WireError;
 use self::exchange::Exchange;
 pub(super) use self::frame::decoder;
-use self::frame::{append_frame, encode_frame, request_header, response_header_version};
+use self::frame::{append_frame, request_frame, response_header_version};
 pub(crate) use self::header::produce_acks;
 pub use self::header::{Header, Numbering};
 pub(super) use self::specs::Specified;
@@ -222,8 +222,9 @@ macro_rules! apis {
                 client_id: Option<&str>,
             ) -> Result<Bytes, WireError> {
                 let flexible = self.api().is_flexible(version);
-                let (header, header_version) = request_header(api_key, version, flexible, correlation_id, client_id);
-                match self { $(Self::$name(body) => encode_frame(&header, header_version, body.as_ref(), version),)+ }
+                request_frame(api_key, version, flexible, correlation_id, client_id, &|encoder| match self {
+                    $(Self::$name(body) => body.encode(encoder, ApiVersion::new(version)),)+
+                })
             }
         }
 
@@ -356,7 +357,9 @@ macro_rules! apis {
             pub fn encode_to(&self, version: i16, correlation_id: i32, out: &mut BytesMut) -> Result<(), WireError> {
                 let header = message!(ResponseHeader { correlation_id: correlation_id });
                 let header_version = response_header_version(self.api(), version);
-                match self { $(Self::$name(body) => append_frame(&header, header_version, body.as_ref(), version, out),)+ }
+                append_frame(&header, header_version, out, &|encoder| match self {
+                    $(Self::$name(body) => body.encode(encoder, ApiVersion::new(version)),)+
+                })
             }
 
             /// Like [`Response::encode_to`], but does not copy large record buffers.
