@@ -55,15 +55,12 @@ func (s *Server) state() *session {
 }
 
 // numberVariable reads an environment variable. The second result is false if the variable is unset or empty.
-func numberVariable(t testing.TB, name string) (uint64, bool) {
+// If it is not a number, the test fails with expected as the description of the valid values.
+func numberVariable(t testing.TB, name, expected string) (uint64, bool) {
 	t.Helper()
 	text := os.Getenv(name)
 	number, err := strconv.ParseUint(text, 10, 64)
 	if text != "" && err != nil {
-		expected := "a non-negative integer"
-		if name == "STREAMKEEPER_EXCLUSIVE" {
-			expected = "1 or 0"
-		}
 		t.Fatalf("invalid %s %q: expected %s", name, text, expected)
 	}
 	return number, text != ""
@@ -99,7 +96,7 @@ func (s *Server) attach(t testing.TB) {
 	}
 	config.hasSchemaRegistry = info.HasRegistry
 	config.users = attachedUsers(s.HTTP)
-	exclusive, _ := numberVariable(t, "STREAMKEEPER_EXCLUSIVE")
+	exclusive, _ := numberVariable(t, "STREAMKEEPER_EXCLUSIVE", "1 or 0")
 	config.isShared = exclusive == 0
 	if config.chaos != nil && !config.isShared {
 		t.Cleanup(func() { s.PauseChaos(t) })

@@ -91,7 +91,7 @@ func URL(address string) Option {
 func Start(t testing.TB, opts ...Option) *Server {
 	t.Helper()
 	config := options{binary: os.Getenv("STREAMKEEPER_BINARY"), listen: "127.0.0.1:0", url: os.Getenv("STREAMKEEPER_URL")}
-	if seed, isSet := numberVariable(t, "STREAMKEEPER_CHAOS"); isSet {
+	if seed, isSet := numberVariable(t, "STREAMKEEPER_CHAOS", "a non-negative integer"); isSet {
 		config.chaos = &ChaosOptions{Seed: seed}
 	}
 	for _, apply := range opts {
@@ -99,7 +99,7 @@ func Start(t testing.TB, opts ...Option) *Server {
 	}
 	server := &Server{session: newSession(config)}
 	server.session.owner = t.Name()
-	server.session.keepSeconds, _ = numberVariable(t, "STREAMKEEPER_KEEP")
+	server.session.keepSeconds, _ = numberVariable(t, "STREAMKEEPER_KEEP", "a non-negative integer")
 	if config.url == "" {
 		server.launch(t, config)
 	} else {
