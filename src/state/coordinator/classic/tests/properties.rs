@@ -17,6 +17,15 @@ use crate::state::{ReplyTo, RequestContext};
 use crate::types::{ErrorCode, Rng, seeds};
 
 const CLIENTS: usize = 5;
+/// Each client's protocols, in order of preference. All offer `range`, so no join is rejected, but the selected
+/// protocol changes with the membership.
+const PROTOCOLS: [&[&str]; CLIENTS] = [
+    &["sticky", "range"],
+    &["range", "sticky"],
+    &["roundrobin", "sticky", "range"],
+    &["sticky", "roundrobin", "range"],
+    &["roundrobin", "range"],
+];
 const SESSION_TIMEOUT_MS: i32 = 10_000;
 const REBALANCE_TIMEOUT_MS: i32 = 15_000;
 
@@ -34,6 +43,7 @@ struct Client {
     instance_id: Option<String>,
     member_id: String,
     generation: i32,
+    protocol: String,
     assignment: Option<String>,
     next: NextRequest,
     in_flight: Option<ReplyTo>,
@@ -70,6 +80,7 @@ impl Simulation {
             instance_id: (index < 2).then(|| format!("i{index}")),
             member_id: String::new(),
             generation: -1,
+            protocol: String::new(),
             assignment: None,
             next: NextRequest::Join,
             in_flight: None,
@@ -139,8 +150,9 @@ impl Simulation {
         }
         match client.next {
             NextRequest::Join => {
-                let protocol =
-                    message!(JoinGroupRequestProtocol { name: "range".into(), metadata: b"meta".to_vec().into() });
+                let protocol = |name: &str| {
+                    message!(JoinGroupRequestProtocol { name: name.into(), metadata: b"meta".to_vec().into() })
+                };
                 let request = message!(JoinGroupRequest {
                     group_id: "g".into(),
                     session_timeout_ms: SESSION_TIMEOUT_MS,
@@ -148,7 +160,7 @@ impl Simulation {
                     member_id: client.member_id.as_str().into(),
                     group_instance_id: client.instance_id.as_deref().map(Into::into),
                     protocol_type: "consumer".into(),
-                    protocols: vec![protocol],
+                    protocols: PROTOCOLS[index].iter().copied().map(protocol).collect(),
                 });
                 self.send(Some(index), 9, request, Input::JoinGroup);
             }
@@ -166,7 +178,7 @@ impl Simulation {
                     member_id: client.member_id.as_str().into(),
                     group_instance_id: client.instance_id.as_deref().map(Into::into),
                     protocol_type: Some("consumer".into()),
-                    protocol_name: Some("range".into()),
+                    protocol_name: Some(client.protocol.as_str().into()),
                     assignments: assignees.into_iter().map(assignment).collect(),
                 });
                 self.send(Some(index), 5, request, Input::SyncGroup);
@@ -225,7 +237,9 @@ impl Simulation {
         };
         match (ErrorCode::from_code(code).unwrap(), response) {
             (ErrorCode::None, Response::JoinGroup(join_response)) => {
-                let actual = (join_response.leader.to_string(), join_response.protocol_name.unwrap().to_string());
+                client.protocol = join_response.protocol_name.unwrap().to_string();
+                assert!(PROTOCOLS[index].contains(&client.protocol.as_str()), "{client:?} did not offer its protocol");
+                let actual = (join_response.leader.to_string(), client.protocol.clone());
                 client.member_id = join_response.member_id.to_string();
                 client.generation = join_response.generation_id;
                 let has_to_assign = *join_response.leader == *join_response.member_id && !join_response.skip_assignment;
@@ -240,9 +254,10 @@ impl Simulation {
                 // generation. Static member ids start with their instance id, `i0` or `i1`.
                 let expected = self.generations.entry(join_response.generation_id).or_insert_with(|| actual.clone());
                 assert!(
-                    *expected == actual || actual.0.starts_with('i') || expected.0.starts_with('i'),
+                    expected.0 == actual.0 || actual.0.starts_with('i') || expected.0.starts_with('i'),
                     "{expected:?} and {actual:?}"
                 );
+                assert_eq!(actual.1, expected.1, "the protocol of generation {}", client.generation);
             }
             (ErrorCode::None, Response::SyncGroup(sync_response)) => {
                 client.assignment = Some(String::from_utf8(sync_response.assignment.to_vec()).unwrap());
