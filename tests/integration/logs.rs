@@ -11,12 +11,12 @@ use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic
 use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use streamkeeper::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest};
 use streamkeeper::protocol::{Response, message};
-use streamkeeper::types::TimestampMs;
+use streamkeeper::types::{ErrorCode, TimestampMs};
 use streamkeeper::{Config, Server};
 
 const TOPIC: &str = "table";
-const OFFSET_OUT_OF_RANGE: i16 = 1;
-const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
+const OFFSET_OUT_OF_RANGE: i16 = ErrorCode::OffsetOutOfRange.code();
+const UNKNOWN_TOPIC_OR_PARTITION: i16 = ErrorCode::UnknownTopicOrPartition.code();
 /// How long a test waits for a condition before it fails.
 const TIMEOUT: Duration = Duration::from_mins(1);
 const DAY: Duration = Duration::from_hours(24);

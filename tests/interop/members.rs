@@ -26,7 +26,7 @@ use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use streamkeeper::protocol::messages::{ListGroupsRequest, ProduceRequest};
-use streamkeeper::types::TimestampMs;
+use streamkeeper::types::{ErrorCode, TimestampMs};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -35,8 +35,8 @@ use crate::support::kafka::{call, connect, create_topic};
 /// A test fails if it waits longer than this for a condition.
 const TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
-const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+const UNKNOWN_TOPIC_OR_PARTITION: i16 = ErrorCode::UnknownTopicOrPartition.code();
+const NOT_LEADER_OR_FOLLOWER: i16 = ErrorCode::NotLeaderOrFollower.code();
 
 /// The next offset to be written, read and committed in a partition.
 #[derive(Debug, Default)]

@@ -15,6 +15,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::protocol::messages::streams_group_heartbeat_request::{Subtopology, Topology};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{Member, call, connect, create_topic, produce, produce_request, try_commit_offsets};
 use crate::support::tools::require;
@@ -23,7 +24,7 @@ use crate::support::{Launcher, Process, http};
 const LIMIT_BYTES: usize = 128 << 20;
 const PRODUCERS: i32 = 30;
 const BATCHES: i64 = 6;
-const POLICY_VIOLATION: i16 = 44;
+const POLICY_VIOLATION: i16 = ErrorCode::PolicyViolation.code();
 
 fn start_limited(launcher: &Launcher) -> Process {
     require(&["prlimit"]);

@@ -4,7 +4,8 @@ use super::*;
 use crate::protocol::messages::StreamsGroupHeartbeatResponse;
 use crate::protocol::{ApiKey, message, samples};
 
-/// Counts the `COORDINATOR_NOT_AVAILABLE` error codes in a response.
+/// Counts the `COORDINATOR_NOT_AVAILABLE` error codes in a response. Searches the debug output, which has every field,
+/// so that the count does not depend on the API specs under test.
 fn error_count(response: &Response) -> usize {
     let code = ErrorCode::CoordinatorNotAvailable.code();
     format!("{response:?}").matches(&format!("error_code: {code}")).count()
@@ -99,11 +100,16 @@ fn error_names_include_topic_config_and_matching_acl_errors() {
     use crate::protocol::messages::{
         CreateTopicsResponse, DeleteAclsResponse, create_topics_response, delete_acls_response,
     };
-    let topic = message!(create_topics_response::CreatableTopicResult { topic_config_error_code: 29 });
+    let topic = message!(create_topics_response::CreatableTopicResult {
+        topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code()
+    });
     let created = message!(CreateTopicsResponse { topics: vec![topic] }).into();
     assert_eq!(error_names(&created).collect::<Vec<_>>(), ["TOPIC_AUTHORIZATION_FAILED"]);
-    let acl = message!(delete_acls_response::DeleteAclsMatchingAcl { error_code: 42 });
-    let filter = message!(delete_acls_response::DeleteAclsFilterResult { error_code: 31, matching_acls: vec![acl] });
+    let acl = message!(delete_acls_response::DeleteAclsMatchingAcl { error_code: ErrorCode::InvalidRequest.code() });
+    let filter = message!(delete_acls_response::DeleteAclsFilterResult {
+        error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+        matching_acls: vec![acl]
+    });
     let deleted = message!(DeleteAclsResponse { filter_results: vec![filter] }).into();
     assert_eq!(error_names(&deleted).collect::<Vec<_>>(), ["CLUSTER_AUTHORIZATION_FAILED", "INVALID_REQUEST"]);
 }

@@ -1,5 +1,7 @@
 //! The permissions for reading `__consumer_offsets`.
 
+use streamkeeper::types::ErrorCode;
+
 use super::fixture::{Fixture, errors};
 use crate::offsets_topic::reader::{Reader, end_offset, partition_count};
 use crate::support::kafka::{call, commit_offsets};
@@ -12,7 +14,10 @@ async fn only_a_client_that_may_read_the_topic_causes_it_to_be_filled() {
     partition_count(&mut fixture.admin).await;
 
     fixture.set_acls("Describe Topic").await;
-    assert_eq!(errors(&call!(fixture.alice, Fetch 12, Reader::default().fetch_request(50, 0))), [29]);
+    assert_eq!(
+        errors(&call!(fixture.alice, Fetch 12, Reader::default().fetch_request(50, 0))),
+        [ErrorCode::TopicAuthorizationFailed.code()]
+    );
     assert_eq!(end_offset(&mut fixture.alice, 9).await, (0, 0));
 
     fixture.set_acls("Read Topic __consumer_offsets").await;

@@ -7,6 +7,7 @@ use streamkeeper::protocol::messages::alter_client_quotas_request::{EntityData, 
 use streamkeeper::protocol::messages::describe_client_quotas_request::ComponentData;
 use streamkeeper::protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest, ListGroupsRequest};
 use streamkeeper::protocol::{ApiKey, Request, message};
+use streamkeeper::types::ErrorCode;
 use tokio::time::Instant;
 
 use super::fixture::{Fixture, connect_as_alice};
@@ -141,7 +142,11 @@ async fn invalid_quotas_are_rejected_and_filters_match_valid_ones() {
         ("user", byte_rate, 1.5),
         ("user", "request_percentage", f64::NAN),
     ] {
-        assert_eq!(set_quota(&mut fixture.admin, entity, key, Some(value)).await, 42, "{entity} {key} {value}");
+        assert_eq!(
+            set_quota(&mut fixture.admin, entity, key, Some(value)).await,
+            ErrorCode::InvalidRequest.code(),
+            "{entity} {key} {value}"
+        );
     }
     for entity in ["user=a", "user", "user=a client-id=c", "client-id=c"] {
         assert_eq!(set_quota(&mut fixture.admin, entity, byte_rate, Some(1.0)).await, 0);
@@ -156,13 +161,13 @@ async fn invalid_quotas_are_rejected_and_filters_match_valid_ones() {
         (vec![user()], true, Ok(1)),
         (vec![component("user", 1, None)], false, Ok(1)),
         (vec![component("user", 2, None)], true, Ok(2)),
-        (vec![component("planet", 2, None)], false, Err(35)),
-        (vec![component("", 2, None)], false, Err(42)),
-        (vec![component("user", 0, None)], false, Err(42)),
-        (vec![component("user", 1, Some("a"))], false, Err(42)),
-        (vec![component("user", 9, None)], false, Err(42)),
-        (vec![user(), user()], false, Err(42)),
-        (vec![user(), component("ip", 1, None)], false, Err(42)),
+        (vec![component("planet", 2, None)], false, Err(ErrorCode::UnsupportedVersion.code())),
+        (vec![component("", 2, None)], false, Err(ErrorCode::InvalidRequest.code())),
+        (vec![component("user", 0, None)], false, Err(ErrorCode::InvalidRequest.code())),
+        (vec![component("user", 1, Some("a"))], false, Err(ErrorCode::InvalidRequest.code())),
+        (vec![component("user", 9, None)], false, Err(ErrorCode::InvalidRequest.code())),
+        (vec![user(), user()], false, Err(ErrorCode::InvalidRequest.code())),
+        (vec![user(), component("ip", 1, None)], false, Err(ErrorCode::InvalidRequest.code())),
     ] {
         let request = message!(DescribeClientQuotasRequest { components: components, strict: strict });
         let response = call!(fixture.admin, DescribeClientQuotas 1, request.clone());

@@ -12,6 +12,7 @@ use streamkeeper::protocol::messages::{
     OffsetCommitRequest, OffsetFetchRequest, StreamsGroupDescribeRequest,
 };
 use streamkeeper::protocol::{ApiKey, Request, message, topic_id, wire_uuid};
+use streamkeeper::types::ErrorCode;
 
 use super::fixture::{Fixture, NO_ERRORS, acl, any_acl, errors, mentions, metadata_request};
 use crate::samples;
@@ -42,7 +43,7 @@ async fn patterns_hosts_denials_and_implied_operations_combine() {
     ] {
         fixture.set_acls(acls).await;
         let topic = call!(fixture.alice, Metadata 12, metadata_request("rules", false)).topics.remove(0);
-        let is_denied = topic.error_code == 29;
+        let is_denied = topic.error_code == ErrorCode::TopicAuthorizationFailed.code();
         let operations = if is_denied { None } else { Some(topic.topic_authorized_operations) };
         assert_eq!(operations, expected, "{acls}");
     }
@@ -75,7 +76,16 @@ async fn acl_filters_match_by_pattern_type_and_invalid_acls_are_rejected() {
         ["Read Topic", "Read Topic …", "Alter Cluster mine", "Read Topic a 10.0.0.0/33", "Read Topic"].map(acl);
     creations[0].principal = "alice".into();
     let created = call!(fixture.admin, CreateAcls 3, message!(CreateAclsRequest { creations: creations.into() }));
-    assert_eq!(created.results.iter().map(|result| result.error_code).collect::<Vec<_>>(), [42, 42, 42, 42, 0]);
+    assert_eq!(
+        created.results.iter().map(|result| result.error_code).collect::<Vec<_>>(),
+        [
+            ErrorCode::InvalidRequest.code(),
+            ErrorCode::InvalidRequest.code(),
+            ErrorCode::InvalidRequest.code(),
+            ErrorCode::InvalidRequest.code(),
+            0
+        ]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +122,10 @@ async fn listings_omit_unauthorized_resources() {
     assert_eq!(fetched_topics.iter().map(|topic| topic_id(topic.topic_id)).collect::<Vec<_>>(), [open]);
     let requested_topics = vec![message!(MetadataRequestTopic { name: None, topic_id: wire_uuid(secret) })];
     let response = call!(fixture.alice, Metadata 12, message!(MetadataRequest { topics: Some(requested_topics) }));
-    assert!(errors(&response) == [29] && !mentions(&response, "secret"), "{response:?}");
+    assert!(
+        errors(&response) == [ErrorCode::TopicAuthorizationFailed.code()] && !mentions(&response, "secret"),
+        "{response:?}"
+    );
     let secret_response = format!("{:?}", call!(fixture.alice, Metadata 12, metadata_request("secret", true)));
     assert_eq!(
         secret_response.replace("secret", "absent"),
@@ -136,7 +149,7 @@ async fn only_the_authorized_part_of_a_request_is_served() {
     let response = call!(fixture.alice, Produce 9, both.clone());
     let mut results: Vec<_> = response.responses.iter().map(|topic| (&*topic.name, errors(topic))).collect();
     results.sort();
-    assert_eq!(results, [("mine", vec![]), ("yours", vec![29])]);
+    assert_eq!(results, [("mine", vec![]), ("yours", vec![ErrorCode::TopicAuthorizationFailed.code()])]);
     both.acks = 0;
     fixture.alice.send_without_response(both, 9).await.unwrap();
     assert!(
@@ -153,10 +166,10 @@ async fn producer_ids_and_transactions_need_write_permission() {
     fixture.topic("ledger").await;
     let mut producer = TxnProducer::new(&fixture.listeners[0], "books").await;
     for (acls, expected) in [
-        ("Read Topic, All Group", 31),
+        ("Read Topic, All Group", ErrorCode::ClusterAuthorizationFailed.code()),
         ("IdempotentWrite Cluster", 0),
         ("Write Topic a", 0),
-        ("Write Topic ab, Write Topic ac…, Deny Write Topic a…", 31),
+        ("Write Topic ab, Write Topic ac…, Deny Write Topic a…", ErrorCode::ClusterAuthorizationFailed.code()),
         ("Write Topic a…, Deny Write Topic a", 0),
         ("Write Topic", 0),
     ] {
@@ -165,7 +178,7 @@ async fn producer_ids_and_transactions_need_write_permission() {
         assert_eq!(call!(fixture.alice, InitProducerId 4, request).error_code, expected, "{acls}");
     }
     producer.client = fixture.alice;
-    assert_eq!(producer.write("ledger", 0, 1).await, 53);
+    assert_eq!(producer.write("ledger", 0, 1).await, ErrorCode::TransactionalIdAuthorizationFailed.code());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,7 +193,10 @@ async fn revoked_permission_applies_to_an_existing_fetch_session() {
     fixture.set_acls("").await;
     produce(&mut fixture.admin, "session", 0, 1).await;
     let response = call!(fixture.alice, Fetch 12, message!(FetchRequest { session_id: session_id, session_epoch: 1 }));
-    assert!(errors(&response) == [29] && !mentions(&response, "a value"), "{response:?}");
+    assert!(
+        errors(&response) == [ErrorCode::TopicAuthorizationFailed.code()] && !mentions(&response, "a value"),
+        "{response:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -194,7 +210,11 @@ async fn auto_topic_creation_needs_create_permission() {
         fixture.set_acls(&format!("Read Group, Describe Topic, {create_acl}")).await;
         let response = call!(fixture.alice, StreamsGroupHeartbeat 0, join.clone());
         assert_eq!(!mentions(&response, "; Unauthorized to CREATE on topics app-b."), is_allowed, "{response:?}");
-        assert_eq!(errors(&call!(fixture.alice, Metadata 12, metadata_request("app-c", true))) != [29], is_allowed);
+        assert_eq!(
+            errors(&call!(fixture.alice, Metadata 12, metadata_request("app-c", true)))
+                != [ErrorCode::TopicAuthorizationFailed.code()],
+            is_allowed
+        );
         fixture.set_acls("Describe Group, Describe Topic input").await;
         fixture.settle().await;
         for topic in ["app-a", "app-b", "app-c"] {
@@ -206,7 +226,12 @@ async fn auto_topic_creation_needs_create_permission() {
         }
     }
     let response = call!(fixture.alice, StreamsGroupDescribe 0, message!(StreamsGroupDescribeRequest { group_ids: vec!["app".into()] }));
-    assert!(errors(&response) == [29] && !mentions(&response, "app-a") && !mentions(&response, "m1"), "{response:?}");
+    assert!(
+        errors(&response) == [ErrorCode::TopicAuthorizationFailed.code()]
+            && !mentions(&response, "app-a")
+            && !mentions(&response, "m1"),
+        "{response:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -231,7 +256,9 @@ async fn regex_subscription_matches_only_topics_the_member_may_describe() {
     let describe = message!(ConsumerGroupDescribeRequest { group_ids: vec!["by-pattern".into()] });
     let response = call!(fixture.alice, ConsumerGroupDescribe 1, describe);
     assert!(
-        errors(&response) == [29] && mentions(&response, "by-pattern") && !mentions(&response, "events"),
+        errors(&response) == [ErrorCode::TopicAuthorizationFailed.code()]
+            && mentions(&response, "by-pattern")
+            && !mentions(&response, "events"),
         "{response:?}"
     );
 

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use streamkeeper::protocol::apis::Header;
 use streamkeeper::protocol::{ApiKey, Numbering, Request};
-use streamkeeper::types::TopicId;
+use streamkeeper::types::{ErrorCode, TopicId};
 
 use super::fixture::{Fixture, errors};
 use crate::samples;
@@ -13,7 +13,12 @@ use crate::support::kafka::{Member, produce_request};
 
 const EVERYTHING: &str = "All Topic, All Group, All Cluster, All TransactionalId";
 const SHARE_GROUP: &str = "queue";
-const DENIAL_CODES: [(&str, i16); 4] = [("Topic", 29), ("Group", 30), ("Cluster", 31), ("TransactionalId", 53)];
+const DENIAL_CODES: [(&str, i16); 4] = [
+    ("Topic", ErrorCode::TopicAuthorizationFailed.code()),
+    ("Group", ErrorCode::GroupAuthorizationFailed.code()),
+    ("Cluster", ErrorCode::ClusterAuthorizationFailed.code()),
+    ("TransactionalId", ErrorCode::TransactionalIdAuthorizationFailed.code()),
+];
 
 /// The permissions that an API requires, and the alternative permissions that also suffice.
 fn row(api: ApiKey, version: i16) -> (&'static str, &'static str) {

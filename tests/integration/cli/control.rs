@@ -10,12 +10,13 @@ use streamkeeper::client::admin::{
     Admin, AdminOptions, CommittedOffset, GroupState, Isolation, ListGroupsOptions, OffsetSpec, TopicPartition, all,
 };
 use streamkeeper::protocol::messages::{ApiVersionsRequest, MetadataRequest};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{Member, connect, create_topic, produce, produce_request};
 use crate::support::{Launcher, Process, expect_failure, http};
 
-const NOT_LEADER_OR_FOLLOWER: i16 = 6;
-const UNKNOWN_MEMBER_ID: i16 = 25;
+const NOT_LEADER_OR_FOLLOWER: i16 = ErrorCode::NotLeaderOrFollower.code();
+const UNKNOWN_MEMBER_ID: i16 = ErrorCode::UnknownMemberId.code();
 
 fn start(dir: &Path) -> Process {
     Launcher::ephemeral(dir)

@@ -11,6 +11,7 @@ use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtoc
 use streamkeeper::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use streamkeeper::protocol::messages::{HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest};
 use streamkeeper::protocol::{Response, message};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{Member, call, connect, create_topic};
 use crate::support::{Launcher, expect_failure};
@@ -131,7 +132,8 @@ async fn classic_group_shows_its_assignment_and_the_members_it_waits_for() {
     });
     // The heartbeat reports a rebalance once bert's join has arrived.
     while call!(anna, Heartbeat 3, heartbeat.clone()).error_code == 0 {}
-    assert_eq!(call!(cleo, JoinGroup 3, join_request("", "sticky")).error_code, 23);
+    let cleo_join = call!(cleo, JoinGroup 3, join_request("", "sticky"));
+    assert_eq!(cleo_join.error_code, ErrorCode::InconsistentGroupProtocol.code());
     expect![[r"
         billing (classic) is PreparingRebalance. A rebalance is in progress, and 1 of 2 members have joined.
 

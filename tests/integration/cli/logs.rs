@@ -10,7 +10,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::protocol::messages::fetch_response::PartitionData;
 use streamkeeper::protocol::messages::{EndTxnRequest, FetchRequest, InitProducerIdRequest};
-use streamkeeper::types::{ProducerEpoch, ProducerId, TimestampMs};
+use streamkeeper::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
 use streamkeeper::{Clock, NewTopic};
 use tempfile::TempDir;
 
@@ -64,7 +64,10 @@ async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool)
 async fn records_without_a_timestamp_expire() {
     let (_dir, server) = serve("orders:1:retention.ms=100").await;
     write(&server, BatchBuilder::new(), NewRecord { timestamp: TimestampMs(-1), ..record(b"k", b"v") }, None).await;
-    eventually("offset 0 is out of range", async || fetch(&server, 1_000).await.error_code == 1).await;
+    eventually("offset 0 is out of range", async || {
+        fetch(&server, 1_000).await.error_code == ErrorCode::OffsetOutOfRange.code()
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use streamkeeper::types::ErrorCode;
+
 use super::logs::fetch;
 use super::offline::produce_record;
 use crate::support::kafka::{connect, create_topic};
@@ -27,7 +29,11 @@ async fn partition_error_is_counted() {
         fs::write(&segment, bytes).expect("the file is writable");
     }
     let server = Launcher::on(dir.path()).quiet().start();
-    assert_eq!(fetch(&server, 1_000_000).await.error_code, 2, "CORRUPT_MESSAGE, which no client retries silently");
+    assert_eq!(
+        fetch(&server, 1_000_000).await.error_code,
+        ErrorCode::CorruptMessage.code(),
+        "CORRUPT_MESSAGE, which no client retries silently"
+    );
     let (_, metrics) = http::get(server.http(), "/metrics").expect("metrics are served");
     // Alerting rules depend on this series.
     assert!(

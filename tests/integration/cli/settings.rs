@@ -9,6 +9,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper::protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{Member, call, connect, create_topic};
 use crate::support::{Launcher, Process, expect_failure};
@@ -202,7 +203,7 @@ async fn disabled_rebalance_protocol_is_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::on(dir.path()).set("group.coordinator.rebalance.protocols", "classic,consumer").start();
     let mut member = Member::new(server.bootstrap(), 1, Member::join_request("counting", "anna", "orders")).await;
-    assert_eq!(member.heartbeat().await.error_code, 35);
+    assert_eq!(member.heartbeat().await.error_code, ErrorCode::UnsupportedVersion.code());
 }
 
 #[tokio::test]

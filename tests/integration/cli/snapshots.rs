@@ -8,12 +8,13 @@ use streamkeeper::client::admin::{Admin, AdminOptions, CommittedOffset, TopicPar
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper::protocol::messages::{InitProducerIdRequest, MetadataRequest};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{Member, TxnProducer, call, connect, create_topic, idempotent_request, produce};
 use crate::support::{Launcher, Process, http};
 
-const UNKNOWN_MEMBER_ID: i16 = 25;
-const INVALID_TXN_STATE: i16 = 48;
+const UNKNOWN_MEMBER_ID: i16 = ErrorCode::UnknownMemberId.code();
+const INVALID_TXN_STATE: i16 = ErrorCode::InvalidTxnState.code();
 
 fn post(server: &Process, path: &str, body: &Value) -> (u16, Value) {
     http::post(server.http(), &format!("/test/v1/{path}"), body)

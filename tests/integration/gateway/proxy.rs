@@ -4,6 +4,7 @@ use std::fs::{self, File};
 
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::{MetadataRequest, SaslHandshakeRequest};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::gateway::{active, cluster, command, eventually};
 use crate::support::kafka::{call, connect};
@@ -32,7 +33,10 @@ async fn sasl_messages_without_request_headers_pass_after_handshake_version_0() 
     assert!(matches!(&brokers[..], [broker] if broker.port != i32::from(cluster.port())), "addresses are rewritten");
 
     let mut client = connect(gateway.bootstrap()).await;
-    assert_eq!(call!(client, SaslHandshake 0, handshake("SCRAM-SHA-256")).error_code, 33);
+    assert_eq!(
+        call!(client, SaslHandshake 0, handshake("SCRAM-SHA-256")).error_code,
+        ErrorCode::UnsupportedSaslMechanism.code()
+    );
     let mut client = connect(gateway.bootstrap()).await;
     assert_eq!(call!(client, SaslHandshake 0, handshake("PLAIN")).error_code, 0);
     client.send_raw(b"\0\0\0\x0a\0ann\0wrong").await.expect("the request is sent");

@@ -10,6 +10,7 @@ use streamkeeper::protocol::messages::{
     streams_group_heartbeat_request,
 };
 use streamkeeper::protocol::{ApiKey, Numbering, message};
+use streamkeeper::types::ErrorCode;
 use streamkeeper::{Config, Server};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -20,7 +21,7 @@ use crate::support::kafka::{Member, call, connect, create_topic};
 const GROUP: &str = "counting";
 const INITIALIZING: i8 = 0;
 const INCONSISTENT_TOPOLOGY: i8 = 1;
-const UNKNOWN_MEMBER_ID: i16 = 25;
+const UNKNOWN_MEMBER_ID: i16 = ErrorCode::UnknownMemberId.code();
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 
 async fn start(settings: &[(&str, &str)]) -> Server {
@@ -278,7 +279,11 @@ async fn draft_apis_are_opt_in_and_their_keys_are_configurable() {
     client.set_numbering(Numbering::new(Some(31_000)));
     assert_eq!(client.newest_version(ApiKey::StreamsGroupInitialize).await.expect("the API is enabled"), 0);
     let response = call!(client, DraftStreamsGroupHeartbeat 0, DraftStreamsGroupHeartbeatRequest::default());
-    assert_eq!(response.error_code, 42, "INVALID_REQUEST shows that the API key was recognized");
+    assert_eq!(
+        response.error_code,
+        ErrorCode::InvalidRequest.code(),
+        "INVALID_REQUEST shows that the API key was recognized"
+    );
     disabled.stop().await.expect("a clean shutdown");
     renumbered.stop().await.expect("a clean shutdown");
 }

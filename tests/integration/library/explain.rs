@@ -9,6 +9,7 @@ use streamkeeper::Server;
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::OffsetCommitRequest;
 use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::http;
 use crate::support::kafka::{Member, call, connect, create_topic};
@@ -121,7 +122,7 @@ async fn members_with_a_stale_or_different_topology_are_reported() {
     create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
     assert_eq!(new_member("new", "orders", 1).await.heartbeat().await.error_code, 0);
     assert_eq!(new_member("old", "orders", 0).await.heartbeat().await.error_code, 0);
-    assert_eq!(new_member("odd", "payments", 1).await.heartbeat().await.error_code, 42);
+    assert_eq!(new_member("odd", "payments", 1).await.heartbeat().await.error_code, ErrorCode::InvalidRequest.code());
     let stale = "old to be restarted: its topology epoch is 0, but the group's is 1";
     assert!(state_and_waits(&server).1.contains(&stale.to_owned()), "{:?}", state_and_waits(&server));
     let rejected = "odd was rejected 0 ms ago: INVALID_REQUEST: Topology updates are not supported yet.";

@@ -17,13 +17,14 @@ use streamkeeper::protocol::messages::offset_for_leader_epoch_request::{
 };
 use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use streamkeeper::protocol::messages::{FetchRequest, MetadataRequest, OffsetForLeaderEpochRequest, ProduceRequest};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::http;
 use crate::support::kafka::{call, connect, create_topic};
 
 const TOPIC: &str = "orders";
-const CORRUPT_MESSAGE: i16 = 2;
-const FENCED_LEADER_EPOCH: i16 = 74;
+const CORRUPT_MESSAGE: i16 = ErrorCode::CorruptMessage.code();
+const FENCED_LEADER_EPOCH: i16 = ErrorCode::FencedLeaderEpoch.code();
 
 async fn start(dir: &Path) -> (Server, Client) {
     let server = Server::builder().data_dir(dir).http("127.0.0.1:0").start().await.expect("the server starts");

@@ -15,7 +15,7 @@ use tokio::net::TcpSocket;
 use crate::support::http;
 use crate::support::kafka::{Member, call, connect, create_topic, produce};
 
-const UNKNOWN_MEMBER_ID: i16 = 25;
+const UNKNOWN_MEMBER_ID: i16 = ErrorCode::UnknownMemberId.code();
 
 async fn describe(server: &Server, group: &str) -> DescribedStreamsGroup {
     let mut client = connect(server.bootstrap()).await;

@@ -20,6 +20,7 @@ use streamkeeper::protocol::messages::{
     CreatePartitionsRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeConfigsRequest, DescribeLogDirsRequest,
     JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetDeleteRequest, SyncGroupRequest,
 };
+use streamkeeper::types::ErrorCode;
 use streamkeeper::{Config, Server, ServerBuilder};
 
 use crate::support::http;
@@ -148,7 +149,7 @@ async fn first_read_gets_the_current_state_and_later_reads_get_each_change() {
         "9 billing = tombstone",
     ];
     assert_eq!(reader.poll(&mut client).await, expected);
-    assert_eq!(produce(&mut client, TOPIC, BILLING, 1).await, (17, -1));
+    assert_eq!(produce(&mut client, TOPIC, BILLING, 1).await, (ErrorCode::InvalidTopicException.code(), -1));
 }
 
 #[tokio::test]
@@ -383,14 +384,11 @@ async fn nearly_full_disk_gives_a_retriable_error_instead_of_stale_records() {
     let full = builder(&[("disk.free.min.bytes", "1000000000000000000")]).data_dir(dir.path());
     let server = full.start().await.expect("the server starts");
     let mut client = connect(server.bootstrap()).await;
-    assert_eq!(end_offset(&mut client, BILLING).await, (56, -1));
+    assert_eq!(end_offset(&mut client, BILLING).await, (ErrorCode::KafkaStorageError.code(), -1));
     let response = call!(client, Fetch 12, Reader::default().fetch_request(50, 0));
-    assert!(
-        response.responses[0]
-            .partitions
-            .iter()
-            .all(|partition| [56, NOT_LEADER_OR_FOLLOWER].contains(&partition.error_code))
-    );
+    assert!(response.responses[0].partitions.iter().all(|partition| {
+        [ErrorCode::KafkaStorageError.code(), NOT_LEADER_OR_FOLLOWER].contains(&partition.error_code)
+    }));
 }
 
 #[tokio::test(flavor = "multi_thread")]

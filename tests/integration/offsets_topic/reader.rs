@@ -10,12 +10,13 @@ use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic
 use streamkeeper::protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper::protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::call;
 
 pub const TOPIC: &str = "__consumer_offsets";
 /// The retriable error for a catch-up that takes long, as it may on a loaded machine.
-pub const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+pub const NOT_LEADER_OR_FOLLOWER: i16 = ErrorCode::NotLeaderOrFollower.code();
 
 /// A reader that keeps its positions and its view of the keys across connections, as a lag monitor does.
 #[derive(Default)]

@@ -12,6 +12,7 @@ use streamkeeper::protocol::messages::{
     UnregisterBrokerRequest, UpdateFeaturesRequest,
 };
 use streamkeeper::protocol::{ApiKey, message};
+use streamkeeper::types::ErrorCode;
 
 use super::broker::{Broker, versions};
 use super::logs::produce_request;
@@ -63,9 +64,11 @@ async fn feature_can_only_be_set_to_a_supported_level() {
     let broker = Broker::start().await;
     let mut client = broker.connect().await;
     for version in versions(ApiKey::UpdateFeatures) {
-        for (feature, level, code) in
-            [("transaction.version", 2, 0), ("transaction.version", 9, 95), ("unheard.of", 1, 95)]
-        {
+        for (feature, level, code) in [
+            ("transaction.version", 2, 0),
+            ("transaction.version", 9, ErrorCode::InvalidUpdateVersion.code()),
+            ("unheard.of", 1, ErrorCode::InvalidUpdateVersion.code()),
+        ] {
             let update = message!(FeatureUpdateKey { feature: feature.into(), max_version_level: level });
             let request = message!(UpdateFeaturesRequest { feature_updates: vec![update] });
             let response = call!(client, UpdateFeatures version, request);
@@ -92,7 +95,11 @@ async fn partition_can_only_be_moved_to_its_current_directory() {
     broker.topic(&name, 1).await;
     let mut client = broker.connect().await;
     let log_dir = call!(client, DescribeLogDirs 4, DescribeLogDirsRequest::default()).results.remove(0).log_dir;
-    for (path, partition, code) in [(&*log_dir, 0, 0), (&*log_dir, 1, 3), ("/nowhere", 0, 57)] {
+    for (path, partition, code) in [
+        (&*log_dir, 0, 0),
+        (&*log_dir, 1, ErrorCode::UnknownTopicOrPartition.code()),
+        ("/nowhere", 0, ErrorCode::LogDirNotFound.code()),
+    ] {
         let topic = message!(AlterReplicaLogDirTopic { name: name.as_str().into(), partitions: vec![partition] });
         let dirs = vec![message!(AlterReplicaLogDir { path: path.into(), topics: vec![topic] })];
         let response = call!(client, AlterReplicaLogDirs 2, message!(AlterReplicaLogDirsRequest { dirs: dirs }));
@@ -104,13 +111,22 @@ async fn partition_can_only_be_moved_to_its_current_directory() {
 async fn requests_about_other_nodes_are_rejected() {
     let broker = Broker::start().await;
     let mut client = broker.connect().await;
-    let mut cases = vec![(ApiKey::UnregisterBroker, 102), (ApiKey::UnregisterController, 136)];
-    cases.extend([(ApiKey::AddRaftVoter, 35), (ApiKey::RemoveRaftVoter, 35)]);
+    let mut cases = vec![
+        (ApiKey::UnregisterBroker, ErrorCode::BrokerIdNotRegistered.code()),
+        (ApiKey::UnregisterController, ErrorCode::ControllerIdNotRegistered.code()),
+    ];
+    cases.extend([
+        (ApiKey::AddRaftVoter, ErrorCode::UnsupportedVersion.code()),
+        (ApiKey::RemoveRaftVoter, ErrorCode::UnsupportedVersion.code()),
+    ]);
     // Kafka would serve these requests, so send them only to Streamkeeper.
     if broker.http().is_some() {
-        cases.extend((83..=87).map(|key| (ApiKey::from_code(key).expect("a known API key"), 35)));
+        cases.extend(
+            (83..=87)
+                .map(|key| (ApiKey::from_code(key).expect("a known API key"), ErrorCode::UnsupportedVersion.code())),
+        );
         let unregister_self = message!(UnregisterBrokerRequest { broker_id: 1 });
-        assert_eq!(call!(client, UnregisterBroker 0, unregister_self).error_code, 42);
+        assert_eq!(call!(client, UnregisterBroker 0, unregister_self).error_code, ErrorCode::InvalidRequest.code());
     }
     for (api, code) in cases {
         for version in versions(api) {

@@ -123,7 +123,7 @@ async fn a_request_for_all_offsets_gets_the_error_for_each_committed_partition()
     client.send(samples::request(ApiKey::OffsetCommit, 9), 9).await.expect("a response");
     let all_offsets = message!(OffsetFetchRequest { group_id: "g1".into(), topics: None });
     let response = inject(&server, &mut client, all_offsets.into(), 7, ErrorCode::UnstableOffsetCommit).await;
-    assert_eq!(error_levels(&response), [(2, 88)].into(), "{response:?}");
+    assert_eq!(error_levels(&response), [(2, ErrorCode::UnstableOffsetCommit.code())].into(), "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -150,9 +150,9 @@ async fn metadata_fault_hits_only_topics_and_prevents_auto_creation() {
     let topics = vec![message!(MetadataRequestTopic { name: Some("new".into()) })];
     let mut request = message!(MetadataRequest { topics: Some(topics), allow_auto_topic_creation: true });
     let response = call!(client, Metadata 12, request.clone());
-    assert_eq!((response.brokers.len(), response.topics[0].error_code), (1, 5));
+    assert_eq!((response.brokers.len(), response.topics[0].error_code), (1, ErrorCode::LeaderNotAvailable.code()));
     request.allow_auto_topic_creation = false;
-    assert_eq!(call!(client, Metadata 12, request).topics[0].error_code, 3);
+    assert_eq!(call!(client, Metadata 12, request).topics[0].error_code, ErrorCode::UnknownTopicOrPartition.code());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,7 +7,7 @@ use streamkeeper::protocol::messages::offset_fetch_request::{
 };
 use streamkeeper::protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
 use streamkeeper::protocol::{ApiKey, message, wire_uuid};
-use streamkeeper::types::TopicId;
+use streamkeeper::types::{ErrorCode, TopicId};
 
 use super::broker::{Broker, versions};
 use crate::support::kafka::{Member, call};
@@ -100,7 +100,23 @@ async fn streams_member_needs_its_current_epoch_and_version_9_to_commit() {
         }
         // `STALE_MEMBER_EPOCH` was added in version 9. With older versions, members of a streams group cannot commit at
         // all.
-        let expected = if version < 9 { [35, 35, 35, 25, 25] } else { [0, 113, 113, 25, 25] };
+        let expected = if version < 9 {
+            [
+                ErrorCode::UnsupportedVersion.code(),
+                ErrorCode::UnsupportedVersion.code(),
+                ErrorCode::UnsupportedVersion.code(),
+                ErrorCode::UnknownMemberId.code(),
+                ErrorCode::UnknownMemberId.code(),
+            ]
+        } else {
+            [
+                0,
+                ErrorCode::StaleMemberEpoch.code(),
+                ErrorCode::StaleMemberEpoch.code(),
+                ErrorCode::UnknownMemberId.code(),
+                ErrorCode::UnknownMemberId.code(),
+            ]
+        };
         assert_eq!(codes, expected, "{version}");
     }
     member.leave().await;
@@ -121,5 +137,8 @@ async fn recreated_topic_has_no_committed_offsets() {
     for version in versions(ApiKey::OffsetFetch) {
         assert_eq!(fetch_offset(&mut client, version, &group, &new_topic).await, (-1, String::new(), 0), "{version}");
     }
-    assert_eq!(fetch_offset(&mut client, 10, &group, &old_topic).await, (-1, String::new(), 100), "UNKNOWN_TOPIC_ID");
+    assert_eq!(
+        fetch_offset(&mut client, 10, &group, &old_topic).await,
+        (-1, String::new(), ErrorCode::UnknownTopicId.code())
+    );
 }

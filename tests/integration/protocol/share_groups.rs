@@ -6,7 +6,7 @@ use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterC
 use streamkeeper::protocol::messages::share_fetch_response::PartitionData;
 use streamkeeper::protocol::messages::*;
 use streamkeeper::protocol::{ApiKey, message, wire_uuid};
-use streamkeeper::types::TopicId;
+use streamkeeper::types::{ErrorCode, TopicId};
 
 use super::broker::{Broker, versions};
 use crate::support::http::get_until;
@@ -154,9 +154,13 @@ async fn waiting_fetch_gets_produced_released_and_abandoned_records() {
         let mut second = queue.join("second").await;
         assert_eq!(tokio::join!(first.fetch(), queue.produce_to_each_partition(4)).0, [(0, 3, 1)]);
         assert_eq!(tokio::join!(second.fetch(), first.acknowledge(0, 2, &[1, 2, 3])), (vec![(1, 1, 2)], 0));
-        assert_eq!(first.acknowledge(1, 1, &[1]).await, 121, "the second member holds the record now");
+        assert_eq!(
+            first.acknowledge(1, 1, &[1]).await,
+            ErrorCode::InvalidRecordState.code(),
+            "the second member holds the record now"
+        );
         for (last, types) in [(2, &[1][..]), (3, &[]), (3, &[1, 1]), (3, &[4]), (3, &[-1]), (i64::MAX, &[1])] {
-            assert_eq!(first.acknowledge(3, last, types).await, 42, "{last} {types:?}");
+            assert_eq!(first.acknowledge(3, last, types).await, ErrorCode::InvalidRequest.code(), "{last} {types:?}");
         }
         drop(first);
         assert_eq!((second.fetch().await, queue.lag().await), (vec![(3, 3, 2)], Some(2)));
@@ -263,10 +267,10 @@ async fn offsets_can_be_altered_only_while_empty_and_are_deleted_with_the_group(
         message!(delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic { topic_name: name() });
     let delete = message!(DeleteShareGroupOffsetsRequest { group_id: name(), topics: vec![topic] });
     queue.produce_to_each_partition(5).await;
-    assert_eq!(admin.call(&delete, 0).await.unwrap().error_code, 69);
+    assert_eq!(admin.call(&delete, 0).await.unwrap().error_code, ErrorCode::GroupIdNotFound.code());
     assert_eq!(admin.call(&alter, 0).await.unwrap().error_code, 0);
     assert_eq!(queue.join("member").await.fetch().await, [(3, 4, 1)]);
-    assert_eq!(admin.call(&alter, 0).await.unwrap().error_code, 68);
+    assert_eq!(admin.call(&alter, 0).await.unwrap().error_code, ErrorCode::NonEmptyGroup.code());
     queue.heartbeat("member", -1).await;
     assert_eq!((admin.call(&delete, 0).await.unwrap().error_code, queue.lag().await), (0, None));
     assert_eq!((admin.call(&alter, 0).await.unwrap().error_code, queue.lag().await), (0, Some(2)));

@@ -13,7 +13,7 @@ use streamkeeper::protocol::messages::{
     DescribeTopicPartitionsRequest, MetadataRequest,
 };
 use streamkeeper::protocol::{ApiKey, message, topic_id, wire_uuid};
-use streamkeeper::types::TopicId;
+use streamkeeper::types::{ErrorCode, TopicId};
 
 use super::broker::{Broker, versions};
 use crate::support::kafka::{call, commit_offsets, create_topic, produce};
@@ -97,7 +97,11 @@ async fn topic_is_deleted_by_name_or_id_and_recreated_with_a_new_id() {
         let deleted = call!(client, DeleteTopics version, request).responses.remove(0);
         assert_eq!((deleted.error_code, deleted.name.as_deref()), (0, Some(&*name)), "{version}");
         broker.settle().await;
-        assert_eq!(metadata_of(&mut client, 12, &name).await.error_code, 3, "{version}");
+        assert_eq!(
+            metadata_of(&mut client, 12, &name).await.error_code,
+            ErrorCode::UnknownTopicOrPartition.code(),
+            "{version}"
+        );
     }
 }
 
@@ -118,19 +122,19 @@ async fn internal_topics_are_created_on_request_and_are_read_only_for_clients() 
     let described = call!(client, DescribeTopicPartitions 0, request).topics;
     let summary: Vec<_> =
         described.iter().map(|topic| (topic.error_code, topic.is_internal, topic.partitions.len())).collect();
-    assert_eq!(summary, [(0, true, 50), (3, false, 0)]);
+    assert_eq!(summary, [(0, true, 50), (ErrorCode::UnknownTopicOrPartition.code(), false, 0)]);
 
-    assert_eq!(produce(&mut client, OFFSETS_TOPIC, 0, 1).await, (17, -1));
+    assert_eq!(produce(&mut client, OFFSETS_TOPIC, 0, 1).await, (ErrorCode::InvalidTopicException.code(), -1));
     let topic = message!(DeleteRecordsTopic {
         name: OFFSETS_TOPIC.into(),
         partitions: vec![DeleteRecordsPartition::default()]
     });
     let response = call!(client, DeleteRecords 2, message!(DeleteRecordsRequest { topics: vec![topic] }));
-    assert_eq!(response.topics[0].partitions[0].error_code, 17);
+    assert_eq!(response.topics[0].partitions[0].error_code, ErrorCode::InvalidTopicException.code());
     client.set_client_id(Some("__admin_client"));
     assert_eq!(
         produce(&mut client, "__transaction_state", 0, 1).await.0,
-        87,
+        ErrorCode::InvalidRecord.code(),
         "allowed to write, but the record has no key"
     );
 }

@@ -9,6 +9,7 @@ use streamkeeper::protocol::messages::create_acls_request::AclCreation;
 use streamkeeper::protocol::messages::{
     CreateAclsRequest, DescribeAclsRequest, SaslAuthenticateRequest, SaslHandshakeRequest, StreamsGroupDescribeRequest,
 };
+use streamkeeper::types::ErrorCode;
 
 use super::cluster::Cluster;
 use super::eventually;
@@ -97,12 +98,15 @@ pub async fn upstream_acls_are_enforced(cluster: &Cluster) {
     );
 
     let mut ann = connect_as(gateway.bootstrap(), "ann").await;
-    for (expected, user, operation, resource_type) in
-        [(30, "ann", DESCRIBE, GROUP), (30, "ann", READ, GROUP), (29, "ann", READ, TOPIC), (30, "gateway", READ, GROUP)]
-    {
+    for (expected, user, operation, resource_type) in [
+        (ErrorCode::GroupAuthorizationFailed, "ann", DESCRIBE, GROUP),
+        (ErrorCode::GroupAuthorizationFailed, "ann", READ, GROUP),
+        (ErrorCode::TopicAuthorizationFailed, "ann", READ, TOPIC),
+        (ErrorCode::GroupAuthorizationFailed, "gateway", READ, GROUP),
+    ] {
         assert_eq!(
             call!(ann, StreamsGroupHeartbeat 1, join_request(NAME)).error_code,
-            expected,
+            expected.code(),
             "before {user} is granted {operation} on {resource_type}"
         );
         allow(admin, user, &[operation], resource_type, NAME).await;
@@ -124,19 +128,32 @@ pub async fn upstream_acls_are_enforced(cluster: &Cluster) {
     })
     .await;
 
-    let mut ann = GroupClient(ann, NAME);
-    let mut bob = GroupClient(connect_as(gateway.bootstrap(), "bob").await, NAME);
+    let bob = connect_as(gateway.bootstrap(), "bob").await;
+    check_access_to_group(admin, &mut GroupClient(ann, NAME), &mut GroupClient(bob, NAME), epoch).await;
+}
+
+async fn check_access_to_group(admin: &mut Client, ann: &mut GroupClient, bob: &mut GroupClient, epoch: i32) {
     let member = (epoch, "anna".into(), None);
-    assert_eq!([ann.commit(&member, 1).await, bob.commit(&member, 2).await], [0, 30]);
-    assert_eq!([describe(&mut ann.0).await, describe(&mut bob.0).await], [(0, 1), (30, 0)]);
+    assert_eq!(
+        [ann.commit(&member, 1).await, bob.commit(&member, 2).await],
+        [ErrorCode::None, ErrorCode::GroupAuthorizationFailed]
+    );
+    assert_eq!(
+        [describe(&mut ann.0).await, describe(&mut bob.0).await],
+        [(0, 1), (ErrorCode::GroupAuthorizationFailed.code(), 0)]
+    );
     assert_eq!(
         [list_group(&mut ann.0, NAME, &[]).await, list_group(&mut bob.0, NAME, &[]).await],
         ["streams Stable", ""]
     );
     allow(admin, "bob", &[DESCRIBE], GROUP, NAME).await;
-    assert_eq!((describe(&mut bob.0).await, delete_group(&mut bob.0, NAME).await), ((29, 0), 30));
+    assert_eq!(
+        (describe(&mut bob.0).await, delete_group(&mut bob.0, NAME).await),
+        ((ErrorCode::TopicAuthorizationFailed.code(), 0), ErrorCode::GroupAuthorizationFailed.code())
+    );
     // Before Kafka 4.0, group configs require a permission on the cluster resource.
     let denied =
         (set_configs(&mut ann.0, NAME, &[(STANDBY_REPLICAS, "1")]).await, describe_standbys(&mut ann.0, NAME).await);
-    assert!(matches!(denied, (30 | 31, Err(30 | 31))), "{denied:?}");
+    let denials = [ErrorCode::GroupAuthorizationFailed.code(), ErrorCode::ClusterAuthorizationFailed.code()];
+    assert!(denials.contains(&denied.0) && matches!(&denied.1, Err(code) if denials.contains(code)), "{denied:?}");
 }

@@ -14,6 +14,7 @@ use streamkeeper::protocol::messages::{
     DeleteGroupsRequest, DescribeConfigsRequest, DescribeGroupsRequest, IncrementalAlterConfigsRequest,
     ListGroupsRequest, OffsetDeleteRequest, OffsetFetchRequest, StreamsGroupHeartbeatRequest,
 };
+use streamkeeper::types::ErrorCode;
 
 use super::eventually;
 use super::upstream_contract::{GroupClient, no_member};
@@ -88,9 +89,9 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     let rejected = anna.heartbeat().await;
     assert_eq!(
         (rejected.error_code, rejected.error_message.as_deref()),
-        (69, Some("Group orders is not a streams group."))
+        (ErrorCode::GroupIdNotFound.code(), Some("Group orders is not a streams group."))
     );
-    assert_eq!((cluster.leave(&consumer).await, anna.heartbeat().await.error_code), (0, 0));
+    assert_eq!((cluster.leave(&consumer).await, anna.heartbeat().await.error_code), (ErrorCode::None, 0));
     assert_eq!(list_group(&mut tool.0, GROUP, &[]).await, "streams NotReady");
     assert_eq!(set_configs(&mut tool.0, GROUP, &[("group.streams.num.standby.replicas", "2")]).await, 0);
     assert_eq!(describe_standbys(&mut tool.0, GROUP).await.as_deref(), Ok("2"), "the draft's name works too");
@@ -114,7 +115,7 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     tool.0 = connect(second.bootstrap()).await;
     let response = anna.heartbeat().await;
     assert_eq!((response.error_code, response.member_epoch), (0, epoch));
-    assert_eq!(tool.commit(&(epoch, "anna".into(), None), 8).await, 0);
+    assert_eq!(tool.commit(&(epoch, "anna".into(), None), 8).await, ErrorCode::None);
     assert_eq!(describe_standbys(&mut tool.0, GROUP).await.as_deref(), Ok("1"));
     assert!(http::get(second.http(), "/groups/orders/explain").expect("an HTTP response").1.contains("Stable"));
 
@@ -126,11 +127,17 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     .await;
     assert_eq!(
         (list_group(&mut tool.0, GROUP, &[]).await.as_str(), cluster.stable_offset().await),
-        ("streams Empty", (0, 8))
+        ("streams Empty", (ErrorCode::None, 8))
     );
-    assert_eq!([tool.commit(&(epoch, "anna".into(), None), 9).await, tool.commit(&no_member(), 0).await], [25, 0]);
-    assert_eq!([delete_group(&mut tool.0, GROUP).await, delete_group(&mut tool.0, GROUP).await], [0, 69]);
-    assert_eq!(cluster.stable_offset().await, (0, -1));
+    assert_eq!(
+        [tool.commit(&(epoch, "anna".into(), None), 9).await, tool.commit(&no_member(), 0).await],
+        [ErrorCode::UnknownMemberId, ErrorCode::None]
+    );
+    assert_eq!(
+        [delete_group(&mut tool.0, GROUP).await, delete_group(&mut tool.0, GROUP).await],
+        [0, ErrorCode::GroupIdNotFound.code()]
+    );
+    assert_eq!(cluster.stable_offset().await, (ErrorCode::None, -1));
     second.kill();
     let third = active(&mut command("life", upstream, 0));
     assert_eq!(
@@ -141,9 +148,12 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
 }
 
 async fn check_group_with_member(tool: &mut GroupClient, cluster: &mut GroupClient, epoch: i32) {
-    for (member, epoch, offset, expected) in
-        [("anna", epoch, 7, 0), ("anna", epoch + 1, 1, 113), ("bert", epoch, 2, 25), ("", -1, 3, 25)]
-    {
+    for (member, epoch, offset, expected) in [
+        ("anna", epoch, 7, ErrorCode::None),
+        ("anna", epoch + 1, 1, ErrorCode::StaleMemberEpoch),
+        ("bert", epoch, 2, ErrorCode::UnknownMemberId),
+        ("", -1, 3, ErrorCode::UnknownMemberId),
+    ] {
         assert_eq!(tool.commit(&(epoch, member.into(), None), offset).await, expected, "{member} at {epoch}");
         let group = message!(OffsetFetchRequestGroup {
             group_id: GROUP.into(),
@@ -153,10 +163,10 @@ async fn check_group_with_member(tool: &mut GroupClient, cluster: &mut GroupClie
         });
         let fetched =
             call!(tool.0, OffsetFetch 9, message!(OffsetFetchRequest { groups: vec![group] })).groups.remove(0);
-        assert_eq!((fetched.error_code, fetched.topics.len()), (expected, usize::from(expected == 0)));
+        assert_eq!((fetched.error_code, fetched.topics.len()), (expected.code(), usize::from(expected.is_none())));
     }
-    assert_eq!([cluster.stable_offset().await, tool.stable_offset().await], [(0, 7); 2]);
-    assert_eq!(tool.join_static("consumer", "range").await, Err(23));
+    assert_eq!([cluster.stable_offset().await, tool.stable_offset().await], [(ErrorCode::None, 7); 2]);
+    assert_eq!(tool.join_static("consumer", "range").await, Err(ErrorCode::InconsistentGroupProtocol));
     assert_eq!(list_group(&mut cluster.0, GROUP, &[]).await, "classic Stable");
     assert_eq!(
         [list_group(&mut tool.0, GROUP, &["Streams"]).await, list_group(&mut tool.0, GROUP, &["classic"]).await],
@@ -178,16 +188,19 @@ async fn check_group_with_member(tool: &mut GroupClient, cluster: &mut GroupClie
     });
     let offset_delete =
         call!(tool.0, OffsetDelete 0, message!(OffsetDeleteRequest { group_id: GROUP.into(), topics: vec![topic] }));
-    assert_eq!((offset_delete.topics[0].partitions[0].error_code, delete_group(&mut tool.0, GROUP).await), (86, 68));
-    assert_eq!(set_configs(&mut tool.0, GROUP, &[(STANDBY_REPLICAS, "many")]).await, 40);
+    assert_eq!(
+        (offset_delete.topics[0].partitions[0].error_code, delete_group(&mut tool.0, GROUP).await),
+        (ErrorCode::GroupSubscribedToTopic.code(), ErrorCode::NonEmptyGroup.code())
+    );
+    assert_eq!(set_configs(&mut tool.0, GROUP, &[(STANDBY_REPLICAS, "many")]).await, ErrorCode::InvalidConfig.code());
     assert_eq!(
         set_configs(&mut tool.0, GROUP, &[(STANDBY_REPLICAS, "2"), ("consumer.session.timeout.ms", "50000")]).await,
-        42
+        ErrorCode::InvalidRequest.code()
     );
     let mut huge = join_request(GROUP);
     let tag = |number: i32| message!(KeyValue { key: number.to_string().into(), value: "x".repeat(20_000).into() });
     huge.client_tags = Some((0..100).map(tag).collect());
-    assert_eq!(call!(tool.0, StreamsGroupHeartbeat 1, huge).error_code, 42);
+    assert_eq!(call!(tool.0, StreamsGroupHeartbeat 1, huge).error_code, ErrorCode::InvalidRequest.code());
 }
 
 fn check_http_reports_no_unknown_lag(active: &Process, standby: &Process) {

@@ -7,6 +7,7 @@ use streamkeeper::protocol::messages::{
     ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
 };
 use streamkeeper::protocol::{ApiKey, message};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::Process;
 use crate::support::kafka::connect;
@@ -52,17 +53,29 @@ async fn requests_are_not_served_until_authentication_completes() {
     assert!(!is_served(&mut client).await, "authentication is incomplete");
 
     let mut client = new_client(&server).await;
-    assert_eq!((sasl_authenticate(&mut client, BOB_PLAIN).await.error_code, is_closed(&mut client).await), (34, true));
+    assert_eq!(
+        (sasl_authenticate(&mut client, BOB_PLAIN).await.error_code, is_closed(&mut client).await),
+        (ErrorCode::IllegalSaslState.code(), true)
+    );
     let mut client = new_client(&server).await;
-    assert_eq!((handshake(&mut client, "GSSAPI", 1).await, is_closed(&mut client).await), (33, true));
+    assert_eq!(
+        (handshake(&mut client, "GSSAPI", 1).await, is_closed(&mut client).await),
+        (ErrorCode::UnsupportedSaslMechanism.code(), true)
+    );
     for text in ["\0bob\0wrong", "\0nobody\0", "ann\0bob\0other", ""] {
         let mut client = new_client(&server).await;
-        assert_eq!((authenticate_plain(&mut client, text).await.error_code, is_closed(&mut client).await), (58, true));
+        assert_eq!(
+            (authenticate_plain(&mut client, text).await.error_code, is_closed(&mut client).await),
+            (ErrorCode::SaslAuthenticationFailed.code(), true)
+        );
     }
 
     let mut client = new_client(&server).await;
     assert_eq!(authenticate_plain(&mut client, BOB_PLAIN).await.session_lifetime_ms, 0);
-    assert_eq!((handshake(&mut client, "PLAIN", 1).await, is_served(&mut client).await), (34, true));
+    assert_eq!(
+        (handshake(&mut client, "PLAIN", 1).await, is_served(&mut client).await),
+        (ErrorCode::IllegalSaslState.code(), true)
+    );
 }
 
 #[tokio::test]
@@ -92,7 +105,7 @@ async fn session_expires_and_only_the_same_user_can_reauthenticate() {
     assert_eq!(authenticate_plain(renewed, BOB_PLAIN).await.error_code, 0);
     assert_eq!(
         (authenticate_plain(renewed, &format!("\0ann\0{PASSWORD}")).await.error_code, is_closed(renewed).await),
-        (58, true)
+        (ErrorCode::SaslAuthenticationFailed.code(), true)
     );
 }
 

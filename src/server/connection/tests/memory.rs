@@ -146,7 +146,8 @@ async fn parked_joins_and_requests_queued_after_them_hold_no_memory() {
 
     drop(parked.remove(0));
     let (_, response) = Response::decode(ApiKey::JoinGroup, 5, clients[0].read_frame().await.unwrap()).unwrap();
-    assert!(matches!(response, Response::JoinGroup(join) if join.error_code == 16 && &*join.member_id == "m"));
+    let Response::JoinGroup(rejected) = response else { panic!("{response:?}") };
+    assert_eq!((rejected.error_code, &*rejected.member_id), (ErrorCode::NotCoordinator.code(), "m"));
     assert!(matches!(fixture.inbox.next().await[0].input(), Input::Coordinator(coordinator::Input::ListGroups(_))));
 }
 

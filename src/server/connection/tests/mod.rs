@@ -18,6 +18,7 @@ use crate::runtime::mock::PendingInput;
 use crate::runtime::{Input, Reply};
 use crate::server::testing::{Fixture, Setup, settle};
 use crate::state::{coordinator, metadata};
+use crate::types::ErrorCode;
 
 pub(super) fn heartbeat(epoch: i32) -> StreamsGroupHeartbeatRequest {
     message!(StreamsGroupHeartbeatRequest { group_id: "g".into(), member_id: "m".into(), member_epoch: epoch })
@@ -148,12 +149,12 @@ async fn unavailable_runtime_gives_each_api_its_own_error() {
     let mut client = Client::over(client_end);
     let response = client.send(heartbeat(1), 1).await.unwrap();
     let Response::StreamsGroupHeartbeat(heartbeat_response) = response else { panic!() };
-    assert_eq!(heartbeat_response.error_code, 16, "NOT_COORDINATOR");
+    assert_eq!(heartbeat_response.error_code, ErrorCode::NotCoordinator.code());
     let Response::DeleteRecords(response) = client.send(samples::request(ApiKey::DeleteRecords, 2), 2).await.unwrap()
     else {
         panic!()
     };
-    assert_eq!(response.topics[0].partitions[1].error_code, 6, "NOT_LEADER_OR_FOLLOWER");
+    assert_eq!(response.topics[0].partitions[1].error_code, ErrorCode::NotLeaderOrFollower.code());
 }
 
 #[tokio::test]
@@ -163,7 +164,7 @@ async fn request_dropped_by_the_runtime_gets_an_error_response() {
     client.submit(heartbeat(1), 1).await.unwrap();
     drop(fixture.inbox.next().await);
     let Response::StreamsGroupHeartbeat(response) = client.receive().await.unwrap() else { panic!() };
-    assert_eq!(response.error_code, 16);
+    assert_eq!(response.error_code, ErrorCode::NotCoordinator.code());
 }
 
 #[tokio::test]

@@ -77,7 +77,11 @@ async fn client_software_name_and_version_are_validated() {
     let fixture = Fixture::new();
     for (name, version) in [("bad name!", "1"), ("a", ""), ("", "1"), ("-a", "1"), ("a", "1-"), ("ä", "1")] {
         let response = send(&fixture, 3, &request(name, version)).await;
-        assert_eq!((response.error_code, response.api_keys.len()), (42, 0), "{name:?} {version:?}");
+        assert_eq!(
+            (response.error_code, response.api_keys.len()),
+            (ErrorCode::InvalidRequest.code(), 0),
+            "{name:?} {version:?}"
+        );
     }
     assert_eq!(send(&fixture, 3, &request("apache-kafka-java", "4.4.0")).await.error_code, 0);
     assert_eq!(send(&fixture, 2, &request("", "")).await.error_code, 0, "not required before version 3");
@@ -89,12 +93,12 @@ async fn wrong_cluster_or_node_id_requires_a_rebootstrap() {
     let cases = [
         (None, -1, 0),
         (Some("the-cluster"), 1, 0),
-        (Some("the-cluster"), 77, 129),
-        (Some("another"), 1, 129),
-        (Some(""), 1, 129),
-        (Some("the-cluster"), -1, 42),
-        (None, 1, 42),
-        (None, -2, 42),
+        (Some("the-cluster"), 77, ErrorCode::RebootstrapRequired.code()),
+        (Some("another"), 1, ErrorCode::RebootstrapRequired.code()),
+        (Some(""), 1, ErrorCode::RebootstrapRequired.code()),
+        (Some("the-cluster"), -1, ErrorCode::InvalidRequest.code()),
+        (None, 1, ErrorCode::InvalidRequest.code()),
+        (None, -2, ErrorCode::InvalidRequest.code()),
     ];
     for (cluster_id, node_id, error) in cases {
         let mut request = request("a", "1");

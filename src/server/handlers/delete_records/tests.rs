@@ -45,7 +45,15 @@ async fn partition_results_keep_the_request_order() {
     let rejected = partitions::Reply::Rejected { error: ErrorCode::OffsetOutOfRange, log_start_offset: Offset(0) };
     submissions.remove(1).reply(Ok(Reply::Partitions(rejected)));
     submissions.remove(0).reply(Ok(Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark: Offset(7) })));
-    assert_eq!(results(work).await, [(1, 7, 0), (8, -1, 3), (0, -1, 1), (0, -1, 3)]);
+    assert_eq!(
+        results(work).await,
+        [
+            (1, 7, 0),
+            (8, -1, ErrorCode::UnknownTopicOrPartition.code()),
+            (0, -1, ErrorCode::OffsetOutOfRange.code()),
+            (0, -1, ErrorCode::UnknownTopicOrPartition.code())
+        ]
+    );
 }
 
 #[tokio::test]
@@ -73,7 +81,10 @@ async fn compact_only_topic_is_a_policy_violation() {
     let mut submissions = fixture.inbox.drain();
     assert_eq!(submissions.len(), 1);
     submissions.remove(0).reply(Ok(Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark: Offset(1) })));
-    assert_eq!(results(work).await, [(0, -1, 44), (3, -1, 3), (0, 1, 0)]);
+    assert_eq!(
+        results(work).await,
+        [(0, -1, ErrorCode::PolicyViolation.code()), (3, -1, ErrorCode::UnknownTopicOrPartition.code()), (0, 1, 0)]
+    );
 }
 
 #[tokio::test]
@@ -82,5 +93,5 @@ async fn failed_runtime_gives_each_partition_a_storage_error() {
     fixture.topic("orders", 1, &[]);
     let work = start(&fixture, vec![topic("orders", &[(0, 1)])]).await;
     fixture.inbox.next().await.remove(0).reply(Err(Unavailable::Failed));
-    assert_eq!(results(work).await, [(0, -1, 56)]);
+    assert_eq!(results(work).await, [(0, -1, ErrorCode::KafkaStorageError.code())]);
 }

@@ -38,14 +38,20 @@ fn this_node_coordinates_all_groups_and_transactions() {
 #[test]
 fn an_unknown_key_type_is_an_invalid_request_for_each_key() {
     let response = send(3, 9, &["a"]);
-    assert_eq!((response.error_code, response.node_id, &*response.host, response.port), (42, -1, "", -1));
+    assert_eq!(
+        (response.error_code, response.node_id, &*response.host, response.port),
+        (ErrorCode::InvalidRequest.code(), -1, "", -1)
+    );
     let response = send(4, 9, &["a", "b"]);
     let errors: Vec<_> = response
         .coordinators
         .iter()
         .map(|coordinator| (&*coordinator.key, coordinator.error_code, coordinator.node_id, coordinator.port))
         .collect();
-    assert_eq!(errors, [("a", 42, -1, -1), ("b", 42, -1, -1)]);
+    assert_eq!(
+        errors,
+        [("a", ErrorCode::InvalidRequest.code(), -1, -1), ("b", ErrorCode::InvalidRequest.code(), -1, -1)]
+    );
 }
 
 #[test]
@@ -55,14 +61,18 @@ fn a_share_key_names_group_topic_id_and_partition() {
         (format!("g:{id}:0"), 0),
         (format!("g:h:{id}:1"), 0),
         (format!("g:{id}:-1"), 0),
-        (format!(":{id}:1"), 42),
-        (format!("g:{id}:one"), 42),
-        ("g:x:0".to_owned(), 42),
-        ("not-a-share-key".to_owned(), 42),
+        (format!(":{id}:1"), ErrorCode::InvalidRequest.code()),
+        (format!("g:{id}:one"), ErrorCode::InvalidRequest.code()),
+        ("g:x:0".to_owned(), ErrorCode::InvalidRequest.code()),
+        ("not-a-share-key".to_owned(), ErrorCode::InvalidRequest.code()),
     ];
     for (key, error) in cases {
         assert_eq!(send(6, SHARE, &[&key]).coordinators[0].error_code, error, "{key}");
-        assert_eq!(send(5, SHARE, &[&key]).coordinators[0].error_code, 42, "share keys require version 6");
-        assert_eq!(send(3, SHARE, &[&key]).error_code, 42);
+        assert_eq!(
+            send(5, SHARE, &[&key]).coordinators[0].error_code,
+            ErrorCode::InvalidRequest.code(),
+            "share keys require version 6"
+        );
+        assert_eq!(send(3, SHARE, &[&key]).error_code, ErrorCode::InvalidRequest.code());
     }
 }

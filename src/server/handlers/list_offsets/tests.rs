@@ -86,7 +86,7 @@ async fn each_offset_comes_with_the_leader_epoch_of_its_record() {
     assert_eq!(list(&fixture, 11, at(MAX_TIMESTAMP)).await, [(0, 0, 4000, 3, 7), (1, 0, -1, -1, -1)]);
     let mut fenced = topic("orders", &[(0, LATEST)]);
     fenced.partitions[0].current_leader_epoch = 7;
-    assert_eq!(list(&fixture, 11, vec![fenced]).await, [(0, 74, -1, -1, -1)]);
+    assert_eq!(list(&fixture, 11, vec![fenced]).await, [(0, ErrorCode::FencedLeaderEpoch.code(), -1, -1, -1)]);
 }
 
 #[tokio::test]
@@ -116,7 +116,11 @@ async fn special_timestamp_requires_the_version_that_introduced_it() {
     for (timestamp, since) in [(-3, 7), (-4, 8), (-5, 9), (-6, 11), (-7, 99)] {
         for version in 1..=11 {
             let error = list(&fixture, version, vec![topic("orders", &[(0, timestamp)])]).await[0].1;
-            assert_eq!(error, if version >= since { 0 } else { 35 }, "{timestamp} in version {version}");
+            assert_eq!(
+                error,
+                if version >= since { 0 } else { ErrorCode::UnsupportedVersion.code() },
+                "{timestamp} in version {version}"
+            );
         }
     }
 }
@@ -126,11 +130,18 @@ async fn invalid_lookups_get_per_partition_errors() {
     let fixture = fixture_with_records(0);
     let mut future_epoch = topic("orders", &[(0, LATEST)]);
     future_epoch.partitions[0].current_leader_epoch = 1;
-    assert_eq!(list(&fixture, 11, vec![future_epoch]).await, [(0, 75, -1, -1, -1)]);
+    assert_eq!(list(&fixture, 11, vec![future_epoch]).await, [(0, ErrorCode::UnknownLeaderEpoch.code(), -1, -1, -1)]);
     let missing = vec![topic("orders", &[(9, LATEST), (-1, LATEST)]), topic("missing", &[(0, LATEST)])];
-    assert_eq!(list(&fixture, 11, missing).await, [(9, 3, -1, -1, -1), (-1, 3, -1, -1, -1), (0, 3, -1, -1, -1)]);
+    assert_eq!(
+        list(&fixture, 11, missing).await,
+        [
+            (9, ErrorCode::UnknownTopicOrPartition.code(), -1, -1, -1),
+            (-1, ErrorCode::UnknownTopicOrPartition.code(), -1, -1, -1),
+            (0, ErrorCode::UnknownTopicOrPartition.code(), -1, -1, -1)
+        ]
+    );
     let twice = vec![topic("orders", &[(0, LATEST), (1, LATEST), (0, EARLIEST)])];
-    assert_eq!(list(&fixture, 11, twice).await, [(0, 42, -1, -1, -1), (1, 0, -1, 0, 0)]);
+    assert_eq!(list(&fixture, 11, twice).await, [(0, ErrorCode::InvalidRequest.code(), -1, -1, -1), (1, 0, -1, 0, 0)]);
     let topics = vec![topic("orders", &[(0, LATEST)]), topic("orders", &[(0, EARLIEST)]), topic("orders", &[])];
     assert_eq!(plan(&fixture.context(11), message!(ListOffsetsRequest { topics: topics }), Ok(())).len(), 1);
 }

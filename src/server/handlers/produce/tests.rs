@@ -62,7 +62,15 @@ async fn batches_are_submitted_together_and_results_keep_the_request_order() {
         .iter()
         .map(|result| (result.index, result.error_code, result.base_offset, result.log_start_offset))
         .collect();
-    assert_eq!(results, [(1, 0, 7, 2), (9, 3, -1, -1), (0, 0, 40, 2), (1, 3, -1, -1)]);
+    assert_eq!(
+        results,
+        [
+            (1, 0, 7, 2),
+            (9, ErrorCode::UnknownTopicOrPartition.code(), -1, -1),
+            (0, 0, 40, 2),
+            (1, ErrorCode::UnknownTopicOrPartition.code(), -1, -1)
+        ]
+    );
 }
 
 #[tokio::test]
@@ -76,7 +84,7 @@ async fn topics_are_identified_by_id_from_version_13() {
     let work = start(&fixture, 13, 1, vec![by_id, unknown]).await;
     reply_appended(fixture.inbox.next().await.remove(0), 0);
     let errors: Vec<_> = partitions_of(work, 13).await.iter().map(|result| result.error_code).collect();
-    assert_eq!(errors, [0, 100]);
+    assert_eq!(errors, [0, ErrorCode::UnknownTopicId.code()]);
 }
 
 #[tokio::test]
@@ -88,9 +96,16 @@ async fn batch_rejected_by_the_runtime_reports_its_error_and_the_log_start() {
         partitions::Reply::Rejected { error: ErrorCode::OutOfOrderSequenceNumber, log_start_offset: Offset(3) };
     fixture.inbox.next().await.remove(0).reply(Ok(Reply::Partitions(rejected)));
     let result = partitions_of(work, 9).await.remove(0);
-    assert_eq!((result.error_code, result.base_offset, result.log_start_offset), (45, -1, 3));
+    assert_eq!(
+        (result.error_code, result.base_offset, result.log_start_offset),
+        (ErrorCode::OutOfOrderSequenceNumber.code(), -1, 3)
+    );
 
-    for (cause, error) in [(Unavailable::Failed, 56), (Unavailable::Stopping, 6), (Unavailable::Panicked, -1)] {
+    for (cause, error) in [
+        (Unavailable::Failed, ErrorCode::KafkaStorageError.code()),
+        (Unavailable::Stopping, ErrorCode::NotLeaderOrFollower.code()),
+        (Unavailable::Panicked, ErrorCode::UnknownServerError.code()),
+    ] {
         let work = start(&fixture, 3, 1, vec![topic("orders", &[(0, batch(&["a"]))])]).await;
         fixture.inbox.next().await.remove(0).reply(Err(cause));
         assert_eq!(partitions_of(work, 3).await[0].error_code, error);
@@ -105,7 +120,10 @@ async fn invalid_batch_is_not_submitted_and_the_response_explains_why() {
     *corrupt.last_mut().unwrap() ^= 1;
     let work = start(&fixture, 9, 1, vec![topic("table", &[(0, corrupt.into())])]).await;
     let result = partitions_of(work, 9).await.remove(0);
-    assert_eq!((result.error_code, result.log_start_offset, result.error_message), (2, -1, None));
+    assert_eq!(
+        (result.error_code, result.log_start_offset, result.error_message),
+        (ErrorCode::CorruptMessage.code(), -1, None)
+    );
 
     let mut builder = batch::BatchBuilder::new();
     for key in [Some(&b"k"[..]), None] {
@@ -116,7 +134,10 @@ async fn invalid_batch_is_not_submitted_and_the_response_explains_why() {
         let keyless = builder.build().unwrap().freeze();
         let work = start(&fixture, version, 1, vec![topic("table", &[(0, keyless)])]).await;
         let result = partitions_of(work, version).await.remove(0);
-        assert_eq!((result.error_code, result.log_start_offset, result.record_errors.len()), (87, 0, 1));
+        assert_eq!(
+            (result.error_code, result.log_start_offset, result.record_errors.len()),
+            (ErrorCode::InvalidRecord.code(), 0, 1)
+        );
         assert_eq!(result.record_errors[0].batch_index, 1);
         assert!(result.error_message.is_some());
     }
@@ -133,7 +154,7 @@ async fn config_change_applies_to_the_next_batch() {
     assert_eq!(partitions_of(work, 9).await[0].error_code, 0);
     fixture.topic("orders", 1, &[("max.message.bytes", "1000")]);
     let work = start(&fixture, 9, 1, vec![topic("orders", &[(0, large)])]).await;
-    assert_eq!(partitions_of(work, 9).await[0].error_code, 10);
+    assert_eq!(partitions_of(work, 9).await[0].error_code, ErrorCode::MessageTooLarge.code());
 }
 
 #[tokio::test]
@@ -147,7 +168,7 @@ async fn acks_must_be_minus_one_zero_or_one() {
             .iter()
             .map(|result| result.error_code)
             .collect();
-        assert_eq!(errors, [21, 3]);
+        assert_eq!(errors, [ErrorCode::InvalidRequiredAcks.code(), ErrorCode::UnknownTopicOrPartition.code()]);
     }
     assert!(fixture.inbox.drain().is_empty());
 }
@@ -170,7 +191,7 @@ async fn empty_request_gets_an_empty_response_and_null_records_close_the_connect
     assert!(partitions_of(start(&fixture, 9, 1, Vec::new()).await, 9).await.is_empty());
     let mut topic_without_records = topic("orders", &[(0, Bytes::new())]);
     let empty = start(&fixture, 9, 1, vec![topic_without_records.clone()]).await;
-    assert_eq!(partitions_of(empty, 9).await[0].error_code, 87);
+    assert_eq!(partitions_of(empty, 9).await[0].error_code, ErrorCode::InvalidRecord.code());
     topic_without_records.partition_data[0].records = None;
     assert!(matches!(outcome_of(start(&fixture, 9, 1, vec![topic_without_records]).await).await, Outcome::Close(_)));
 }
@@ -187,7 +208,7 @@ async fn a_transactional_batch_needs_a_transactional_id() {
     for acks in [-1, 7] {
         let work = start(&fixture, 9, acks, vec![topic("orders", &[(0, records.clone()), (9, batch(&["a"]))])]).await;
         let errors: Vec<_> = partitions_of(work, 9).await.iter().map(|result| result.error_code).collect();
-        assert_eq!(errors, [53, 53], "the whole request is rejected");
+        assert_eq!(errors, [ErrorCode::TransactionalIdAuthorizationFailed.code(); 2], "the whole request is rejected");
     }
     assert!(fixture.inbox.drain().is_empty());
 }
@@ -213,7 +234,7 @@ async fn transactional_batches_in_a_request_must_have_the_same_producer() {
         });
         let work = submit(&fixture.context(9), &request, slot).erase();
         let errors: Vec<_> = partitions_of(work, 9).await.iter().map(|result| result.error_code).collect();
-        assert_eq!(errors, [49, 49, 49]);
+        assert_eq!(errors, [ErrorCode::InvalidProducerIdMapping.code(); 3]);
     }
     assert!(fixture.inbox.drain().is_empty());
 }
@@ -247,7 +268,7 @@ async fn recompression_growth_is_charged_and_batches_beyond_the_allowance_get_a_
     assert!(fixture.used(Purpose::Produce) > 290_000);
     fixture.inbox.next().await.into_iter().for_each(|submission| reply_appended(submission, 0));
     let errors: Vec<_> = partitions_of(work, 9).await.iter().map(|partition| partition.error_code).collect();
-    assert_eq!(errors, [0, 0, 7, 7]);
+    assert_eq!(errors, [0, 0, ErrorCode::RequestTimedOut.code(), ErrorCode::RequestTimedOut.code()]);
     assert_eq!(fixture.used(Purpose::Produce), 0);
 }
 

@@ -6,6 +6,7 @@ use crate::protocol::messages::ShareGroupHeartbeatRequest;
 use crate::protocol::{Response, message};
 use crate::state::coordinator::harness::{Harness, config};
 use crate::state::coordinator::{Effect, Input};
+use crate::types::ErrorCode;
 
 fn harness(settings: &[(&str, &str)]) -> Harness {
     Harness::new(config(&[&[("group.share.assignment.interval.ms", "0")], settings].concat()))
@@ -61,16 +62,16 @@ fn partitions_are_initialized_first_and_assigned_with_the_next_heartbeat() {
 #[test]
 fn invalid_heartbeats_are_rejected_and_expired_members_are_removed() {
     let harness = &mut harness(&[("group.share.max.size", "1")]);
-    assert_eq!(heartbeat(harness, "a", 1, &[]), Err(69));
-    assert_eq!(heartbeat(harness, "a", 0, &[]), Err(42));
-    assert_eq!(heartbeat(harness, &"a".repeat(37), 0, &["in"]), Err(42));
+    assert_eq!(heartbeat(harness, "a", 1, &[]), Err(ErrorCode::GroupIdNotFound.code()));
+    assert_eq!(heartbeat(harness, "a", 0, &[]), Err(ErrorCode::InvalidRequest.code()));
+    assert_eq!(heartbeat(harness, &"a".repeat(37), 0, &["in"]), Err(ErrorCode::InvalidRequest.code()));
     assert!(harness.log.is_empty());
     heartbeat(harness, "a", 0, &["in"]).unwrap();
-    assert_eq!(heartbeat(harness, "a", 9, &[]), Err(110));
-    assert_eq!(heartbeat(harness, "b", -1, &[]), Err(25));
+    assert_eq!(heartbeat(harness, "a", 9, &[]), Err(ErrorCode::FencedMemberEpoch.code()));
+    assert_eq!(heartbeat(harness, "b", -1, &[]), Err(ErrorCode::UnknownMemberId.code()));
     harness.restart();
     harness.advance_ms(44_999);
-    assert_eq!(heartbeat(harness, "b", 0, &["in"]), Err(81));
+    assert_eq!(heartbeat(harness, "b", 0, &["in"]), Err(ErrorCode::GroupMaxSizeReached.code()));
     harness.advance_ms(1);
     assert_eq!(heartbeat(harness, "b", 0, &["in"]), Ok((4, Some(vec![]))));
 }
@@ -123,8 +124,8 @@ fn every_member_has_a_partition_and_every_partition_a_member() {
 fn full_group_rejects_the_heartbeat_of_an_unknown_member_for_its_size() {
     let harness = &mut harness(&[("group.share.max.size", "1")]);
     assert_eq!(heartbeat(harness, "a", 0, &["in"]), Ok((2, Some(vec![]))));
-    assert_eq!(heartbeat(harness, "fenced", 2, &[]), Err(81));
-    assert_eq!(heartbeat(harness, "fenced", -1, &[]), Err(25));
+    assert_eq!(heartbeat(harness, "fenced", 2, &[]), Err(ErrorCode::GroupMaxSizeReached.code()));
+    assert_eq!(heartbeat(harness, "fenced", -1, &[]), Err(ErrorCode::UnknownMemberId.code()));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use super::*;
 use crate::protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use crate::protocol::messages::create_topics_request::CreatableReplicaAssignment;
 use crate::protocol::topic_id;
+use crate::types::ErrorCode;
 
 /// Creates one topic and returns its error code and message.
 fn create_one(fixture: &mut Fixture, topic: CreatableTopic) -> (i16, String) {
@@ -43,7 +44,14 @@ fn topics_succeed_or_fail_individually() {
     let codes: Vec<(&str, i16)> = responses.iter().map(|response| (&*response.name, response.error_code)).collect();
     assert_eq!(
         codes,
-        [("in", 36), ("bad/name", 17), ("none", 37), ("twice", 42), ("default", 0), ("assigned", 0)],
+        [
+            ("in", ErrorCode::TopicAlreadyExists.code()),
+            ("bad/name", ErrorCode::InvalidTopicException.code()),
+            ("none", ErrorCode::InvalidPartitions.code()),
+            ("twice", ErrorCode::InvalidRequest.code()),
+            ("default", 0),
+            ("assigned", 0)
+        ],
         "a duplicate topic gets one result"
     );
     assert_eq!((responses[4].num_partitions, responses[4].replication_factor), (1, 1));
@@ -63,27 +71,35 @@ fn create_topic_errors_match_kafka() {
     let factor = "Replication factor must be larger than 0, or -1 to use the default value.";
     let count = "Number of partitions was set to an invalid non-positive value.";
     for (topic, code, text) in [
-        (new_topic("p.a", 1, &[]), 36, "Topic 'p.a' already exists."),
-        (new_topic("p_a", 1, &[]), 17, "Topic 'p_a' collides with existing topic: p.a"),
-        (new_topic("", 1, &[]), 17, "Topic name is invalid: the empty string is not allowed"),
-        (new_topic("..", 1, &[]), 17, "Topic name is invalid: '..' is not allowed"),
-        (with_counts("b", 0, 1), 37, count),
-        (with_counts("b", -2, 1), 37, count),
-        (with_counts("b", 1, 0), 38, factor),
-        (with_counts("b", 1, -2), 38, factor),
-        (with_counts("b", 1, 3), 38, replicas),
-        (with_counts("b", 0, 0), 38, factor),
-        (with_counts("b", -5, 7), 37, count),
-        (new_topic("b", 0, &[("nonsense", "x")]), 40, "Unknown topic config name: nonsense"),
+        (new_topic("p.a", 1, &[]), ErrorCode::TopicAlreadyExists, "Topic 'p.a' already exists."),
+        (new_topic("p_a", 1, &[]), ErrorCode::InvalidTopicException, "Topic 'p_a' collides with existing topic: p.a"),
+        (
+            new_topic("", 1, &[]),
+            ErrorCode::InvalidTopicException,
+            "Topic name is invalid: the empty string is not allowed",
+        ),
+        (new_topic("..", 1, &[]), ErrorCode::InvalidTopicException, "Topic name is invalid: '..' is not allowed"),
+        (with_counts("b", 0, 1), ErrorCode::InvalidPartitions, count),
+        (with_counts("b", -2, 1), ErrorCode::InvalidPartitions, count),
+        (with_counts("b", 1, 0), ErrorCode::InvalidReplicationFactor, factor),
+        (with_counts("b", 1, -2), ErrorCode::InvalidReplicationFactor, factor),
+        (with_counts("b", 1, 3), ErrorCode::InvalidReplicationFactor, replicas),
+        (with_counts("b", 0, 0), ErrorCode::InvalidReplicationFactor, factor),
+        (with_counts("b", -5, 7), ErrorCode::InvalidPartitions, count),
+        (new_topic("b", 0, &[("nonsense", "x")]), ErrorCode::InvalidConfig, "Unknown topic config name: nonsense"),
         (
             new_topic("b", 1, &[("retention.ms", "soon")]),
-            40,
+            ErrorCode::InvalidConfig,
             "Invalid value soon for configuration retention.ms: Not a number of type LONG",
         ),
-        (new_topic("p.a", 1, &[("nonsense", "x")]), 36, "Topic 'p.a' already exists."),
-        (new_topic("__cluster_metadata", 1, &[]), 42, "Creation of internal topic __cluster_metadata is prohibited."),
+        (new_topic("p.a", 1, &[("nonsense", "x")]), ErrorCode::TopicAlreadyExists, "Topic 'p.a' already exists."),
+        (
+            new_topic("__cluster_metadata", 1, &[]),
+            ErrorCode::InvalidRequest,
+            "Creation of internal topic __cluster_metadata is prohibited.",
+        ),
     ] {
-        assert_eq!(create_one(&mut fixture, topic.clone()), (code, text.to_owned()), "{topic:?}");
+        assert_eq!(create_one(&mut fixture, topic.clone()), (code.code(), text.to_owned()), "{topic:?}");
     }
     assert_eq!(fixture.image().topics.len(), 1);
 }
@@ -95,7 +111,7 @@ fn null_config_value_is_rejected_and_last_duplicate_wins() {
     topic.configs.push(message!(CreatableTopicConfig { name: "retention.ms".into(), value: None }));
     topic.configs.push(message!(CreatableTopicConfig { name: "nonsense".into(), value: None }));
     let text = "Null value not supported for topic configs: nonsense,retention.ms";
-    assert_eq!(create_one(&mut fixture, topic), (40, text.to_owned()));
+    assert_eq!(create_one(&mut fixture, topic), (ErrorCode::InvalidConfig.code(), text.to_owned()));
     let topic = new_topic("t", 1, &[("retention.ms", "1"), ("retention.ms", " 2 ")]);
     assert_eq!(create_one(&mut fixture, topic), (0, String::new()));
     assert_eq!(*fixture.image().topic("t").unwrap().configs, configs(&[("retention.ms", " 2 ")]));
@@ -120,16 +136,16 @@ fn manual_assignment_must_list_this_broker_for_each_partition() {
         (with_assignments("t", &[(0, &[])]), "The manual partition assignment includes an empty replica list."),
         (with_assignments("t", &[(0, &[1]), (0, &[1])]), "Found multiple manual partition assignments for partition 0"),
     ] {
-        assert_eq!(create_one(&mut fixture, topic), (39, text.to_owned()));
+        assert_eq!(create_one(&mut fixture, topic), (ErrorCode::InvalidReplicaAssignment.code(), text.to_owned()));
     }
     let mut topic = with_assignments("t", &[(0, &[1])]);
     topic.num_partitions = 1;
     let text = "A manual partition assignment was specified, but numPartitions was not set to -1.";
-    assert_eq!(create_one(&mut fixture, topic), (42, text.to_owned()));
+    assert_eq!(create_one(&mut fixture, topic), (ErrorCode::InvalidRequest.code(), text.to_owned()));
     let mut topic = with_assignments("t", &[(0, &[1])]);
     topic.replication_factor = 1;
     let text = "A manual partition assignment was specified, but replication factor was not set to -1.";
-    assert_eq!(create_one(&mut fixture, topic), (42, text.to_owned()));
+    assert_eq!(create_one(&mut fixture, topic), (ErrorCode::InvalidRequest.code(), text.to_owned()));
 }
 
 #[test]
@@ -138,7 +154,7 @@ fn name_collision_within_one_request_is_detected() {
     let responses =
         fixture.create(vec![new_topic("p.new", 1, &[]), new_topic("p_new", 1, &[]), new_topic("p-new", 1, &[])]);
     let codes: Vec<i16> = responses.iter().map(|response| response.error_code).collect();
-    assert_eq!(codes, [0, 17, 0]);
+    assert_eq!(codes, [0, ErrorCode::InvalidTopicException.code(), 0]);
 }
 
 #[test]
@@ -184,7 +200,7 @@ fn response_encodes_in_every_version() {
             vec![new_topic("a", 1, &[("retention.ms", "9")]), new_topic("a/b", 1, &[]), with_counts("c", -1, -1)];
         let responses = fixture.create_with(version, false, topics);
         let codes: Vec<i16> = responses.iter().map(|response| response.error_code).collect();
-        assert_eq!(codes, [0, 17, 0], "version {version}");
+        assert_eq!(codes, [0, ErrorCode::InvalidTopicException.code(), 0], "version {version}");
     }
 }
 
@@ -198,7 +214,10 @@ fn request_with_too_many_partitions_is_rejected_entirely() {
         vec![new_topic("a", 6_000, &[]), new_topic("b", 6_000, &[])],
     ] {
         for response in fixture.create(topics) {
-            assert_eq!((response.error_code, response.error_message.as_deref()), (44, Some(text)));
+            assert_eq!(
+                (response.error_code, response.error_message.as_deref()),
+                (ErrorCode::PolicyViolation.code(), Some(text))
+            );
         }
     }
     fixture.create_topics(&[("a", 10_000)]);
@@ -210,12 +229,12 @@ fn max_partitions_is_enforced() {
     fixture.create_topics(&[("a", 6)]);
     let responses = fixture.create(vec![new_topic("b", 5, &[]), new_topic("c", 4, &[]), new_topic("d", 1, &[])]);
     let codes: Vec<i16> = responses.iter().map(|response| response.error_code).collect();
-    assert_eq!(codes, [37, 0, 37]);
+    assert_eq!(codes, [ErrorCode::InvalidPartitions.code(), 0, ErrorCode::InvalidPartitions.code()]);
     assert_eq!(
         responses[0].error_message.as_deref(),
         Some("Adding 5 partition(s) would bring the total to 11, but max.partitions is 10.")
     );
-    assert_eq!(create_partitions(&mut fixture, vec![increase_to("a", 7)])[0].0, 37);
+    assert_eq!(create_partitions(&mut fixture, vec![increase_to("a", 7)])[0].0, ErrorCode::InvalidPartitions.code());
 }
 
 #[test]
@@ -224,7 +243,7 @@ fn config_value_that_old_versions_cannot_encode_is_rejected() {
     let key = "leader.replication.throttled.replicas";
     let longer = format!("{}:1", "0".repeat(33_000));
     let (code, text) = create_one(&mut fixture, new_topic("long", 1, &[(key, &longer)]));
-    assert_eq!(code, 40, "the value is too long for old versions: {text}");
+    assert_eq!(code, ErrorCode::InvalidConfig.code(), "the value is too long for old versions: {text}");
 }
 
 #[test]
@@ -243,10 +262,13 @@ fn topic_ids_are_unique_nonzero_and_never_start_with_a_dash() {
 fn request_with_too_many_topics_is_rejected_with_one_message() {
     let mut fixture = Fixture::new();
     let responses = fixture.create_with(4, false, (0..10_001).map(|_| new_topic("", 0, &[])).collect());
-    assert!(responses.len() == 10_001 && responses.iter().all(|response| response.error_code == 44));
+    assert!(
+        responses.len() == 10_001
+            && responses.iter().all(|response| response.error_code == ErrorCode::PolicyViolation.code())
+    );
     assert!(responses[0].error_message.is_some() && responses[1].error_message.is_none());
     let results = create_partitions(&mut fixture, (0..10_001).map(|_| increase_to("none", 2)).collect());
-    assert!(results.len() == 10_001 && results.iter().all(|(code, _)| *code == 44));
+    assert!(results.len() == 10_001 && results.iter().all(|(code, _)| *code == ErrorCode::PolicyViolation.code()));
 }
 
 // CreatePartitions
@@ -289,9 +311,12 @@ fn partition_count_can_only_increase() {
         results,
         [
             (0, None),
-            (37, Some("Topic already has 2 partition(s).".to_owned())),
-            (37, Some("The topic less currently has 2 partition(s); 1 would not be an increase.".to_owned())),
-            (3, None),
+            (ErrorCode::InvalidPartitions.code(), Some("Topic already has 2 partition(s).".to_owned())),
+            (
+                ErrorCode::InvalidPartitions.code(),
+                Some("The topic less currently has 2 partition(s); 1 would not be an increase.".to_owned())
+            ),
+            (ErrorCode::UnknownTopicOrPartition.code(), None),
         ]
     );
     assert_eq!(fixture.image().topic("a").unwrap().partition_count, 5);
@@ -305,7 +330,10 @@ fn partition_count_can_only_increase() {
         "validate_only must not change the topic"
     );
     for version in 0..=3 {
-        assert_eq!(create_partitions_with(&mut fixture, version, false, vec![increase_to("none", 2)])[0].0, 3);
+        assert_eq!(
+            create_partitions_with(&mut fixture, version, false, vec![increase_to("none", 2)])[0].0,
+            ErrorCode::UnknownTopicOrPartition.code()
+        );
     }
 }
 
@@ -314,39 +342,51 @@ fn create_partitions_errors_match_kafka() {
     let mut fixture = Fixture::new();
     fixture.create_topics(&[("a", 2), ("b", 2)]);
     for (topics, code, text) in [
-        (vec![increase_to("a", 5), increase_to("a", 6)], 42, "Duplicate topic name."),
+        (vec![increase_to("a", 5), increase_to("a", 6)], ErrorCode::InvalidRequest, "Duplicate topic name."),
         (
             vec![increase_with_assignments("a", 4, &[&[1]])],
-            39,
+            ErrorCode::InvalidReplicaAssignment,
             "Attempted to add 2 additional partition(s), but only 1 assignment(s) were specified.",
         ),
         (
             vec![increase_with_assignments("a", 4, &[&[7], &[1]])],
-            39,
+            ErrorCode::InvalidReplicaAssignment,
             "The manual partition assignment includes broker 7, but no such broker is registered.",
         ),
         (
             vec![increase_with_assignments("a", 4, &[&[], &[1]])],
-            39,
+            ErrorCode::InvalidReplicaAssignment,
             "The manual partition assignment includes an empty replica list.",
         ),
         (
             vec![increase_with_assignments("a", 4, &[&[1, 1], &[1]])],
-            39,
+            ErrorCode::InvalidReplicaAssignment,
             "The manual partition assignment includes the broker 1 more than once.",
         ),
-        (vec![increase_to("a", -1)], 37, "The topic a currently has 2 partition(s); -1 would not be an increase."),
-        (vec![increase_to("a", i32::MAX)], 44, "Excessively large number of additional partitions per request."),
-        (vec![increase_to("a", 10_003)], 44, "Excessively large number of additional partitions per request."),
+        (
+            vec![increase_to("a", -1)],
+            ErrorCode::InvalidPartitions,
+            "The topic a currently has 2 partition(s); -1 would not be an increase.",
+        ),
+        (
+            vec![increase_to("a", i32::MAX)],
+            ErrorCode::PolicyViolation,
+            "Excessively large number of additional partitions per request.",
+        ),
+        (
+            vec![increase_to("a", 10_003)],
+            ErrorCode::PolicyViolation,
+            "Excessively large number of additional partitions per request.",
+        ),
         (
             vec![increase_to("a", 6_000), increase_to("b", 6_000)],
-            44,
+            ErrorCode::PolicyViolation,
             "Excessively large number of additional partitions per request.",
         ),
     ] {
         let results = create_partitions(&mut fixture, topics);
-        assert_eq!(results[0], (code, Some(text.to_owned())));
-        assert!(code == 44 || results.len() == 1);
+        assert_eq!(results[0], (code.code(), Some(text.to_owned())));
+        assert!(code == ErrorCode::PolicyViolation || results.len() == 1);
     }
     assert_eq!(create_partitions(&mut fixture, vec![increase_with_assignments("a", 4, &[&[1], &[1]])]), [(0, None)]);
     assert_eq!(

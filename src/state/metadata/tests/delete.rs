@@ -4,6 +4,7 @@ use super::*;
 use crate::protocol::messages::delete_topics_request::DeleteTopicState;
 use crate::protocol::messages::delete_topics_response::DeletableTopicResult;
 use crate::protocol::{topic_id, wire_uuid};
+use crate::types::ErrorCode;
 
 fn by_name(name: &str) -> DeleteTopicState {
     message!(DeleteTopicState { name: Some(name.into()) })
@@ -48,8 +49,14 @@ fn topic_is_deleted_by_name_or_id_and_can_be_recreated() {
     assert_eq!(summary(&responses[0]), (Some("a"), a, 0, None));
     assert_eq!(summary(&responses[1]), (Some("b"), b, 0, None));
     let unknown_name = "This server does not host this topic-partition.";
-    assert_eq!(summary(&responses[2]), (Some("none"), TopicId::ZERO, 3, Some(unknown_name)));
-    assert_eq!(summary(&responses[3]), (None, UNKNOWN_ID, 100, Some("This server does not host this topic ID.")));
+    assert_eq!(
+        summary(&responses[2]),
+        (Some("none"), TopicId::ZERO, ErrorCode::UnknownTopicOrPartition.code(), Some(unknown_name))
+    );
+    assert_eq!(
+        summary(&responses[3]),
+        (None, UNKNOWN_ID, ErrorCode::UnknownTopicId.code(), Some("This server does not host this topic ID."))
+    );
     assert_eq!(effects, [Effect::TopicsDeleted { topics: vec![(a, "a".into()), (b, "b".into())] }]);
     assert_eq!(fixture.image().topics.keys().map(TopicName::as_str).collect::<Vec<_>>(), ["c"]);
     assert!(fixture.image().topic_by_id(a).is_none());
@@ -66,18 +73,39 @@ fn delete_errors_match_kafka_and_delete_nothing() {
     for (topics, expected) in [
         (
             vec![message!(DeleteTopicState { name: None })],
-            (None, TopicId::ZERO, 42, Some("Neither topic name nor id were specified.")),
+            (None, TopicId::ZERO, ErrorCode::InvalidRequest.code(), Some("Neither topic name nor id were specified.")),
         ),
-        (vec![both], (Some("a"), UNKNOWN_ID, 42, Some("You may not specify both topic name and topic id."))),
-        (vec![by_name("a"), by_name("a")], (Some("a"), TopicId::ZERO, 42, Some("Duplicate topic name."))),
-        (vec![by_id(a), by_id(a)], (None, a, 42, Some("Duplicate topic id."))),
+        (
+            vec![both],
+            (
+                Some("a"),
+                UNKNOWN_ID,
+                ErrorCode::InvalidRequest.code(),
+                Some("You may not specify both topic name and topic id."),
+            ),
+        ),
+        (
+            vec![by_name("a"), by_name("a")],
+            (Some("a"), TopicId::ZERO, ErrorCode::InvalidRequest.code(), Some("Duplicate topic name.")),
+        ),
+        (vec![by_id(a), by_id(a)], (None, a, ErrorCode::InvalidRequest.code(), Some("Duplicate topic id."))),
         (
             vec![by_name("a"), by_id(a)],
-            (Some("a"), a, 42, Some("The provided topic name maps to an ID that was already supplied.")),
+            (
+                Some("a"),
+                a,
+                ErrorCode::InvalidRequest.code(),
+                Some("The provided topic name maps to an ID that was already supplied."),
+            ),
         ),
         (
             vec![by_id(a), by_name("a")],
-            (Some("a"), a, 42, Some("The provided topic name maps to an ID that was already supplied.")),
+            (
+                Some("a"),
+                a,
+                ErrorCode::InvalidRequest.code(),
+                Some("The provided topic name maps to an ID that was already supplied."),
+            ),
         ),
     ] {
         let (responses, effects) = delete(&mut fixture, topics);
@@ -93,7 +121,10 @@ fn response_encodes_in_every_version() {
         let mut fixture = Fixture::new();
         fixture.create_topics(&[("a", 1)]);
         let responses = delete_names(&mut fixture, version, &["a", "none"]);
-        assert_eq!(responses.iter().map(|response| response.error_code).collect::<Vec<_>>(), [0, 3]);
+        assert_eq!(
+            responses.iter().map(|response| response.error_code).collect::<Vec<_>>(),
+            [0, ErrorCode::UnknownTopicOrPartition.code()]
+        );
         assert!(fixture.image().topics.is_empty());
     }
 }
@@ -102,13 +133,21 @@ fn response_encodes_in_every_version() {
 fn every_topic_fails_when_deletion_is_disabled() {
     let mut fixture = Fixture::with_config(&[("delete.topic.enable", "false")]);
     fixture.create_topics(&[("a", 1)]);
-    for (version, code) in [(1, 42), (2, 42), (3, 73), (5, 73)] {
+    for (version, code) in [
+        (1, ErrorCode::InvalidRequest.code()),
+        (2, ErrorCode::InvalidRequest.code()),
+        (3, ErrorCode::TopicDeletionDisabled.code()),
+        (5, ErrorCode::TopicDeletionDisabled.code()),
+    ] {
         let responses = delete_names(&mut fixture, version, &["a", "none"]);
         assert_eq!(responses.iter().map(|response| response.error_code).collect::<Vec<_>>(), [code, code]);
         assert!(responses.iter().all(|response| response.error_message.is_none()));
     }
     let (responses, effects) = delete(&mut fixture, vec![by_id(UNKNOWN_ID)]);
-    assert_eq!((summary(&responses[0]), effects), ((None, UNKNOWN_ID, 73, None), Vec::new()));
+    assert_eq!(
+        (summary(&responses[0]), effects),
+        ((None, UNKNOWN_ID, ErrorCode::TopicDeletionDisabled.code(), None), Vec::new())
+    );
     assert_eq!(fixture.image().topics.len(), 1);
 }
 
@@ -117,6 +156,9 @@ fn request_with_too_many_topics_is_rejected() {
     let mut fixture = Fixture::new();
     fixture.create_topics(&[("a", 1)]);
     let (responses, effects) = delete(&mut fixture, vec![by_name("a"); 10_001]);
-    assert!(responses.len() == 10_001 && responses.iter().all(|response| response.error_code == 44));
+    assert!(
+        responses.len() == 10_001
+            && responses.iter().all(|response| response.error_code == ErrorCode::PolicyViolation.code())
+    );
     assert_eq!((effects, fixture.image().topics.len()), (Vec::new(), 1));
 }

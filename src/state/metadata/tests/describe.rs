@@ -6,6 +6,7 @@ use crate::config::{BROKER_KEYS, KNOWN_WITHOUT_EFFECT, SECURITY_KEYS};
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use crate::protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
+use crate::types::ErrorCode;
 
 fn query(resource_type: i8, name: &str, keys: &[&str]) -> DescribeConfigsResource {
     let keys = if keys.is_empty() { None } else { Some(keys.iter().map(|key| (*key).into()).collect()) };
@@ -195,18 +196,18 @@ fn unknown_keys_are_omitted_and_empty_key_list_means_all() {
 fn invalid_resource_errors_match_kafka() {
     let fixture = Fixture::new();
     for (resource_type, name, code, text) in [
-        (TOPIC, "none", 3, ""),
-        (TOPIC, "", 17, "Topic name is invalid: the empty string is not allowed"),
-        (BROKER, "2", 42, "Unexpected broker id, expected 1 or empty string, but received 2"),
-        (BROKER, "x", 42, "Broker id must be an integer, but it is: x"),
-        (BROKER_LOGGER, "2", 42, "Unexpected broker id, expected 1 but received 2"),
-        (BROKER_LOGGER, "", 42, "Broker id must not be empty"),
-        (BROKER_LOGGER, "x", 42, "Broker id must be an integer, but it is: x"),
-        (CLIENT_METRICS, "", 42, "Client metrics subscription name must not be empty"),
-        (GROUP, "", 42, "Group name must not be empty"),
-        (99, "a", 42, "Unknown resource type 99"),
+        (TOPIC, "none", ErrorCode::UnknownTopicOrPartition, ""),
+        (TOPIC, "", ErrorCode::InvalidTopicException, "Topic name is invalid: the empty string is not allowed"),
+        (BROKER, "2", ErrorCode::InvalidRequest, "Unexpected broker id, expected 1 or empty string, but received 2"),
+        (BROKER, "x", ErrorCode::InvalidRequest, "Broker id must be an integer, but it is: x"),
+        (BROKER_LOGGER, "2", ErrorCode::InvalidRequest, "Unexpected broker id, expected 1 but received 2"),
+        (BROKER_LOGGER, "", ErrorCode::InvalidRequest, "Broker id must not be empty"),
+        (BROKER_LOGGER, "x", ErrorCode::InvalidRequest, "Broker id must be an integer, but it is: x"),
+        (CLIENT_METRICS, "", ErrorCode::InvalidRequest, "Client metrics subscription name must not be empty"),
+        (GROUP, "", ErrorCode::InvalidRequest, "Group name must not be empty"),
+        (99, "a", ErrorCode::InvalidRequest, "Unknown resource type 99"),
     ] {
-        assert_eq!(describe_error(&fixture, resource_type, name), (code, text.to_owned()));
+        assert_eq!(describe_error(&fixture, resource_type, name), (code.code(), text.to_owned()));
     }
     assert_eq!(describe(&fixture, BROKER_LOGGER, "1", &[]).len(), 0);
 }
@@ -216,7 +217,9 @@ fn unknown_resource_type_fails_whole_request() {
     let mut fixture = Fixture::new();
     fixture.create_topics(&[("t", 1)]);
     let results = send(&fixture, 4, vec![query(TOPIC, "t", &[]), query(3, "x", &[])]);
-    assert!(results.iter().all(|result| result.error_code == 42 && result.configs.is_empty()));
+    assert!(
+        results.iter().all(|result| result.error_code == ErrorCode::InvalidRequest.code() && result.configs.is_empty())
+    );
 }
 
 // Groups
@@ -386,7 +389,10 @@ fn response_encodes_in_every_version() {
             query(CLIENT_METRICS, "m", &[]),
         ];
         let results = send(&fixture, version, resources);
-        assert_eq!(results.iter().map(|result| result.error_code).collect::<Vec<_>>(), [0, 3, 0, 0, 0, 0]);
+        assert_eq!(
+            results.iter().map(|result| result.error_code).collect::<Vec<_>>(),
+            [0, ErrorCode::UnknownTopicOrPartition.code(), 0, 0, 0, 0]
+        );
         let retention = results[0].configs.iter().find(|config| &*config.name == "retention.ms").unwrap();
         assert_eq!(retention.documentation.is_some(), version >= 3);
     }
@@ -408,7 +414,11 @@ fn request_with_too_many_resources_is_rejected_with_one_message() {
     let fixture = Fixture::new();
     let resources: Vec<_> = (0..10_001).map(|_| query(GROUP, "g", &[])).collect();
     let results = send(&fixture, 4, resources);
-    assert!(results.iter().all(|result| result.error_code == 44 && result.configs.is_empty()));
+    assert!(
+        results
+            .iter()
+            .all(|result| result.error_code == ErrorCode::PolicyViolation.code() && result.configs.is_empty())
+    );
     assert!(results[0].error_message.is_some() && results[1].error_message.is_none());
 }
 
@@ -418,7 +428,11 @@ fn resources_beyond_the_response_limit_get_an_error_that_names_the_setting() {
     let results = send(&fixture, 4, (0..2000).map(|index| query(GROUP, &format!("g{index}"), &[])).collect());
     let described_count = results.iter().take_while(|result| result.error_code == 0).count();
     assert!((1..100).contains(&described_count) && results.len() == 2000, "{described_count}");
-    assert!(results[described_count..].iter().all(|result| result.error_code == 44 && result.configs.is_empty()));
+    assert!(
+        results[described_count..]
+            .iter()
+            .all(|result| result.error_code == ErrorCode::PolicyViolation.code() && result.configs.is_empty())
+    );
     assert!(results[described_count].error_message.as_ref().unwrap().contains("raise max.response.bytes"));
     assert_eq!(results[1999].error_message, None);
 }
@@ -443,5 +457,5 @@ fn resources_with_configs_are_listed() {
     assert_eq!(list(1, &[GROUP]), expected(&[(GROUP, "g")]));
     assert_eq!(list(1, &[]), expected(&[(TOPIC, "t"), (BROKER, "1"), (BROKER_LOGGER, "1"), (GROUP, "g")]));
     assert_eq!(list(0, &[]), expected(&[]));
-    assert_eq!(list(1, &[99]).0, 35);
+    assert_eq!(list(1, &[99]).0, ErrorCode::UnsupportedVersion.code());
 }

@@ -9,6 +9,7 @@ use crate::protocol::messages::{
     MetadataRequest, MetadataResponse,
 };
 use crate::protocol::{topic_id, wire_uuid};
+use crate::types::ErrorCode;
 
 const ADVERTISED: (&str, u16) = ("broker.example", 9092);
 const UNKNOWN_ID: TopicId = TopicId::from_bytes([5; 16]);
@@ -40,7 +41,12 @@ fn lookup_by_name_reports_an_error_per_unknown_topic() {
     let (response, _) = send(&fixture, 12, &by_name(&["in", "none", "bad/name", "", "in"]));
     assert_eq!(
         names_and_codes(&response),
-        [("", 17), ("bad/name", 17), ("in", 0), ("none", 3)],
+        [
+            ("", ErrorCode::InvalidTopicException.code()),
+            ("bad/name", ErrorCode::InvalidTopicException.code()),
+            ("in", 0),
+            ("none", ErrorCode::UnknownTopicOrPartition.code())
+        ],
         "each topic appears once"
     );
     let topic = &response.topics[2];
@@ -69,13 +75,16 @@ fn lookup_by_id_reports_an_error_per_unknown_topic() {
         .map(|topic| (topic.name.as_deref(), topic_id(topic.topic_id), topic.error_code))
         .collect();
     results.sort();
-    assert_eq!(results, [(None, UNKNOWN_ID, 100), (Some("in"), fixture.topic_id("in"), 0)]);
+    assert_eq!(
+        results,
+        [(None, UNKNOWN_ID, ErrorCode::UnknownTopicId.code()), (Some("in"), fixture.topic_id("in"), 0)]
+    );
     assert_eq!(to_create, []);
     let mut mixed = by_id(&[UNKNOWN_ID]);
     mixed.topics.as_mut().unwrap().push(message!(MetadataRequestTopic { name: Some("in".into()) }));
     assert_eq!(
         names_and_codes(&send(&fixture, 13, &mixed).0),
-        [("null", 100)],
+        [("null", ErrorCode::UnknownTopicId.code())],
         "names are ignored if the request has ids"
     );
 }
@@ -86,7 +95,7 @@ fn ids_before_version_12_and_topics_without_name_or_id_are_rejected() {
     fixture.create_topics(&[("in", 1)]);
     for (version, request) in [(10, by_id(&[UNKNOWN_ID])), (11, by_id(&[UNKNOWN_ID])), (13, by_id(&[TopicId::ZERO]))] {
         let (response, to_create) = send(&fixture, version, &request);
-        assert_eq!(names_and_codes(&response), [("", 42)]);
+        assert_eq!(names_and_codes(&response), [("", ErrorCode::InvalidRequest.code())]);
         assert_eq!((response.brokers.len(), response.controller_id, response.cluster_id), (0, -1, None));
         assert_eq!(to_create, []);
     }
@@ -117,9 +126,13 @@ fn missing_topics_are_auto_created_if_request_and_config_allow() {
     let (response, to_create) = send(&fixture, 13, &request(true));
     let both = ["__consumer_offsets", "new"].map(TopicName::from);
     assert_eq!(to_create, both);
-    assert_eq!(names_and_codes(&response)[3], ("new", 3), "the response still reports the topic as unknown");
+    assert_eq!(
+        names_and_codes(&response)[3],
+        ("new", ErrorCode::UnknownTopicOrPartition.code()),
+        "the response still reports the topic as unknown"
+    );
     let internal = response.topics.iter().find(|topic| topic.name.as_deref() == Some("__consumer_offsets")).unwrap();
-    assert_eq!((internal.error_code, internal.is_internal), (3, true));
+    assert_eq!((internal.error_code, internal.is_internal), (ErrorCode::UnknownTopicOrPartition.code(), true));
     assert_eq!(send(&fixture, 13, &request(false)).1, both[..1]);
     assert_eq!(send(&fixture, 3, &request(false)).1, both, "versions before 4 always allow auto-creation");
     let fixture = Fixture::with_config(&[("auto.create.topics.enable", "false")]);
@@ -135,7 +148,14 @@ fn response_encodes_in_every_version() {
         request.include_cluster_authorized_operations = (8..=10).contains(&version);
         request.include_topic_authorized_operations = version >= 8;
         let (response, _) = send(&fixture, version, &request);
-        assert_eq!(names_and_codes(&response), [("bad/name", 17), ("in", 0), ("none", 3)]);
+        assert_eq!(
+            names_and_codes(&response),
+            [
+                ("bad/name", ErrorCode::InvalidTopicException.code()),
+                ("in", 0),
+                ("none", ErrorCode::UnknownTopicOrPartition.code())
+            ]
+        );
         if version >= 8 {
             assert!(response.topics.iter().all(|topic| topic.topic_authorized_operations == 3576));
         }
@@ -280,17 +300,21 @@ fn non_broker_endpoint_types_are_rejected() {
         (response.error_code, response.error_message.unwrap().to_string())
     };
     let mismatch = "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER";
-    assert_eq!(error_for(2), (114, mismatch.to_owned()));
-    assert_eq!(error_for(3), (115, "Unsupported endpoint type 3".to_owned()));
-    assert_eq!(error_for(0), (115, "Unsupported endpoint type 0".to_owned()));
+    assert_eq!(error_for(2), (ErrorCode::MismatchedEndpointType.code(), mismatch.to_owned()));
+    assert_eq!(error_for(3), (ErrorCode::UnsupportedEndpointType.code(), "Unsupported endpoint type 3".to_owned()));
+    assert_eq!(error_for(0), (ErrorCode::UnsupportedEndpointType.code(), "Unsupported endpoint type 0".to_owned()));
 }
 
 #[test]
 fn topics_beyond_the_response_limit_are_listed_with_an_error_and_still_created() {
     let mut fixture = Fixture::with_config(&[("max.response.bytes", "2000")]);
     let created = fixture.create(vec![new_topic("a", 2, &[]), new_topic("b", 100, &[])]);
-    assert!(created.iter().all(|topic| (topic.error_code, topic.topic_config_error_code) == (0, 44)));
+    assert!(
+        created
+            .iter()
+            .all(|topic| (topic.error_code, topic.topic_config_error_code) == (0, ErrorCode::PolicyViolation.code()))
+    );
     let (response, _) = send(&fixture, 12, &message!(MetadataRequest { topics: None }));
     let topics: Vec<_> = response.topics.iter().map(|topic| (topic.error_code, topic.partitions.len())).collect();
-    assert_eq!(topics, [(0, 2), (44, 0)]);
+    assert_eq!(topics, [(0, 2), (ErrorCode::PolicyViolation.code(), 0)]);
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use crate::types::ErrorCode;
 
 fn legacy_resource(resource_type: i8, name: &str, configs: &[(&str, Option<&str>)]) -> AlterConfigsResource {
     let configs = configs
@@ -54,14 +55,30 @@ fn errors_match_kafka_and_change_nothing() {
     fixture.create_topics(&[("in", 1)]);
     fixture.set(TOPIC, "in", "retention.ms", "5");
     for (invalid, code, text) in [
-        (legacy_resource(TOPIC, "in", &[("segment.ms", None)]), 42, "Null value not supported for : segment.ms"),
-        (legacy_resource(TOPIC, "in", &[("nonsense", Some("a"))]), 40, "Unknown topic config name: nonsense"),
-        (legacy_resource(TOPIC, "none", &[]), 3, "The topic 'none' does not exist."),
-        (legacy_resource(BROKER, "7", &[]), 42, "Unexpected broker id, expected 1, but received 7"),
-        (legacy_resource(BROKER_LOGGER, "1", &[("root", Some("INFO"))]), 42, "Unknown resource type 8"),
-        (legacy_resource(99, "1", &[]), 42, "Unknown resource type 99"),
+        (
+            legacy_resource(TOPIC, "in", &[("segment.ms", None)]),
+            ErrorCode::InvalidRequest,
+            "Null value not supported for : segment.ms",
+        ),
+        (
+            legacy_resource(TOPIC, "in", &[("nonsense", Some("a"))]),
+            ErrorCode::InvalidConfig,
+            "Unknown topic config name: nonsense",
+        ),
+        (legacy_resource(TOPIC, "none", &[]), ErrorCode::UnknownTopicOrPartition, "The topic 'none' does not exist."),
+        (
+            legacy_resource(BROKER, "7", &[]),
+            ErrorCode::InvalidRequest,
+            "Unexpected broker id, expected 1, but received 7",
+        ),
+        (
+            legacy_resource(BROKER_LOGGER, "1", &[("root", Some("INFO"))]),
+            ErrorCode::InvalidRequest,
+            "Unknown resource type 8",
+        ),
+        (legacy_resource(99, "1", &[]), ErrorCode::InvalidRequest, "Unknown resource type 99"),
     ] {
-        assert_eq!(replace(&mut fixture, false, vec![invalid]), [(code, text.to_owned())]);
+        assert_eq!(replace(&mut fixture, false, vec![invalid]), [(code.code(), text.to_owned())]);
     }
     let duplicate_error = (42, "Each resource must appear at most once.".to_owned());
     let duplicates = vec![legacy_resource(TOPIC, "in", &[]), legacy_resource(TOPIC, "in", &[])];

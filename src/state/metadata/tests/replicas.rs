@@ -5,6 +5,7 @@ use super::*;
 use crate::protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use crate::protocol::messages::elect_leaders_request::TopicPartitions;
 use crate::protocol::messages::{AlterPartitionReassignmentsRequest, ElectLeadersRequest};
+use crate::types::ErrorCode;
 
 fn reassign(fixture: &Fixture, topic: &str, partitions: &[(i32, Option<&[i32]>)]) -> Vec<(i16, Option<String>)> {
     let partitions = partitions.iter().map(|(index, replicas)| {
@@ -25,8 +26,8 @@ fn elect(fixture: &Fixture, election_type: i8, topic: &str, partitions: &[i32]) 
     partitions.map(|result| (result.error_code, result.error_message.map(|text| text.to_string()))).collect()
 }
 
-fn error(code: i16, text: &str) -> (i16, Option<String>) {
-    (code, Some(text.to_owned()))
+fn error(code: ErrorCode, text: &str) -> (i16, Option<String>) {
+    (code.code(), Some(text.to_owned()))
 }
 
 #[test]
@@ -38,24 +39,29 @@ fn partition_can_only_be_reassigned_to_this_broker() {
         [(0, Some(&[1])), (1, Some(&[1, 5])), (0, Some(&[])), (0, None), (7, Some(&[1]))];
     let expected = [
         (0, None),
-        error(39, no_broker),
-        error(39, "The manual partition assignment includes an empty replica list."),
-        (85, None),
-        error(3, "Unable to find partition in:7."),
+        error(ErrorCode::InvalidReplicaAssignment, no_broker),
+        error(ErrorCode::InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list."),
+        (ErrorCode::NoReassignmentInProgress.code(), None),
+        error(ErrorCode::UnknownTopicOrPartition, "Unable to find partition in:7."),
     ];
     assert_eq!(reassign(&fixture, "in", &requested), expected);
-    assert_eq!(reassign(&fixture, "none", &[(0, None)]), [error(3, "Unable to find a topic named none.")]);
+    assert_eq!(
+        reassign(&fixture, "none", &[(0, None)]),
+        [error(ErrorCode::UnknownTopicOrPartition, "Unable to find a topic named none.")]
+    );
 }
 
 #[test]
 fn election_is_never_needed() {
     let mut fixture = Fixture::new();
     fixture.create_topics(&[("in", 2)]);
-    let expected =
-        [error(84, "Leader election not needed for topic partition."), error(3, "No such partition as in-9")];
+    let expected = [
+        error(ErrorCode::ElectionNotNeeded, "Leader election not needed for topic partition."),
+        error(ErrorCode::UnknownTopicOrPartition, "No such partition as in-9"),
+    ];
     assert_eq!(elect(&fixture, 0, "in", &[1, 9]), expected);
-    assert_eq!(elect(&fixture, 1, "none", &[0]), [error(3, "No such topic as none")]);
-    assert_eq!(elect(&fixture, 5, "in", &[0]), [error(42, "Unknown election type 5")]);
+    assert_eq!(elect(&fixture, 1, "none", &[0]), [error(ErrorCode::UnknownTopicOrPartition, "No such topic as none")]);
+    assert_eq!(elect(&fixture, 5, "in", &[0]), [error(ErrorCode::InvalidRequest, "Unknown election type 5")]);
 
     let all = elect_leaders(fixture.image(), &message!(ElectLeadersRequest { topic_partitions: None }), 2);
     assert_eq!((all.error_code, all.replica_election_results.len()), (0, 1));
@@ -71,6 +77,9 @@ fn long_topic_name_with_many_partitions_gets_a_bounded_response() {
     let replicas: Vec<_> = partitions.iter().map(|index| (*index, None)).collect();
     for results in [elected, reassign(&fixture, &name, &replicas)] {
         let bytes: usize = results.iter().filter_map(|(_, text)| text.as_ref()).map(String::len).sum();
-        assert!(bytes < 100_000 && results.iter().all(|(code, _)| *code == 3), "{bytes}");
+        assert!(
+            bytes < 100_000 && results.iter().all(|(code, _)| *code == ErrorCode::UnknownTopicOrPartition.code()),
+            "{bytes}"
+        );
     }
 }

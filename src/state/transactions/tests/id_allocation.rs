@@ -71,8 +71,8 @@ fn producer_id_and_epoch_must_be_set_together() {
             producer_epoch: producer_epoch
         })
     };
-    assert_eq!(fixture.init_with(with_producer(5, -1)), (42, -1, -1));
-    assert_eq!(fixture.init_with(with_producer(-1, 3)), (42, -1, -1));
+    assert_eq!(fixture.init_with(with_producer(5, -1)), (ErrorCode::InvalidRequest.code(), -1, -1));
+    assert_eq!(fixture.init_with(with_producer(-1, 3)), (ErrorCode::InvalidRequest.code(), -1, -1));
     assert_eq!(fixture.init_with(with_producer(5, 3)), (0, 0, 0), "the producer gets a new id, not the one it sent");
     assert_eq!(fixture.init_with(with_producer(-5, -7)), (0, 1, 0));
     assert_eq!(fixture.init_with(with_producer(-1, -1)), (0, 2, 0));

@@ -61,7 +61,10 @@ fn partition_must_be_added_before_writing() {
 fn unknown_partition_prevents_adding_the_others() {
     let mut fixture = Fixture::new();
     fixture.init("t");
-    assert_eq!(fixture.add(3, "t", (0, 0), &[1, 7]), [(1, 55), (7, 3)]);
+    assert_eq!(
+        fixture.add(3, "t", (0, 0), &[1, 7]),
+        [(1, ErrorCode::OperationNotAttempted.code()), (7, ErrorCode::UnknownTopicOrPartition.code())]
+    );
     assert_eq!(fixture.state("t"), State::Empty);
 }
 
@@ -69,23 +72,23 @@ fn unknown_partition_prevents_adding_the_others() {
 fn add_partitions_validates_transactional_id_and_producer() {
     let mut fixture = Fixture::new();
     fixture.init("t");
-    assert_eq!(fixture.add(3, "t", (5, 0), &[0]), [(0, 49)]);
-    assert_eq!(fixture.add(3, "other", (0, 0), &[0]), [(0, 49)]);
-    assert_eq!(fixture.add(3, "", (0, 0), &[0]), [(0, 42)]);
-    assert_eq!(fixture.add(1, "t", (0, 4), &[0]), [(0, 47)]);
-    assert_eq!(fixture.add(2, "t", (0, 4), &[0]), [(0, 90)]);
+    assert_eq!(fixture.add(3, "t", (5, 0), &[0]), [(0, ErrorCode::InvalidProducerIdMapping.code())]);
+    assert_eq!(fixture.add(3, "other", (0, 0), &[0]), [(0, ErrorCode::InvalidProducerIdMapping.code())]);
+    assert_eq!(fixture.add(3, "", (0, 0), &[0]), [(0, ErrorCode::InvalidRequest.code())]);
+    assert_eq!(fixture.add(1, "t", (0, 4), &[0]), [(0, ErrorCode::InvalidProducerEpoch.code())]);
+    assert_eq!(fixture.add(2, "t", (0, 4), &[0]), [(0, ErrorCode::ProducerFenced.code())]);
 }
 
 #[test]
 fn end_txn_can_be_retried_but_not_reversed() {
     let mut fixture = Fixture::new();
     fixture.init("t");
-    assert_eq!(fixture.end(3, "t", (0, 0), true).0, 48);
-    assert_eq!(fixture.end(3, "t", (0, 0), false).0, 48);
+    assert_eq!(fixture.end(3, "t", (0, 0), true).0, ErrorCode::InvalidTxnState.code());
+    assert_eq!(fixture.end(3, "t", (0, 0), false).0, ErrorCode::InvalidTxnState.code());
     fixture.add(3, "t", (0, 0), &[0]);
     assert_eq!(fixture.end(3, "t", (0, 0), false).0, 0);
     assert_eq!(fixture.end(3, "t", (0, 0), false).0, 0);
-    assert_eq!(fixture.end(3, "t", (0, 0), true).0, 48);
+    assert_eq!(fixture.end(3, "t", (0, 0), true).0, ErrorCode::InvalidTxnState.code());
     assert_eq!(fixture.completed.len(), 1);
 }
 
@@ -100,7 +103,10 @@ fn offsets_are_added_by_group() {
         Response::AddOffsetsToTxn(response) => response.error_code,
         other => panic!("{other:?}"),
     };
-    assert_eq!((add(1, 3), add(3, 3), add(3, 0)), (47, 90, 0));
+    assert_eq!(
+        (add(1, 3), add(3, 3), add(3, 0)),
+        (ErrorCode::InvalidProducerEpoch.code(), ErrorCode::ProducerFenced.code(), 0)
+    );
     let reject = IfNotAdded::Reject(ErrorCode::InvalidTxnState);
     assert_eq!(fixture.write_with("t", (0, 0), offsets_partition("g"), reject), ErrorCode::None);
     assert_eq!(fixture.write_with("t", (0, 0), offsets_partition("h"), reject), ErrorCode::InvalidTxnState);
@@ -121,19 +127,23 @@ fn batched_request_handles_several_transactions() {
         let response = fixture.add_request(5, message!(AddPartitionsToTxnRequest { transactions: transactions }));
         response.results_by_transaction.iter().map(|result| codes(&result.topic_results)).collect::<Vec<_>>()
     };
-    assert_eq!(add(vec![transaction("t", true, &[0])]), [[(0, 120)]]);
+    assert_eq!(add(vec![transaction("t", true, &[0])]), [[(0, ErrorCode::TransactionAbortable.code())]]);
     assert_eq!(
         add(vec![transaction("t", false, &[0, 1]), transaction("u", false, &[0])]),
-        [vec![(0, 0), (1, 0)], vec![(0, 49)]]
+        [vec![(0, 0), (1, 0)], vec![(0, ErrorCode::InvalidProducerIdMapping.code())]]
     );
-    assert_eq!(add(vec![transaction("t", true, &[0, 2])]), [[(0, 0), (2, 120)]]);
+    assert_eq!(add(vec![transaction("t", true, &[0, 2])]), [[(0, 0), (2, ErrorCode::TransactionAbortable.code())]]);
 }
 
 #[test]
 fn init_producer_id_returns_invalid_producer_epoch_when_fenced_before_version_4() {
     let mut fixture = Fixture::new();
     fixture.init("t");
-    for (version, error) in [(3, 47), (4, 90), (5, 90)] {
+    for (version, error) in [
+        (3, ErrorCode::InvalidProducerEpoch.code()),
+        (4, ErrorCode::ProducerFenced.code()),
+        (5, ErrorCode::ProducerFenced.code()),
+    ] {
         let request = message!(InitProducerIdRequest {
             transactional_id: Some("t".into()),
             transaction_timeout_ms: 60_000,

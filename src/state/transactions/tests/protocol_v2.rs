@@ -32,19 +32,23 @@ fn end_txn_can_be_retried_but_not_reversed() {
     fixture.write("t", (0, 0), 0);
     assert_eq!(fixture.end(5, "t", (0, 0), true), (0, 0, 1));
     assert_eq!(fixture.end(5, "t", (0, 0), true), (0, 0, 1));
-    assert_eq!(fixture.end(5, "t", (0, 0), false), (48, -1, -1));
+    assert_eq!(fixture.end(5, "t", (0, 0), false), (ErrorCode::InvalidTxnState.code(), -1, -1));
     assert_eq!(fixture.completed.len(), 1);
     fixture.write("t", (0, 1), 0);
-    assert_eq!(fixture.end(5, "t", (0, 0), true), (90, -1, -1), "a retry is fenced once the next transaction is open");
+    assert_eq!(
+        fixture.end(5, "t", (0, 0), true),
+        (ErrorCode::ProducerFenced.code(), -1, -1),
+        "a retry is fenced once the next transaction is open"
+    );
 }
 
 #[test]
 fn empty_transaction_can_be_aborted_but_not_committed() {
     let mut fixture = Fixture::new();
     fixture.init("t");
-    assert_eq!(fixture.end(5, "t", (0, 0), true), (48, -1, -1));
+    assert_eq!(fixture.end(5, "t", (0, 0), true), (ErrorCode::InvalidTxnState.code(), -1, -1));
     assert_eq!(fixture.end(5, "t", (0, 0), false), (0, 0, 1));
-    assert_eq!(fixture.end(5, "t", (0, 1), true), (48, -1, -1));
+    assert_eq!(fixture.end(5, "t", (0, 1), true), (ErrorCode::InvalidTxnState.code(), -1, -1));
     assert_eq!(fixture.end(5, "t", (0, 1), false), (0, 0, 2));
     assert!(fixture.completed.iter().all(|ended| ended.partitions.is_empty()));
 }
@@ -58,8 +62,8 @@ fn new_producer_aborts_open_transaction_and_fences_old_producer() {
     assert_eq!(fixture.init("t"), (0, 0, 2));
     assert_eq!((fixture.completed[0].is_commit, fixture.completed[0].producer_epoch), (false, ProducerEpoch(1)));
     assert_eq!(fixture.write("t", (0, 0), 0), ErrorCode::InvalidProducerEpoch);
-    assert_eq!(fixture.end(5, "t", (0, 0), true), (90, -1, -1));
-    assert_eq!(fixture.end(5, "t", (0, 0), false), (90, -1, -1));
+    assert_eq!(fixture.end(5, "t", (0, 0), true), (ErrorCode::ProducerFenced.code(), -1, -1));
+    assert_eq!(fixture.end(5, "t", (0, 0), false), (ErrorCode::ProducerFenced.code(), -1, -1));
     assert_eq!(fixture.write("t", (0, 2), 0), ErrorCode::None);
 }
 
@@ -70,11 +74,15 @@ fn init_with_current_producer_bumps_epoch_once() {
     assert_eq!(fixture.bump_epoch("t", (0, 0)), (0, 0, 1));
     assert_eq!(fixture.bump_epoch("t", (0, 0)), (0, 0, 1), "a retry after a lost response gets the same epoch");
     assert_eq!(fixture.bump_epoch("t", (0, 1)), (0, 0, 2));
-    assert_eq!(fixture.bump_epoch("t", (0, 0)), (90, -1, -1));
-    assert_eq!(fixture.bump_epoch("t", (0, 9)), (90, -1, -1));
-    assert_eq!(fixture.bump_epoch("t", (5, 2)), (90, -1, -1));
+    assert_eq!(fixture.bump_epoch("t", (0, 0)), (ErrorCode::ProducerFenced.code(), -1, -1));
+    assert_eq!(fixture.bump_epoch("t", (0, 9)), (ErrorCode::ProducerFenced.code(), -1, -1));
+    assert_eq!(fixture.bump_epoch("t", (5, 2)), (ErrorCode::ProducerFenced.code(), -1, -1));
     fixture.write("t", (0, 2), 0);
-    assert_eq!(fixture.bump_epoch("t", (0, 1)), (90, -1, -1), "a fenced producer must not abort the transaction");
+    assert_eq!(
+        fixture.bump_epoch("t", (0, 1)),
+        (ErrorCode::ProducerFenced.code(), -1, -1),
+        "a fenced producer must not abort the transaction"
+    );
     assert_eq!(fixture.completed.len(), 0);
     assert_eq!(fixture.bump_epoch("t", (0, 2)), (0, 0, 3), "the abort has already bumped the epoch");
     assert_eq!(fixture.completed.len(), 1);
@@ -91,10 +99,10 @@ fn timed_out_transaction_is_aborted_and_producer_is_fenced() {
     fixture.advance_ms(1);
     assert_eq!((fixture.completed.len(), fixture.state("t")), (1, State::CompleteAbort));
     assert_eq!(fixture.write("t", (0, 0), 0), ErrorCode::InvalidProducerEpoch);
-    assert_eq!(fixture.end(5, "t", (0, 0), true), (48, -1, -1));
+    assert_eq!(fixture.end(5, "t", (0, 0), true), (ErrorCode::InvalidTxnState.code(), -1, -1));
     assert_eq!(fixture.end(5, "t", (0, 0), false), (0, 0, 1));
-    assert_eq!(fixture.end(4, "t", (0, 0), false).0, 90);
-    assert_eq!(fixture.end(1, "t", (0, 0), false).0, 47);
+    assert_eq!(fixture.end(4, "t", (0, 0), false).0, ErrorCode::ProducerFenced.code());
+    assert_eq!(fixture.end(1, "t", (0, 0), false).0, ErrorCode::InvalidProducerEpoch.code());
     assert_eq!(fixture.bump_epoch("t", (0, 0)), (0, 0, 1));
 }
 
@@ -146,7 +154,12 @@ fn unknown_producer_or_wrong_epoch_is_rejected() {
     assert_eq!(fixture.write("t", (9, 0), 0), ErrorCode::InvalidProducerIdMapping);
     assert_eq!(fixture.write("t", (0, 7), 0), ErrorCode::InvalidProducerEpoch);
     assert_eq!(fixture.write("", (0, 0), 0), ErrorCode::InvalidRequest);
-    for (id, producer, error) in [("t", (9, 0), 49), ("other", (0, 0), 49), ("", (0, 0), 42), ("t", (0, 7), 90)] {
+    for (id, producer, error) in [
+        ("t", (9, 0), ErrorCode::InvalidProducerIdMapping.code()),
+        ("other", (0, 0), ErrorCode::InvalidProducerIdMapping.code()),
+        ("", (0, 0), ErrorCode::InvalidRequest.code()),
+        ("t", (0, 7), ErrorCode::ProducerFenced.code()),
+    ] {
         assert_eq!(fixture.end(5, id, producer, false), (error, -1, -1), "{id} {producer:?}");
     }
 }
@@ -157,9 +170,9 @@ fn init_validates_transactional_id_and_timeout() {
     let request = |id: &str, timeout_ms| {
         message!(InitProducerIdRequest { transactional_id: Some(id.into()), transaction_timeout_ms: timeout_ms })
     };
-    assert_eq!(fixture.init_with(request("", 1000)), (42, -1, -1));
-    assert_eq!(fixture.init_with(request("t", 0)), (50, -1, -1));
-    assert_eq!(fixture.init_with(request("t", 900_001)), (50, -1, -1));
+    assert_eq!(fixture.init_with(request("", 1000)), (ErrorCode::InvalidRequest.code(), -1, -1));
+    assert_eq!(fixture.init_with(request("t", 0)), (ErrorCode::InvalidTransactionTimeout.code(), -1, -1));
+    assert_eq!(fixture.init_with(request("t", 900_001)), (ErrorCode::InvalidTransactionTimeout.code(), -1, -1));
     assert_eq!(fixture.init_with(request("t", 900_000)), (0, 0, 0));
 }
 
@@ -220,7 +233,7 @@ fn transactions_are_listed_by_state_producer_duration_and_pattern() {
     assert_eq!(list(by_pattern("")).1, all);
     assert_eq!(list(by_pattern(r"\Qpay\E[\d-.]+")).1, ["pay-1 Empty", "pay-2 Ongoing"], "the syntax is RE2's");
     for bad in ["(", "a)(b", "(?x)a", "(((a{99}){99}){99}){99}"] {
-        assert_eq!(list(by_pattern(bad)), (128, vec![], vec![]), "{bad}");
+        assert_eq!(list(by_pattern(bad)), (ErrorCode::InvalidRegularExpression.code(), vec![], vec![]), "{bad}");
     }
 }
 
@@ -252,7 +265,7 @@ fn describe_lists_data_and_offsets_partitions() {
         unreachable!()
     };
     let errors: Vec<_> = response.transaction_states.iter().map(|state| state.error_code).collect();
-    assert_eq!(errors, [0, 105, 42, 0]);
+    assert_eq!(errors, [0, ErrorCode::TransactionalIdNotFound.code(), ErrorCode::InvalidRequest.code(), 0]);
     let state = &response.transaction_states[0];
     assert_eq!((&*state.transaction_state, state.transaction_start_time_ms), ("Ongoing", 1_000_000));
     let topics: Vec<TopicData> = state.topics.clone();

@@ -13,7 +13,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::torture::WorkloadRng;
-use streamkeeper::types::TimestampMs;
+use streamkeeper::types::{ErrorCode, TimestampMs};
 
 use super::Host;
 use crate::support::kafka::{
@@ -295,7 +295,7 @@ impl Case {
 
 /// Decodes the log without the command's own reader. There is only one transactional producer.
 async fn read_partition(client: &mut Client, partition: i32) -> (Vec<Stored>, i64) {
-    const OFFSET_OUT_OF_RANGE: i16 = 1;
+    const OFFSET_OUT_OF_RANGE: i16 = ErrorCode::OffsetOutOfRange.code();
     let (mut committed, mut open) = (Vec::new(), Vec::new());
     let mut position = 0;
     loop {

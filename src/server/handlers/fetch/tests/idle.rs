@@ -74,7 +74,7 @@ async fn stale_fetch_does_not_take_the_wake_up_of_its_successor() {
     fixture.append(partition(orders, 5), &["a"]);
     assert_eq!(read(&result(successor).await), [(5, vec![0])]);
     fixture.clock.advance(Duration::from_secs(10));
-    assert_eq!(result(stale).await.error_code, 71);
+    assert_eq!(result(stale).await.error_code, ErrorCode::InvalidFetchSessionEpoch.code());
 }
 
 #[tokio::test]

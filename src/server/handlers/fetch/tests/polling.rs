@@ -58,12 +58,12 @@ async fn storage_error_waits_for_max_wait_but_corruption_is_reported_immediately
     settle().await;
     assert!(!fetch_task.is_finished(), "clients would retry in a tight loop");
     fixture.clock.advance(Duration::from_millis(1));
-    assert_eq!(errors_of(&result(fetch_task).await), [(0, 56)]);
+    assert_eq!(errors_of(&result(fetch_task).await), [(0, ErrorCode::KafkaStorageError.code())]);
 
     fixture.disk.set_readable(segment, true).unwrap();
     fixture.disk.flip_bit(segment, 69, 0).unwrap();
     let corrupted = result(begin(&fixture, 12, poll(&[(0, 0)], 1))).await;
-    assert_eq!(errors_of(&corrupted), [(0, 2)]);
+    assert_eq!(errors_of(&corrupted), [(0, ErrorCode::CorruptMessage.code())]);
 }
 
 #[tokio::test]
@@ -116,16 +116,16 @@ async fn fetch_cut_short_by_a_size_limit_does_not_wait() {
 async fn error_ends_the_wait_but_an_unknown_partition_among_others_does_not() {
     let (fixture, _) = fixture_with_orders(Setup::default());
     let out_of_range = begin(&fixture, 12, poll(&[(0, 99), (1, 0)], 1));
-    assert_eq!(errors_of(&result(out_of_range).await), [(0, 1), (1, 0)]);
+    assert_eq!(errors_of(&result(out_of_range).await), [(0, ErrorCode::OffsetOutOfRange.code()), (1, 0)]);
     let unknown = begin(&fixture, 12, poll(&[(7, 0)], 1));
-    assert_eq!(errors_of(&result(unknown).await), [(7, 3)]);
+    assert_eq!(errors_of(&result(unknown).await), [(7, ErrorCode::UnknownTopicOrPartition.code())]);
     // As in Kafka, an unknown partition does not end the wait if there are others. A consumer of one deleted and one
     // idle topic would otherwise fetch in a tight loop.
     let both = begin(&fixture, 12, poll(&[(7, 0), (1, 0)], 1));
     settle().await;
     assert!(!both.is_finished());
     fixture.clock.advance(Duration::from_secs(10));
-    assert_eq!(errors_of(&result(both).await), [(7, 3), (1, 0)]);
+    assert_eq!(errors_of(&result(both).await), [(7, ErrorCode::UnknownTopicOrPartition.code()), (1, 0)]);
 }
 
 #[tokio::test]
@@ -143,8 +143,8 @@ async fn deleting_the_topic_ends_the_wait() {
     let by_id = begin(&fixture, 13, request);
     settle().await;
     fixture.delete_topic("orders");
-    assert_eq!(errors_of(&result(named).await), [(0, 3)]);
-    assert_eq!(errors_of(&result(by_id).await), [(1, 100)]);
+    assert_eq!(errors_of(&result(named).await), [(0, ErrorCode::UnknownTopicOrPartition.code())]);
+    assert_eq!(errors_of(&result(by_id).await), [(1, ErrorCode::UnknownTopicId.code())]);
 }
 
 #[tokio::test]
@@ -156,7 +156,7 @@ async fn deleting_one_of_several_topics_ends_the_wait() {
     let fetch_task = begin(&fixture, 12, request);
     settle().await;
     fixture.delete_topic("orders");
-    assert_eq!(errors_of(&result(fetch_task).await), [(0, 3), (0, 0)]);
+    assert_eq!(errors_of(&result(fetch_task).await), [(0, ErrorCode::UnknownTopicOrPartition.code()), (0, 0)]);
 }
 
 #[tokio::test]
@@ -169,7 +169,7 @@ async fn log_start_passing_the_fetch_offset_ends_the_wait() {
     assert!(!fetch_task.is_finished(), "the fetch offset is still in range");
     fixture.append(partition(orders, 0), &["e"]);
     fixture.raise_log_start(partition(orders, 0), 5);
-    assert_eq!(errors_of(&result(fetch_task).await), [(0, 1)]);
+    assert_eq!(errors_of(&result(fetch_task).await), [(0, ErrorCode::OffsetOutOfRange.code())]);
 }
 
 #[tokio::test]

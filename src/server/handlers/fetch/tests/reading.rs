@@ -27,7 +27,11 @@ async fn an_offset_outside_the_log_is_out_of_range() {
     for offset in [-1, 0, 5] {
         let response = fetch(&fixture, 12, by_name("orders", &[(0, offset)])).await;
         let data = partitions_of(&response)[0];
-        assert_eq!((data.error_code, data.high_watermark, data.log_start_offset), (1, -1, -1), "{offset}");
+        assert_eq!(
+            (data.error_code, data.high_watermark, data.log_start_offset),
+            (ErrorCode::OffsetOutOfRange.code(), -1, -1),
+            "{offset}"
+        );
         assert_eq!((data.last_stable_offset, &data.aborted_transactions), (-1, &None));
     }
     assert_eq!(read(&fetch(&fixture, 12, by_name("orders", &[(0, 1)])).await), [(0, vec![1, 3])]);
@@ -42,7 +46,7 @@ async fn unreadable_file_fails_only_its_partition() {
     fixture.disk.set_readable(Path::new(&first), false).unwrap();
     let both = || by_name("orders", &[(0, 0), (1, 0)]);
     let response = fetch(&fixture, 12, both()).await;
-    assert_eq!(errors_of(&response), [(0, 56), (1, 0)]);
+    assert_eq!(errors_of(&response), [(0, ErrorCode::KafkaStorageError.code()), (1, 0)]);
     assert_eq!(read(&response), [(0, vec![]), (1, vec![0])]);
     fixture.disk.set_readable(Path::new(&first), true).unwrap();
     assert_eq!(read(&fetch(&fixture, 12, both()).await), [(0, vec![0, 1, 3]), (1, vec![0])]);
@@ -54,12 +58,23 @@ async fn unknown_topics_and_partitions_get_per_partition_errors() {
     let mut request = by_name("orders", &[(7, 0), (-1, 0), (1, 0)]);
     request.topics.push(by_name("missing", &[(0, 0)]).topics.remove(0));
     let response = fetch(&fixture, 12, request).await;
-    assert_eq!(errors_of(&response), [(7, 3), (-1, 3), (1, 0), (0, 3)]);
+    assert_eq!(
+        errors_of(&response),
+        [
+            (7, ErrorCode::UnknownTopicOrPartition.code()),
+            (-1, ErrorCode::UnknownTopicOrPartition.code()),
+            (1, 0),
+            (0, ErrorCode::UnknownTopicOrPartition.code())
+        ]
+    );
     assert_eq!(partitions_of(&response)[0].aborted_transactions, Some(Vec::new()), "as in Kafka");
 
     let mut request = by_id(orders, &[(7, 0)]);
     request.topics.push(by_id(TopicId::from_bytes([99; 16]), &[(0, 0)]).topics.remove(0));
-    assert_eq!(errors_of(&fetch(&fixture, 13, request).await), [(7, 3), (0, 100)]);
+    assert_eq!(
+        errors_of(&fetch(&fixture, 13, request).await),
+        [(7, ErrorCode::UnknownTopicOrPartition.code()), (0, ErrorCode::UnknownTopicId.code())]
+    );
 }
 
 #[tokio::test]
@@ -72,9 +87,9 @@ async fn leader_epochs_are_checked_and_a_client_past_the_log_end_diverges() {
         fetch(&fixture, 12, request)
     };
     let error = |response: &FetchResponse| partitions_of(response)[0].error_code;
-    assert_eq!(error(&send(3, -1, 0).await), 75);
+    assert_eq!(error(&send(3, -1, 0).await), ErrorCode::UnknownLeaderEpoch.code());
     assert_eq!(error(&send(0, 0, 4).await), 0);
-    assert_eq!(error(&send(-1, 1, 0).await), 1);
+    assert_eq!(error(&send(-1, 1, 0).await), ErrorCode::OffsetOutOfRange.code());
     let response = send(-1, 0, 5).await;
     let data = partitions_of(&response)[0];
     assert_eq!((data.error_code, data.high_watermark), (0, 4));
@@ -94,7 +109,7 @@ async fn log_truncation_is_reported_as_a_diverging_epoch() {
             fetch(&fixture, 12, request)
         };
         // The client last fetched before the restart that lost records, so its leader epoch is fenced.
-        assert_eq!(errors_of(&send(0, -1, 5).await), [(0, 74)]);
+        assert_eq!(errors_of(&send(0, -1, 5).await), [(0, ErrorCode::FencedLeaderEpoch.code())]);
         let diverging = send(7, 0, 5).await;
         let diverging = &partitions_of(&diverging)[0].diverging_epoch;
         assert_eq!((diverging.epoch, diverging.end_offset), (0, 4));
@@ -112,10 +127,10 @@ async fn replica_fetch_gets_not_leader_or_follower() {
     let (fixture, orders) = fixture_with_orders(Setup::default());
     let mut request = by_name("orders", &[(0, 0)]);
     request.replica_id = 5;
-    assert_eq!(errors_of(&fetch(&fixture, 12, request).await), [(0, 6)]);
+    assert_eq!(errors_of(&fetch(&fixture, 12, request).await), [(0, ErrorCode::NotLeaderOrFollower.code())]);
     let mut request = by_id(orders, &[(0, 0)]);
     request.replica_state.replica_id = 5;
-    assert_eq!(errors_of(&fetch(&fixture, 17, request).await), [(0, 6)]);
+    assert_eq!(errors_of(&fetch(&fixture, 17, request).await), [(0, ErrorCode::NotLeaderOrFollower.code())]);
 }
 
 #[tokio::test]

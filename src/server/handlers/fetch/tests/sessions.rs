@@ -49,10 +49,10 @@ async fn overlong_topic_name_is_never_cached_in_a_session() {
     let (fixture, _) = fixture_with_orders(Setup::default());
     let named = |len, id, epoch| in_session(by_name(&"x".repeat(len), &[(0, 0)]), id, epoch);
     let full = fetch(&fixture, 12, named(250, 0, 0)).await;
-    assert_eq!((full.session_id, errors_of(&full)), (0, vec![(0, 3)]));
+    assert_eq!((full.session_id, errors_of(&full)), (0, vec![(0, ErrorCode::UnknownTopicOrPartition.code())]));
     let id = fetch(&fixture, 12, named(249, 0, 0)).await.session_id;
     assert_eq!(fixture.shared.fetch_sessions.sizes(), (1, 1));
-    assert_eq!(fetch(&fixture, 12, named(250, id, 1)).await.error_code, 70);
+    assert_eq!(fetch(&fixture, 12, named(250, id, 1)).await.error_code, ErrorCode::FetchSessionIdNotFound.code());
     assert_eq!(fixture.shared.fetch_sessions.sizes(), (0, 0));
 }
 
@@ -61,7 +61,10 @@ async fn partition_error_is_repeated_and_recovery_is_reported_once() {
     let (mut fixture, orders) = fixture_with_orders(Setup::default());
     let id = fetch(&fixture, 13, in_session(by_id(orders, &[(0, 5)]), 0, 0)).await.session_id;
     for epoch in [1, 2] {
-        assert_eq!(errors_of(&fetch(&fixture, 13, incremental(id, epoch)).await), [(0, 1)]);
+        assert_eq!(
+            errors_of(&fetch(&fixture, 13, incremental(id, epoch)).await),
+            [(0, ErrorCode::OffsetOutOfRange.code())]
+        );
     }
     fixture.append(partition(orders, 0), &["e"]);
     assert_eq!(errors_of(&fetch(&fixture, 13, incremental(id, 3)).await), [(0, 0)], "in range again, without records");
@@ -77,10 +80,10 @@ async fn wrong_epoch_unknown_session_and_switch_to_topic_names_are_rejected() {
         assert_eq!((response.session_id, response.responses.len()), (0, 0));
         response.error_code
     };
-    assert_eq!(error_of(13, incremental(id, 2)).await, 71);
-    assert_eq!(error_of(12, incremental(id, 1)).await, 106);
-    assert_eq!(error_of(13, incremental(id + 1, 1)).await, 70);
-    assert_eq!(error_of(13, incremental(0, 3)).await, 70);
+    assert_eq!(error_of(13, incremental(id, 2)).await, ErrorCode::InvalidFetchSessionEpoch.code());
+    assert_eq!(error_of(12, incremental(id, 1)).await, ErrorCode::FetchSessionTopicIdError.code());
+    assert_eq!(error_of(13, incremental(id + 1, 1)).await, ErrorCode::FetchSessionIdNotFound.code());
+    assert_eq!(error_of(13, incremental(0, 3)).await, ErrorCode::FetchSessionIdNotFound.code());
     assert_eq!(fetch(&fixture, 13, incremental(id, 1)).await.error_code, 0, "the session is still usable");
 }
 
@@ -90,7 +93,7 @@ async fn full_fetch_closes_the_session_it_names() {
     let id = fetch(&fixture, 13, in_session(by_id(orders, &[(0, 4)]), 0, 0)).await.session_id;
     let last = fetch(&fixture, 13, in_session(by_id(orders, &[(0, 4)]), id, -1)).await;
     assert_eq!((last.session_id, last.responses.len()), (0, 1));
-    assert_eq!(fetch(&fixture, 13, incremental(id, 1)).await.error_code, 70);
+    assert_eq!(fetch(&fixture, 13, incremental(id, 1)).await.error_code, ErrorCode::FetchSessionIdNotFound.code());
     assert_eq!(fixture.shared.fetch_sessions.sizes(), (0, 0));
 }
 
@@ -117,7 +120,10 @@ async fn session_with_topic_names_reads_a_recreated_topic() {
     let (mut fixture, _) = fixture_with_orders(Setup::default());
     let id = fetch(&fixture, 12, in_session(by_name("orders", &[(0, 0)]), 0, 0)).await.session_id;
     fixture.delete_topic("orders");
-    assert_eq!(errors_of(&fetch(&fixture, 12, incremental(id, 1)).await), [(0, 3)]);
+    assert_eq!(
+        errors_of(&fetch(&fixture, 12, incremental(id, 1)).await),
+        [(0, ErrorCode::UnknownTopicOrPartition.code())]
+    );
     fixture.topic("other", 1, &[]);
     let recreated = fixture.topic("orders", 1, &[]);
     fixture.append(partition(recreated, 0), &["z"]);

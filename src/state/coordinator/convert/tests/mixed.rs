@@ -6,6 +6,7 @@ use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::{LeaveGroupRequest, SyncGroupRequest};
 use crate::protocol::{Response, message};
 use crate::state::coordinator::Input;
+use crate::types::ErrorCode;
 
 const INTERVAL: &str = "consumer.assignment.interval.ms";
 
@@ -20,7 +21,7 @@ fn classic_member_rejoins_only_once_the_delayed_assignment_exists() {
     fixture.harness.advance_ms(5_000);
     assert_eq!(fixture.heartbeat(&classic_member, 2), 0);
     assert_eq!(fixture.consumer_heartbeat_as("third", 2, None), Ok((3, None)));
-    assert_eq!(fixture.heartbeat(&classic_member, 2), 27);
+    assert_eq!(fixture.heartbeat(&classic_member, 2), ErrorCode::RebalanceInProgress.code());
 }
 
 /// Kafka 4.4.0 never tells the member to rejoin here.
@@ -32,7 +33,7 @@ fn classic_member_rejoins_when_an_assignment_is_due_and_no_other_member_can_trig
     assert_eq!(fixture.consumer_heartbeat(-1), Ok((-1, None)));
     assert_eq!(fixture.heartbeat(&classic_member, 2), 0);
     fixture.harness.advance_ms(5_000);
-    assert_eq!(fixture.heartbeat(&classic_member, 2), 27);
+    assert_eq!(fixture.heartbeat(&classic_member, 2), ErrorCode::RebalanceInProgress.code());
     assert_eq!(fixture.join(&classic_member, &[0], 2).generation_id, 3);
     assert_eq!(fixture.sync(&classic_member, 3, None), Ok(vec![0, 1]));
 }
@@ -50,7 +51,7 @@ fn classic_member_rejoins_only_once_all_of_its_new_partitions_are_released() {
     assert_eq!(fixture.consumer_heartbeat_as("new", 3, Some(&[0, 1])), Ok((4, Some(vec![0, 1]))));
     assert_eq!(fixture.heartbeat("third", 4), 0);
     assert_eq!(fixture.consumer_heartbeat_as("other", 3, Some(&[3, 4])), Ok((4, Some(vec![3, 4]))));
-    assert_eq!(fixture.heartbeat("third", 4), 27);
+    assert_eq!(fixture.heartbeat("third", 4), ErrorCode::RebalanceInProgress.code());
 }
 
 #[test]
@@ -59,7 +60,7 @@ fn sync_after_a_newer_assignment_makes_the_member_rejoin() {
     let classic_member = mixed_group(&mut fixture);
     assert_eq!(fixture.join(&classic_member, &[0], 2).generation_id, 2);
     assert_eq!(fixture.consumer_heartbeat_as("third", 0, None), Ok((3, Some(vec![]))));
-    assert_eq!(fixture.sync(&classic_member, 2, None), Err(27));
+    assert_eq!(fixture.sync(&classic_member, 2, None), Err(ErrorCode::RebalanceInProgress.code()));
     assert_eq!(fixture.join(&classic_member, &[0], 2).generation_id, 3);
     assert_eq!(fixture.sync(&classic_member, 3, None), Ok(vec![0]));
 }
@@ -69,8 +70,12 @@ fn sync_must_name_its_protocol_from_version_5_whoever_sends_it() {
     let mut fixture = Fixture::new("bidirectional");
     let classic_member = mixed_group(&mut fixture);
     let protocol = Some("cooperative-sticky");
-    let cases =
-        [(&*classic_member, protocol, 0), (&*classic_member, None, 23), ("new", protocol, 25), ("new", None, 23)];
+    let cases = [
+        (&*classic_member, protocol, 0),
+        (&*classic_member, None, ErrorCode::InconsistentGroupProtocol.code()),
+        ("new", protocol, ErrorCode::UnknownMemberId.code()),
+        ("new", None, ErrorCode::InconsistentGroupProtocol.code()),
+    ];
     for (member, protocol, expected) in cases {
         let request = message!(SyncGroupRequest {
             group_id: "g".into(),
@@ -93,9 +98,13 @@ fn removed_static_member_must_join_without_its_member_id() {
     fixture.instance = Some("i1");
     let member = fixture.join("", &[], -1).member_id;
     fixture.leave(&member);
-    assert_eq!(fixture.join(&member, &[], 3).error_code, 25);
+    assert_eq!(fixture.join(&member, &[], 3).error_code, ErrorCode::UnknownMemberId.code());
     assert_eq!(fixture.join("", &[], -1).error_code, 0);
-    assert_eq!(fixture.join(&member, &[0], 3).error_code, 82, "the instance id has a new owner");
+    assert_eq!(
+        fixture.join(&member, &[0], 3).error_code,
+        ErrorCode::FencedInstanceId.code(),
+        "the instance id has a new owner"
+    );
 }
 
 #[test]
@@ -103,7 +112,7 @@ fn only_classic_member_cannot_switch_to_an_assignor_that_it_did_not_offer() {
     let mut fixture = Fixture::new("bidirectional");
     let classic_member = mixed_group(&mut fixture);
     fixture.assignors = &["range"];
-    assert_eq!(fixture.join(&classic_member, &[0], 2).error_code, 23);
+    assert_eq!(fixture.join(&classic_member, &[0], 2).error_code, ErrorCode::InconsistentGroupProtocol.code());
 }
 
 #[test]
@@ -116,7 +125,10 @@ fn leave_request_bumps_the_group_epoch_once() {
     let request = message!(LeaveGroupRequest { group_id: "g".into(), members: members });
     let request_id = fixture.send(request, Input::LeaveGroup);
     let Some(Response::LeaveGroup(response)) = fixture.responses.remove(&request_id) else { panic!("no response") };
-    assert_eq!(response.members.iter().map(|member| member.error_code).collect::<Vec<_>>(), [0, 0, 0, 25]);
+    assert_eq!(
+        response.members.iter().map(|member| member.error_code).collect::<Vec<_>>(),
+        [0, 0, 0, ErrorCode::UnknownMemberId.code()]
+    );
     assert_eq!(fixture.consumer_heartbeat(2), Ok((4, Some(vec![0, 1]))));
 }
 
@@ -124,9 +136,9 @@ fn leave_request_bumps_the_group_epoch_once() {
 fn full_group_rejects_an_unknown_member_before_any_other_check() {
     let mut fixture = Fixture::with_size("bidirectional", "1");
     assert_eq!(fixture.consumer_heartbeat(0), Ok((2, Some(vec![0, 1]))));
-    assert_eq!(fixture.consumer_heartbeat_as("fenced", 2, None), Err(81));
-    assert_eq!(fixture.consumer_heartbeat_as("fenced", -1, None), Err(25));
-    assert_eq!(fixture.join("fenced", &[0], 2).error_code, 81);
+    assert_eq!(fixture.consumer_heartbeat_as("fenced", 2, None), Err(ErrorCode::GroupMaxSizeReached.code()));
+    assert_eq!(fixture.consumer_heartbeat_as("fenced", -1, None), Err(ErrorCode::UnknownMemberId.code()));
+    assert_eq!(fixture.join("fenced", &[0], 2).error_code, ErrorCode::GroupMaxSizeReached.code());
     fixture.assignors = &[];
-    assert_eq!(fixture.join("", &[], -1).error_code, 81);
+    assert_eq!(fixture.join("", &[], -1).error_code, ErrorCode::GroupMaxSizeReached.code());
 }

@@ -1,8 +1,4 @@
 //! Tests the online migration of a group from the classic protocol to KIP-848 and back.
-//!
-//! Error codes in the assertions: 22 `ILLEGAL_GENERATION`, 23 `INCONSISTENT_GROUP_PROTOCOL`, 25 `UNKNOWN_MEMBER_ID`, 27
-//! `REBALANCE_IN_PROGRESS`, 69 `GROUP_ID_NOT_FOUND`, 81 `GROUP_MAX_SIZE_REACHED`, 82 `FENCED_INSTANCE_ID`, 110
-//! `FENCED_MEMBER_EPOCH`.
 
 mod mixed;
 mod properties;
@@ -24,7 +20,7 @@ use crate::protocol::{Response, message, wire_uuid};
 use crate::state::coordinator::harness::{Harness, config};
 use crate::state::coordinator::{GroupType, Input};
 use crate::state::{ReplyTo, RequestContext};
-use crate::types::{Authorizer, GroupId, MemberId};
+use crate::types::{Authorizer, ErrorCode, GroupId, MemberId};
 
 /// The last `JoinGroup` version that admits a new member without a `MEMBER_ID_REQUIRED` round trip.
 const VERSION: i16 = 3;
@@ -231,12 +227,16 @@ fn upgrade_and_downgrade_never_give_a_partition_two_owners() {
     // The new member must wait until the classic member revokes a partition.
     assert_eq!(fixture.consumer_heartbeat(0), Ok((2, Some(vec![]))));
     assert_eq!(fixture.group_type(), GroupType::Consumer);
-    assert_eq!(fixture.heartbeat(&classic_member, 1), 27);
+    assert_eq!(fixture.heartbeat(&classic_member, 1), ErrorCode::RebalanceInProgress.code());
     let joined = fixture.join(&classic_member, &[0, 1], 1);
     assert_eq!((joined.error_code, joined.generation_id, &*joined.leader, joined.members.len()), (0, 1, "", 0));
     assert_eq!(fixture.sync(&classic_member, 1, None), Ok(vec![0]));
     assert_eq!(fixture.consumer_heartbeat(2), Ok((2, None)));
-    assert_eq!(fixture.heartbeat(&classic_member, 1), 27, "the member has not acknowledged the revocation yet");
+    assert_eq!(
+        fixture.heartbeat(&classic_member, 1),
+        ErrorCode::RebalanceInProgress.code(),
+        "the member has not acknowledged the revocation yet"
+    );
     assert_eq!(fixture.join(&classic_member, &[0], 1).generation_id, 2);
     assert_eq!(fixture.sync(&classic_member, 2, None), Ok(vec![0]));
     assert_eq!(fixture.heartbeat(&classic_member, 2), 0);
@@ -244,17 +244,23 @@ fn upgrade_and_downgrade_never_give_a_partition_two_owners() {
     fixture.harness.restart();
     assert_eq!(
         (fixture.heartbeat(&classic_member, 2), fixture.heartbeat(&classic_member, 1), fixture.heartbeat("new", 2)),
-        (0, 22, 25)
+        (0, ErrorCode::IllegalGeneration.code(), ErrorCode::UnknownMemberId.code())
     );
 
     // The last KIP-848 member leaves, and the classic member becomes the leader of a classic group again.
     assert_eq!(fixture.consumer_heartbeat(-1), Ok((-1, None)));
     assert_eq!(fixture.group_type(), GroupType::Classic);
-    assert_eq!((fixture.heartbeat(&classic_member, 2), fixture.commit(&classic_member, 2)), (27, 0));
+    assert_eq!(
+        (fixture.heartbeat(&classic_member, 2), fixture.commit(&classic_member, 2)),
+        (ErrorCode::RebalanceInProgress.code(), 0)
+    );
     let joined = fixture.join(&classic_member, &[0], 2);
     assert_eq!((joined.error_code, joined.generation_id, &*joined.leader), (0, 3, &*classic_member));
     assert_eq!(fixture.sync(&classic_member, 3, Some(&[0, 1])), Ok(vec![0, 1]));
-    assert_eq!((fixture.heartbeat(&classic_member, 3), fixture.commit(&classic_member, 2)), (0, 22));
+    assert_eq!(
+        (fixture.heartbeat(&classic_member, 3), fixture.commit(&classic_member, 2)),
+        (0, ErrorCode::IllegalGeneration.code())
+    );
 }
 
 #[test]
@@ -262,21 +268,24 @@ fn migration_policy_limits_the_direction() {
     for policy in ["disabled", "downgrade"] {
         let mut fixture = Fixture::new(policy);
         let classic_member = fixture.create_classic_group();
-        assert_eq!(fixture.consumer_heartbeat(0), Err(69));
+        assert_eq!(fixture.consumer_heartbeat(0), Err(ErrorCode::GroupIdNotFound.code()));
         assert_eq!((fixture.group_type(), fixture.heartbeat(&classic_member, 1)), (GroupType::Classic, 0));
     }
     let mut fixture = Fixture::new("upgrade");
     let classic_member = fixture.create_classic_group();
     assert_eq!(fixture.consumer_heartbeat(0).unwrap().0, 2);
     assert_eq!(fixture.consumer_heartbeat(-1), Ok((-1, None)));
-    assert_eq!((fixture.group_type(), fixture.heartbeat(&classic_member, 1)), (GroupType::Consumer, 27));
+    assert_eq!(
+        (fixture.group_type(), fixture.heartbeat(&classic_member, 1)),
+        (GroupType::Consumer, ErrorCode::RebalanceInProgress.code())
+    );
     assert_eq!(fixture.join(&classic_member, &[0, 1], 1).generation_id, 3);
     assert_eq!(fixture.sync(&classic_member, 3, None), Ok(vec![0, 1]));
 
     let mut fixture = Fixture::new("disabled");
     assert_eq!(fixture.consumer_heartbeat(0), Ok((2, Some(vec![0, 1]))));
     let rejected = fixture.join("late", &[], -1);
-    assert_eq!((rejected.error_code, &*rejected.member_id), (23, ""));
+    assert_eq!((rejected.error_code, &*rejected.member_id), (ErrorCode::InconsistentGroupProtocol.code(), ""));
 }
 
 #[test]
@@ -286,7 +295,7 @@ fn member_without_a_common_assignor_is_rejected_without_a_member_id() {
     assert_eq!(fixture.consumer_heartbeat(0).unwrap().0, 2);
     fixture.assignors = &["range"];
     let rejected = fixture.join("new", &[], -1);
-    assert_eq!((rejected.error_code, &*rejected.member_id), (23, ""));
+    assert_eq!((rejected.error_code, &*rejected.member_id), (ErrorCode::InconsistentGroupProtocol.code(), ""));
     fixture.assignors = &["range", "cooperative-sticky"];
     assert_eq!(fixture.join(&classic_member, &[0, 1], 1).error_code, 0);
 }
@@ -298,7 +307,10 @@ fn a_static_member_keeps_its_partitions_when_it_changes_its_protocol() {
     let classic_member = fixture.create_classic_group();
     // A classic static member sends no `LeaveGroup`, so the new member replaces it directly.
     assert_eq!(fixture.consumer_heartbeat(0), Ok((1, Some(vec![0, 1]))));
-    assert_eq!((fixture.group_type(), fixture.heartbeat(&classic_member, 1)), (GroupType::Consumer, 25));
+    assert_eq!(
+        (fixture.group_type(), fixture.heartbeat(&classic_member, 1)),
+        (GroupType::Consumer, ErrorCode::UnknownMemberId.code())
+    );
     assert_eq!(fixture.consumer_heartbeat(-2), Ok((-2, None)));
     // The only member switches back to the classic protocol, which downgrades the group.
     let joined = fixture.join("", &[], -1);
@@ -312,10 +324,10 @@ fn classic_member_is_fenced_when_its_session_expires() {
     let classic_member = fixture.create_classic_group();
     assert_eq!(fixture.consumer_heartbeat(0).unwrap().0, 2);
     fixture.harness.advance_ms(9_999);
-    assert_eq!(fixture.heartbeat(&classic_member, 1), 27);
+    assert_eq!(fixture.heartbeat(&classic_member, 1), ErrorCode::RebalanceInProgress.code());
     // The member's own session timeout applies, not the group's.
     fixture.harness.advance_ms(10_000);
-    assert_eq!(fixture.heartbeat(&classic_member, 1), 25);
+    assert_eq!(fixture.heartbeat(&classic_member, 1), ErrorCode::UnknownMemberId.code());
     assert_eq!(fixture.consumer_heartbeat(2), Ok((3, Some(vec![0, 1]))));
     let group = GroupId::from("g");
     assert!(

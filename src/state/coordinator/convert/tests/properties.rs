@@ -9,7 +9,7 @@ use crate::protocol::messages::JoinGroupResponse;
 use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use crate::protocol::{Response, message};
 use crate::state::coordinator::GroupKind;
-use crate::types::{Rng, seeds};
+use crate::types::{ErrorCode, Rng, seeds};
 
 const PARTITIONS: i32 = 5;
 const CLIENTS: usize = 5;
@@ -126,16 +126,17 @@ impl Simulation {
     fn on_error(&mut self, index: usize, code: i16) {
         let client = &mut self.clients[index];
         client.next_action = NextAction::Join;
-        match code {
-            27 => {}
-            22 | 25 | 82 => {
+        let error = ErrorCode::from_code(code).unwrap();
+        match error {
+            ErrorCode::RebalanceInProgress => {}
+            ErrorCode::IllegalGeneration | ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId => {
                 client.owned.clear();
                 client.epoch = -1;
-                if code != 22 {
+                if error != ErrorCode::IllegalGeneration {
                     client.id.clear();
                 }
             }
-            other => panic!("{other}"),
+            other => panic!("{other:?}"),
         }
     }
 
@@ -175,7 +176,8 @@ impl Simulation {
         let id = client.id.clone();
         let epoch = client.epoch;
         let owned = client.owned.iter().copied().collect::<Vec<_>>();
-        match self.fixture.consumer_heartbeat_as(&id, epoch, Some(&owned)) {
+        let result = self.fixture.consumer_heartbeat_as(&id, epoch, Some(&owned));
+        match result.map_err(|code| ErrorCode::from_code(code).unwrap()) {
             Ok((epoch, assigned)) => {
                 let client = &mut self.clients[index];
                 (client.epoch, client.next_action) = (epoch, NextAction::Heartbeat);
@@ -183,11 +185,11 @@ impl Simulation {
                     client.owned = assigned.into_iter().collect();
                 }
             }
-            Err(69 | 25 | 110) => {
+            Err(ErrorCode::GroupIdNotFound | ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => {
                 self.clients[index].owned.clear();
                 self.clients[index].next_action = NextAction::Join;
             }
-            Err(other) => panic!("{other}"),
+            Err(other) => panic!("{other:?}"),
         }
     }
 

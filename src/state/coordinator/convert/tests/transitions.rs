@@ -8,6 +8,7 @@ use crate::protocol::messages::SyncGroupRequest;
 use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use crate::protocol::{Response, message};
 use crate::state::coordinator::GroupType;
+use crate::types::ErrorCode;
 
 /// Creates a group in which a classic member has partition 0 and the KIP-848 member "new" has partition 1, both at
 /// epoch 2. Returns the id of the classic member.
@@ -58,7 +59,7 @@ fn classic_member_is_not_fenced_when_the_last_kip_848_member_leaves_or_times_out
         remove(&mut fixture, &classic_member);
         assert_eq!(
             (fixture.group_type(), fixture.commit(&classic_member, 2), fixture.heartbeat(&classic_member, 2)),
-            (GroupType::Classic, 0, 27)
+            (GroupType::Classic, 0, ErrorCode::RebalanceInProgress.code())
         );
     }
 }
@@ -72,18 +73,21 @@ fn a_classic_member_behind_the_group_epoch_is_not_fenced_in_either_direction() {
     fixture.consumer_heartbeat(-1).unwrap();
     assert_eq!(
         (fixture.group_type(), fixture.commit(&classic_member, 2), fixture.heartbeat(&classic_member, 2)),
-        (GroupType::Classic, 0, 27)
+        (GroupType::Classic, 0, ErrorCode::RebalanceInProgress.code())
     );
-    assert_eq!((fixture.commit(&classic_member, 1), fixture.heartbeat(&classic_member, 3)), (22, 22));
+    assert_eq!(
+        (fixture.commit(&classic_member, 1), fixture.heartbeat(&classic_member, 3)),
+        (ErrorCode::IllegalGeneration.code(), ErrorCode::IllegalGeneration.code())
+    );
 
     assert_eq!(fixture.consumer_heartbeat(0).unwrap().0, 5);
     assert_eq!(
         (fixture.group_type(), fixture.commit(&classic_member, 2), fixture.heartbeat(&classic_member, 2)),
-        (GroupType::Consumer, 0, 27)
+        (GroupType::Consumer, 0, ErrorCode::RebalanceInProgress.code())
     );
     fixture.consumer_heartbeat(-1).unwrap();
     assert_eq!(fixture.join(&classic_member, &[0], 2).generation_id, 6);
-    assert_eq!(fixture.heartbeat(&classic_member, 2), 22);
+    assert_eq!(fixture.heartbeat(&classic_member, 2), ErrorCode::IllegalGeneration.code());
 }
 
 #[test]
@@ -94,7 +98,7 @@ fn the_rebalance_after_a_downgrade_survives_a_restart() {
     fixture.harness.restart();
     assert_eq!(
         (fixture.commit(&classic_member, 2), fixture.heartbeat(&classic_member, 2)),
-        (0, 27),
+        (0, ErrorCode::RebalanceInProgress.code()),
         "partition 1 has no owner yet"
     );
 }
@@ -138,7 +142,10 @@ fn a_static_upgrade_rebalances_if_the_classic_assignment_is_out_of_date() {
         let other_member = static_group(&mut fixture);
         change(&mut fixture);
         fixture.consumer_heartbeat(0).unwrap();
-        assert_eq!((fixture.group_type(), fixture.heartbeat(&other_member, 2)), (GroupType::Consumer, 27));
+        assert_eq!(
+            (fixture.group_type(), fixture.heartbeat(&other_member, 2)),
+            (GroupType::Consumer, ErrorCode::RebalanceInProgress.code())
+        );
     }
 }
 
@@ -170,8 +177,14 @@ fn a_static_downgrade_rebalances_if_the_assignment_is_out_of_date() {
         });
         let request_id = fixture.send(request, crate::state::coordinator::Input::SyncGroup);
         let Some(Response::SyncGroup(synced)) = fixture.responses.remove(&request_id) else { panic!("no response") };
-        assert_eq!((fixture.group_type(), synced.error_code), (GroupType::Classic, 27));
-        assert_eq!((fixture.commit(&other_member, 2), fixture.heartbeat(&other_member, 2)), (0, 27));
+        assert_eq!(
+            (fixture.group_type(), synced.error_code),
+            (GroupType::Classic, ErrorCode::RebalanceInProgress.code())
+        );
+        assert_eq!(
+            (fixture.commit(&other_member, 2), fixture.heartbeat(&other_member, 2)),
+            (0, ErrorCode::RebalanceInProgress.code())
+        );
     }
 }
 
@@ -180,7 +193,10 @@ fn a_full_group_is_upgraded_by_a_static_member_but_not_by_a_new_one() {
     let mut fixture = Fixture::with_size("bidirectional", "2");
     static_group(&mut fixture);
     fixture.instance = None;
-    assert_eq!((fixture.consumer_heartbeat(0), fixture.group_type()), (Err(81), GroupType::Classic));
+    assert_eq!(
+        (fixture.consumer_heartbeat(0), fixture.group_type()),
+        (Err(ErrorCode::GroupMaxSizeReached.code()), GroupType::Classic)
+    );
     fixture.instance = Some("b");
     assert_eq!(fixture.consumer_heartbeat(0), Ok((2, Some(vec![1]))));
 }
@@ -194,5 +210,5 @@ fn classic_members_of_a_consumer_group_need_one_protocol_in_common() {
         fixture.assignors = assignors;
         fixture.join("", &[], -1).error_code
     });
-    assert_eq!(codes, [0, 0, 23]);
+    assert_eq!(codes, [0, 0, ErrorCode::InconsistentGroupProtocol.code()]);
 }

@@ -8,7 +8,7 @@ use crate::state::coordinator::offsets::commit::is_metadata_too_large;
 use crate::state::coordinator::offsets::testing::{
     Fixture, commit_by_id, commit_request, fetch_request, show_commit, show_fetch, topic_id_of,
 };
-use crate::types::{Lsn, TimestampMs, TopicId};
+use crate::types::{ErrorCode, Lsn, TimestampMs, TopicId};
 
 fn set_metadata(request: &mut OffsetCommitRequest, texts: &[Option<&str>]) {
     let partitions = request.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
@@ -52,7 +52,15 @@ fn every_version_commits() {
         let response = fixture.commit(version, request);
         let codes: Vec<i16> =
             response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code).collect();
-        assert_eq!(codes, if version == 10 { [0, 3, 100] } else { [0, 3, 3] }, "version {version}");
+        assert_eq!(
+            codes,
+            if version == 10 {
+                [0, ErrorCode::UnknownTopicOrPartition.code(), ErrorCode::UnknownTopicId.code()]
+            } else {
+                [0, ErrorCode::UnknownTopicOrPartition.code(), ErrorCode::UnknownTopicOrPartition.code()]
+            },
+            "version {version}"
+        );
         assert_eq!(fixture.fetch_all("g"), "in 0 = 7 @ -1 \"\"\n", "version {version}");
         let stored = fixture.stored("g", "in", 0).unwrap();
         let now = fixture.harness.env.now;

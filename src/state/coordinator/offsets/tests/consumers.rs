@@ -6,6 +6,7 @@ use crate::state::coordinator::Input;
 use crate::state::coordinator::offsets::testing::{
     DAY, Fixture, MINUTE, commit_request, delete_request, fetch_request, show_commit, show_delete,
 };
+use crate::types::ErrorCode;
 
 /// Sends a heartbeat for member `m` and returns its new epoch. Epoch 0 joins the group and subscribes to `in`.
 fn heartbeat(fixture: &mut Fixture, member_epoch: i32) -> i32 {
@@ -43,7 +44,7 @@ fn only_a_member_with_its_current_epoch_can_commit() {
     let mut fetch = fetch_request(&[("g", None)]);
     fetch.groups[0].member_id = Some("m".into());
     fetch.groups[0].member_epoch = epoch + 1;
-    assert_eq!(fixture.fetch(9, fetch).groups[0].error_code, 113);
+    assert_eq!(fixture.fetch(9, fetch).groups[0].error_code, ErrorCode::StaleMemberEpoch.code());
     assert_eq!(fixture.fetch_all("g"), "in 0 = 4 @ -1 \"\"\n");
 }
 

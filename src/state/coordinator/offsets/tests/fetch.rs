@@ -132,11 +132,17 @@ fn groups_beyond_the_response_limit_get_an_error_instead_of_missing_offsets() {
     std::sync::Arc::make_mut(&mut fixture.harness.env.config).max_response_bytes = Some(12_000);
     let response = fixture.fetch(9, fetch_request(&[("a", None), ("b", None), ("c", Some(&[("in", 0)]))]));
     let groups: Vec<_> = response.groups.iter().map(|group| (group.error_code, group.topics.len())).collect();
-    assert_eq!(groups, [(0, 1), (44, 0), (44, 0)]);
+    assert_eq!(groups, [(0, 1), (ErrorCode::PolicyViolation.code(), 0), (ErrorCode::PolicyViolation.code(), 0)]);
     // Version 1 has error codes only in its partitions.
     let partitions: Vec<_> = (0..1000).map(|partition| ("in", partition)).collect();
     let response = fixture.fetch(1, single_group_fetch("a", Some(&partitions)));
-    assert!(response.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.error_code == 44));
+    assert!(
+        response
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .all(|partition| partition.error_code == ErrorCode::PolicyViolation.code())
+    );
     assert_eq!(response.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>(), 1000);
 }
 

@@ -164,14 +164,29 @@ fn invalid_transactional_commits_are_rejected() {
         request.generation_id_or_member_epoch = epoch;
         f.send(version, request, txn_error)
     };
-    assert_eq!(commit(&mut fixture, 5, "", -1, None), [24, 3]);
-    assert_eq!(commit(&mut fixture, 5, "g", -1, Some(ErrorCode::InvalidTxnState)), [48, 3]);
-    assert_eq!(commit(&mut fixture, 5, "g", 3, None), [22, 3]);
-    assert_eq!(commit(&mut fixture, 6, "g", 3, None), [69, 3]);
+    assert_eq!(
+        commit(&mut fixture, 5, "", -1, None),
+        [ErrorCode::InvalidGroupId.code(), ErrorCode::UnknownTopicOrPartition.code()]
+    );
+    assert_eq!(
+        commit(&mut fixture, 5, "g", -1, Some(ErrorCode::InvalidTxnState)),
+        [ErrorCode::InvalidTxnState.code(), ErrorCode::UnknownTopicOrPartition.code()]
+    );
+    assert_eq!(
+        commit(&mut fixture, 5, "g", 3, None),
+        [ErrorCode::IllegalGeneration.code(), ErrorCode::UnknownTopicOrPartition.code()]
+    );
+    assert_eq!(
+        commit(&mut fixture, 6, "g", 3, None),
+        [ErrorCode::GroupIdNotFound.code(), ErrorCode::UnknownTopicOrPartition.code()]
+    );
     assert!(!fixture.has_group("g"));
     fixture.commit(9, commit_request("g", &[("a", 0, 1)]));
-    assert_eq!(commit(&mut fixture, 6, "g", 3, None), [25, 3]);
-    assert_eq!(commit(&mut fixture, 6, "g", -1, None), [0, 3]);
+    assert_eq!(
+        commit(&mut fixture, 6, "g", 3, None),
+        [ErrorCode::UnknownMemberId.code(), ErrorCode::UnknownTopicOrPartition.code()]
+    );
+    assert_eq!(commit(&mut fixture, 6, "g", -1, None), [0, ErrorCode::UnknownTopicOrPartition.code()]);
 }
 
 #[test]
@@ -179,7 +194,9 @@ fn pending_offsets_of_a_transaction_must_fit_one_journal_entry() {
     let mut fixture = Fixture::new(&[("a", 100_000)]);
     let offsets: Vec<_> = (0..50_000).map(|partition| ("a", partition, 1)).collect();
     // A resent offset replaces the pending one, so it does not accumulate.
-    for (group, error) in [("g1", 0), ("g1", 0), ("g1", 0), ("g2", 0), ("g3", 28)] {
+    for (group, error) in
+        [("g1", 0), ("g1", 0), ("g1", 0), ("g2", 0), ("g3", ErrorCode::InvalidCommitOffsetSize.code())]
+    {
         let request = fixture.txn_request(5, group, 7, &offsets);
         let errors = fixture.send(5, request, None);
         assert!(errors.iter().all(|code| *code == error), "{group}: {:?}", errors.first());
