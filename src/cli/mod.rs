@@ -57,7 +57,8 @@ enum Command {
     /// Monitor groups, their lag and their tasks.
     ///
     /// The figures are sampled, so they can be a few seconds old, or more with many groups. `groups describe` reads the
-    /// current offsets.
+    /// current offsets. WHY explains a group's state, and a steady lag does not count as needing attention. To find out
+    /// why a group lags, use `explain`.
     Top(top::TopArguments),
     /// Check whether a broker or gateway is ready. Exits with 0 if it is, otherwise with 1 and the reason.
     Health(health::HealthArguments),

@@ -79,8 +79,7 @@ async fn for_group(
         }
         Some(expected) if count > expected => hints.push(TOO_MANY_MEMBERS.to_owned()),
         _ if wait.goal == Goal::CaughtUp && hints.is_empty() => {
-            let causes = lag_causes(handle, connections, group, &details.explained).await?;
-            hints.extend(causes.into_iter().map(str::to_owned));
+            hints.extend(lag_cause(handle, connections, group, &details.explained).await?);
         }
         _ => {}
     }
@@ -88,40 +87,40 @@ async fn for_group(
 }
 
 /// Explains why a group has not caught up, judging by its first lagging partition.
-async fn lag_causes(
+async fn lag_cause(
     handle: &Handle,
     connections: &ConnectionRegistry,
     group: &str,
     explained: &GroupExplanation,
-) -> Result<Vec<&'static str>, Unavailable> {
+) -> Result<Option<String>, Unavailable> {
     let members = members_of(explained, &handle.image());
     if members.is_empty() {
-        return Ok(vec![NO_MEMBERS]);
+        return Ok(Some(NO_MEMBERS.to_owned()));
     }
     if matches!(explained, GroupExplanation::Share(_)) {
-        return Ok(Vec::new());
+        return Ok(None);
     }
     let offsets = committed_offsets(handle, group, explained).await?;
     let lagging = lagging(handle, group, explained, &offsets, BTreeSet::new()).await;
-    let Some(Lagging { key, log, committed }) = lagging.into_iter().next() else {
-        return Ok(if offsets.is_empty() { vec![NOTHING_TO_READ] } else { Vec::new() });
+    let Some(Lagging { key, log, committed }) = lagging.first() else {
+        return Ok(offsets.is_empty().then(|| NOTHING_TO_READ.to_owned()));
     };
-    if has_open_transaction(&log) {
-        return Ok(vec![OPEN_TRANSACTION]);
-    }
-    let Some(owner) = members.iter().find(|member| member.partitions.contains(&key)) else { return Ok(Vec::new()) };
-    let has_fetched_all = connections.fetches.of(log.partition()).iter().any(|(client, fetch)| {
-        owner.is_client(&client.id, &client.host) && fetch.offset >= log.bounds().high_watermark
-    });
-    Ok(if !has_fetched_all {
-        vec![NOT_FETCHED]
-    } else if is_kafka_streams(explained, owner) {
-        vec![STREAMS_COMMIT]
-    } else if committed.is_some() {
-        vec![NOT_COMMITTED]
-    } else {
-        vec![NOT_COMMITTED, LATEST]
-    })
+    let has_fetched_all = |owner: &GroupMember| {
+        connections.fetches.of(log.partition()).iter().any(|(client, fetch)| {
+            owner.is_client(&client.id, &client.host) && fetch.offset >= log.bounds().high_watermark
+        })
+    };
+    let cause = match members.iter().find(|member| member.partitions.contains(key)) {
+        _ if has_open_transaction(log) => OPEN_TRANSACTION,
+        None => return Ok(None),
+        Some(owner) if !has_fetched_all(owner) => NOT_FETCHED,
+        Some(owner) if is_kafka_streams(explained, owner) => STREAMS_COMMIT,
+        Some(_) if committed.is_some() => NOT_COMMITTED,
+        Some(_) => &format!("{NOT_COMMITTED} {LATEST}"),
+    };
+    // The other partitions may have other causes.
+    let (topic, partition) = key;
+    Ok(Some(if lagging.len() > 1 { format!("On {topic}-{partition}: {cause}") } else { cause.to_owned() }))
 }
 
 fn is_kafka_streams(explained: &GroupExplanation, member: &GroupMember) -> bool {

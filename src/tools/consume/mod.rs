@@ -229,13 +229,20 @@ async fn poll(
 /// `streamkeeper consume` fails if it has not reached the record limit or, without `--follow`, the end offsets.
 fn on_idle_timeout(plan: &ConsumePlan, count: u64) -> Result<(), ToolError> {
     let waited = plan.idle_timeout.unwrap_or_default();
+    let advice = if plan.group.is_some() {
+        "; other members may hold the partitions, which `streamkeeper groups describe` shows. To wait longer, use --timeout"
+    } else {
+        ""
+    };
     match plan.max_records {
         _ if plan.is_console => Ok(()),
         Some(max) => {
-            Err(ToolError::failed(format!("no records received for {waited:?}; read {count} of {max} records")))
+            Err(ToolError::failed(format!("no records received for {waited:?}; read {count} of {max} records{advice}")))
         }
         None if plan.follows => Ok(()),
-        None => Err(ToolError::failed(format!("no records received for {waited:?}, but the end has not been reached"))),
+        None => Err(ToolError::failed(format!(
+            "no records received for {waited:?}, but the end has not been reached{advice}"
+        ))),
     }
 }
 
