@@ -26,6 +26,7 @@ use crate::runtime::{Clock, random_seed};
 use crate::server::ServerState;
 use crate::signals::StopSignals;
 use crate::state::coordinator::Assignors;
+use crate::types::CollectMap;
 
 const NAME_CHARS_MAX: usize = 200;
 const WATCHDOG_TIMEOUT_MS: std::ops::RangeInclusive<u64> = 500..=3_600_000;
@@ -206,7 +207,7 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
         proxy_security,
         listen: arguments.listen,
         advertised_host,
-        broker_ports: arguments.broker_port.into_iter().collect(),
+        broker_ports: arguments.broker_port.into_iter().collect_map(),
         config,
         clock: Clock::system(),
         seed: random_seed(),

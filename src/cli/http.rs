@@ -18,6 +18,7 @@ use crate::client::http;
 use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties};
 use crate::http::ui::TOOL_HEADER;
 use crate::security::{Settings, tls};
+use crate::types::CollectMap;
 use crate::types::printable::printable;
 
 const TOKEN_VARIABLE: &str = "STREAMKEEPER_HTTP_TOKEN";
@@ -138,7 +139,7 @@ impl Credentials {
 }
 
 fn http_settings(settings: Vec<Setting>) -> Settings {
-    Settings::for_http(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
+    Settings::for_http(settings.into_iter().map(|setting| (setting.key, setting.value)).collect_map())
 }
 
 /// A request that got no usable response.

@@ -10,6 +10,7 @@ mod authorizer;
 mod bounds;
 mod broker;
 mod check;
+mod choices;
 mod dev;
 mod environment;
 mod group;
@@ -58,6 +59,7 @@ pub use {
 
 pub(crate) use assignors::{BALANCED, HIGHLY_AVAILABLE, STICKY};
 pub(crate) use authorizer::AuthorizerConfig;
+pub(crate) use choices::MigrationPolicy;
 pub(crate) use dev::{DEV_PLACE, DEV_SETTINGS};
 pub(crate) use environment::jaas_file;
 pub(crate) use group::TopologyUpdates;

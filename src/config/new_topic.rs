@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use super::text::strip_bom;
 use super::{Config, ConfigError};
+use crate::types::CollectMap;
 
 /// A topic to create. Anything left unset uses the broker's default.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -132,7 +133,7 @@ impl FromStr for NewTopic {
         topic.configs = configs
             .into_iter()
             .map(|(key, value)| (key.to_owned(), crate::types::units::config_value(key, &value).into()))
-            .collect();
+            .collect_map();
         Ok(topic)
     }
 }

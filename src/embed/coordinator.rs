@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use crate::assignor::TaskAssignor;
 use crate::config::Config;
-use crate::http::blocking::run_blocking;
 use crate::metrics::Metrics;
 use crate::protocol::errors::error_response;
 use crate::protocol::{Request, Response, messages};
+use crate::runtime::blocking::run_blocking;
 use crate::runtime::{self, Clock, Durability, Options, Runtime, random_seed};
 use crate::state::coordinator::{Assignors, Input};
 use crate::state::{ReplyTo, RequestContext};

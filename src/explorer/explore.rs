@@ -13,6 +13,7 @@ use super::scope::Scope;
 use super::search::{Attempt, Search, Verdict, is_write};
 use crate::faults::chaos::exploration::{RunPlan, TestOutcome, WHOLE_COMMAND};
 use crate::protocol::ApiKey;
+use crate::types::CollectMap;
 
 /// How much longer a test may take with faults than without. This is twice a consumer's default session timeout.
 const TIME_FOR_FAULTS: Duration = Duration::from_secs(90);
@@ -96,7 +97,7 @@ impl Explorer {
 
         let tests = run.tests.iter().filter(|(_, log)| log.outcome != Some(TestOutcome::Skipped));
         let mut explorer = Self {
-            tests: tests.map(|(name, log)| (name.clone(), Search::new(log.clone(), &options.scope))).collect(),
+            tests: tests.map(|(name, log)| (name.clone(), Search::new(log.clone(), &options.scope))).collect_map(),
             recording: SuiteRun::default(),
             has_overlap: plan.is_one_test,
             repetition: Repetition::Off,
@@ -154,7 +155,12 @@ impl Explorer {
             return None;
         }
         self.search_runs += 1;
-        Some(self.tests.iter_mut().filter_map(|(name, search)| Some((name.clone(), search.next_attempt()?))).collect())
+        Some(
+            self.tests
+                .iter_mut()
+                .filter_map(|(name, search)| Some((name.clone(), search.next_attempt()?)))
+                .collect_map(),
+        )
     }
 
     pub(super) fn plan(&self, attempts: &Attempts) -> RunPlan {
@@ -162,7 +168,7 @@ impl Explorer {
         RunPlan {
             is_recording: attempts.is_empty(),
             is_one_test: self.has_overlap,
-            trials: attempts.iter().map(|(name, attempt)| (name.clone(), attempt.trial(scope))).collect(),
+            trials: attempts.iter().map(|(name, attempt)| (name.clone(), attempt.trial(scope))).collect_map(),
             spared: acceptance.spared(),
             ..scope.blank_plan()
         }

@@ -10,6 +10,7 @@ use super::explore::{Attempts, Explorer, Repetition, Stop};
 use super::finding::{Failure, Finding};
 use super::run::{Process, Runner, SuiteRun};
 use super::search::{Attempt, Verdict};
+use crate::types::CollectMap;
 
 /// A test that has never passed is run this often before it counts as failing, and not as flaky.
 const FAILING_RUNS: u64 = 3;
@@ -170,7 +171,7 @@ fn split(attempts: Attempts, failed_tests: &[String]) -> Vec<Attempts> {
         attempts.into_iter().partition(|(test, _)| failed_tests.contains(test));
     let size = if failed.is_empty() { passed.len().div_ceil(2) } else { passed.len().max(1) };
     let mut groups: Vec<Attempts> =
-        Vec::from_iter(passed).chunks(size).map(|part| part.iter().cloned().collect()).collect();
+        Vec::from_iter(passed).chunks(size).map(|part| part.iter().cloned().collect_map()).collect();
     groups.extend(failed.into_iter().map(|attempt| Attempts::from([attempt])));
     groups
 }

@@ -38,7 +38,8 @@ pub(crate) use selector::Selector;
 
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Handle;
-use crate::runtime::work::{Work, in_place};
+use crate::runtime::blocking::in_place;
+use crate::runtime::work::Work;
 use crate::types::printable::quoted;
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.

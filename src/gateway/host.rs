@@ -11,6 +11,7 @@ use futures_util::stream::{BoxStream, StreamExt, poll_fn};
 use tokio::net::TcpStream;
 
 use crate::config::{Address, Config, ConfigError};
+use crate::runtime::blocking::run_blocking;
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{Reloadable, Settings, Stream};
 use crate::server::authentication::tls_handshake;
@@ -62,7 +63,7 @@ impl SystemHost {
             tokio::time::sleep(REFRESH_INTERVAL).await;
             let tls = Arc::clone(tls);
             // A panic has already been printed, and the previous certificates stay in use.
-            let _ = tokio::task::spawn_blocking(move || tls.refresh(&BTreeMap::new())).await;
+            let _ = run_blocking(move || tls.refresh(&BTreeMap::new())).await;
         }
     }
 }

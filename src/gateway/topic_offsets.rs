@@ -6,7 +6,7 @@ use super::active::ActiveGateway;
 use crate::client::admin::{AdminError, Isolation, OffsetSpec, TopicPartition};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::streams::TopicOffsets;
-use crate::types::{ErrorCode, TopicName};
+use crate::types::{CollectMap, ErrorCode, TopicName};
 
 impl ActiveGateway {
     /// Sends no request to the upstream cluster unless the join changes the topology. An error is retriable.
@@ -36,7 +36,7 @@ impl ActiveGateway {
         let admin = &mut self.pool.get().await.admin;
         let by_group = admin.committed_offsets(&[group], Some(&partitions)).await?;
         let committed = by_group.into_values().next().transpose()?.unwrap_or_default();
-        let specs = |spec| partitions.iter().map(|partition| (partition.clone(), spec)).collect();
+        let specs = |spec| partitions.iter().map(|partition| (partition.clone(), spec)).collect_map();
         let starts = admin.list_offsets(&specs(OffsetSpec::Earliest), Isolation::ReadUncommitted).await?;
         let ends = admin.list_offsets(&specs(OffsetSpec::Latest), Isolation::ReadUncommitted).await?;
 

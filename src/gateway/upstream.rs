@@ -7,7 +7,7 @@ use super::{GatewayError, Options, journal, lease, ports};
 use crate::client::{Admin, AdminError, AdminOptions};
 use crate::protocol::messages::{ApiVersionsRequest, StreamsGroupDescribeRequest};
 use crate::protocol::{ApiKey, message};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 /// The timeout of one operation, including retries. The upstream cluster takes 10 to 20 s to fail over from a dead
 /// broker.
@@ -95,7 +95,7 @@ async fn check_versions(admin: &mut Admin) -> Result<Versions, GatewayError> {
         client_software_version: env!("CARGO_PKG_VERSION").into(),
     });
     let supported_apis = admin.send_to_any(&request).await.map_err(unreachable)?.api_keys;
-    let versions = Versions(supported_apis.iter().map(|api| (api.api_key, api.max_version)).collect());
+    let versions = Versions(supported_apis.iter().map(|api| (api.api_key, api.max_version)).collect_map());
 
     let mut missing = Vec::new();
     for &(api, version) in REQUIRED_APIS {

@@ -13,10 +13,10 @@ use hyper::StatusCode;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use tokio::net::TcpStream;
 
-use super::blocking::run_blocking;
 use super::responses::{HttpResponse, text};
 use crate::backup::LocalAccess;
 use crate::config::{Config, ConfigError};
+use crate::runtime::blocking::run_blocking;
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{PLACEHOLDER_ERROR, Reloadable, Settings, Stream, is_placeholder, is_same_secret};
 use crate::server::authentication::{REFRESH_INTERVAL, tls_handshake};

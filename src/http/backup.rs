@@ -12,11 +12,11 @@ use hyper::StatusCode;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::blocking::run_blocking;
 use super::call::Call;
 use super::parameters::{Parameter, ParameterValue};
 use super::responses::{HttpError, HttpResult, done, ok, with_content_type};
 use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX};
+use crate::runtime::blocking::run_blocking;
 use crate::runtime::{BackupView, ViewError, random_seed};
 
 /// A session without requests ends after this time, so that a killed client does not pause compaction for long.

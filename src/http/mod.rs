@@ -6,7 +6,6 @@
 mod auth;
 mod backlog;
 mod backup;
-pub(crate) mod blocking;
 mod body;
 mod call;
 pub(crate) mod control;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::responses::{HttpError, percent_decode};
+use crate::types::CollectMap;
 
 /// Decodes the names and values of a query as `application/x-www-form-urlencoded`. Unlike in a path, `+` is a space.
 pub(super) fn parameters(query: &str) -> Result<impl Iterator<Item = (String, String)>, HttpError> {
@@ -13,7 +14,7 @@ pub(super) fn parameters(query: &str) -> Result<impl Iterator<Item = (String, St
 
 /// Returns all parameters by name. The last value of a name wins.
 pub(super) fn parameter_map(query: &str) -> Result<BTreeMap<String, String>, HttpError> {
-    Ok(parameters(query)?.collect())
+    Ok(parameters(query)?.collect_map())
 }
 
 #[cfg(test)]

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::blocking::run_blocking;
 use super::responses::HttpError;
 use crate::memory::{Budget, Purpose};
 use crate::runtime::Unavailable;
+use crate::runtime::blocking::run_blocking;
 
 const ALLOWANCE_BYTES_MIN: usize = 2 * 1024 * 1024;
 const ALLOWANCE_BYTES_MAX: usize = 128 * 1024 * 1024;

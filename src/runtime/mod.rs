@@ -25,6 +25,7 @@
 
 mod assignments;
 mod backup;
+pub(crate) mod blocking;
 mod busy;
 mod calls;
 mod checkpoint;
@@ -95,6 +96,7 @@ pub(crate) use slowness::Slowness;
 pub(crate) use turn::{Expense, Turn};
 
 use crate::config::Config;
+use crate::runtime::blocking::run_blocking;
 use crate::storage::disk::{Disk, Volume};
 use crate::storage::log::BackgroundWrite;
 use crate::types::{Lsn, TopicId, TopicName};
@@ -413,7 +415,7 @@ fn inbox_capacity(config: &Config) -> usize {
 }
 
 async fn join_threads(threads: Vec<JoinHandle<()>>) {
-    let joining = tokio::task::spawn_blocking(move || {
+    let joining = run_blocking(move || {
         for thread in threads {
             let _ = thread.join();
         }

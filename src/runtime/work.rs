@@ -5,7 +5,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_util::FutureExt;
-use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::memory::Reservation;
 use crate::protocol::Response;
@@ -127,15 +126,5 @@ fn outcome_of_reply(reply: Result<Response, Unavailable>) -> Outcome {
     match reply {
         Ok(response) => Outcome::Response(response),
         Err(unavailable) => Outcome::Unavailable(unavailable),
-    }
-}
-
-/// Runs `work` on the current thread. If `is_long` is set and tokio is multi-threaded, the thread's other tasks move to
-/// other workers first.
-pub(crate) fn in_place<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
-    if is_long && Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
-        tokio::task::block_in_place(work)
-    } else {
-        work()
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::Settings;
 use crate::config::{ConfigError, JAAS_FILE};
+use crate::types::CollectMap;
 
 /// The setting that holds an inline JAAS configuration.
 pub(crate) const INLINE_CONFIG: &str = "sasl.jaas.config";
@@ -110,7 +111,7 @@ fn section(settings: &Settings, names: &[&str]) -> Result<Option<Vec<Entry>>, Co
 fn options(entries: Vec<Entry>, module: &str) -> Options {
     let matching = entries.into_iter().filter(|entry| entry.module.ends_with(module));
     // A map keeps the last value of a key, so collect in reverse.
-    matching.rev().flat_map(|entry| entry.options).collect()
+    matching.rev().flat_map(|entry| entry.options).collect_map()
 }
 
 fn parse(text: &str) -> Option<Vec<Entry>> {

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 
 use super::limits::{self, ConnectionCounts};
 use crate::metrics::Metrics;
+use crate::runtime::blocking::run_blocking;
 use crate::runtime::{DiskMonitor, Handle};
 
 /// A fast client transfers this much to or from its file before other connections get the thread.
@@ -156,7 +157,7 @@ async fn make_way_for_records(spool: Weak<Spool>, mut polls: watch::Receiver<()>
         && let Some(spool) = spool.upgrade()
     {
         if spool.used_bytes() > spool.capacity() {
-            let _ = tokio::task::spawn_blocking(move || spool.evict_excess()).await;
+            let _ = run_blocking(move || spool.evict_excess()).await;
         }
     }
 }

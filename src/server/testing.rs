@@ -30,7 +30,7 @@ use crate::runtime::{Clock, Handle, Input, Reply};
 use crate::storage::disk::RealDisk;
 use crate::storage::disk::sim::SimDisk;
 use crate::storage::log::{DirStatus, LogOptions, LogWriter, SegmentSettings};
-use crate::types::{Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicPartition};
+use crate::types::{CollectMap, Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicPartition};
 
 /// The time at which every test starts.
 pub(super) const START: TimestampMs = TimestampMs(1_700_000_000_000);
@@ -197,7 +197,7 @@ impl Fixture {
             self.last_topic_number += 1;
             TopicId::from_bytes([self.last_topic_number; 16])
         };
-        let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect_map();
         let topic = TopicImage { id, name: name.into(), partition_count, configs: Arc::new(configs) };
         self.image.insert_topic(topic);
         self.inbox.publish(self.image.clone());

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::ToolError;
 use super::command::{Invocation, Runner, Session, no_positional};
 use crate::protocol::ApiKey;
+use crate::types::CollectMap;
 
 /// The APIs that Kafka's tool knows and the API table lacks. Each has only version 0.
 const TELEMETRY_APIS: [(i16, &str); 2] = [(71, "GetTelemetrySubscriptions"), (72, "PushTelemetry")];
@@ -30,7 +31,7 @@ pub(super) async fn show(session: &mut Session<()>) -> Result<(), ToolError> {
     for node in session.admin.nodes().clone().into_values() {
         let response = session.admin.api_versions(node.id).await?;
         let supported: VersionRanges =
-            response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect();
+            response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect_map();
         let rack = node.rack.as_deref().unwrap_or("null");
         let lines: Vec<String> = format_lines(&supported).into_values().collect();
         let text = format!(
@@ -68,7 +69,7 @@ fn format_lines(supported: &VersionRanges) -> BTreeMap<i16, String> {
     let known = stable_apis.map(|api| (api.code(), api.name())).chain(TELEMETRY_APIS);
     // Start with every known API marked as unsupported. The loop replaces the lines of the supported APIs.
     let unsupported = known.map(|(code, name)| (code, format!("{name}({code}): UNSUPPORTED")));
-    let mut lines: BTreeMap<i16, String> = unsupported.collect();
+    let mut lines: BTreeMap<i16, String> = unsupported.collect_map();
     for (code, (min, max)) in supported {
         let versions = if min == max { min.to_string() } else { format!("{min} to {max}") };
         let line = match known_api(*code) {

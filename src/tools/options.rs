@@ -8,7 +8,7 @@ use super::ToolError;
 use super::client_properties::{self, ClientProperties};
 use super::style::Style;
 use crate::config::Setting;
-use crate::types::{IS_CHECKED_BUILD, units};
+use crate::types::{CollectMap, IS_CHECKED_BUILD, units};
 
 /// The options that are looked up for every command, whether or not it has them.
 pub(super) const COMMON_NAMES: [&str; 15] = [
@@ -105,7 +105,7 @@ impl Options {
         for option in property_options {
             settings.extend(client_properties::from_arguments(option, self.values(option))?);
         }
-        Ok(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
+        Ok(settings.into_iter().map(|setting| (setting.key, setting.value)).collect_map())
     }
 
     /// Marks an option as given and appends these values to it.

@@ -8,6 +8,7 @@ use super::ToolError;
 use super::options::Options;
 use crate::client::registry::RegistryConfig;
 use crate::schema::{SchemaType, wire};
+use crate::types::CollectMap;
 
 /// The default URL of Confluent's console tools. It applies only if the command uses the name of such a tool, or one of
 /// Confluent's classes.
@@ -92,7 +93,7 @@ pub(super) fn console_config(
     properties: &mut BTreeMap<String, String>,
     is_needed: bool,
 ) -> Result<Option<RegistryConfig>, ToolError> {
-    let own: BTreeMap<_, _> = properties.extract_if(.., |key, _| RegistryConfig::is_property(key)).collect();
+    let own = properties.extract_if(.., |key, _| RegistryConfig::is_property(key)).collect_map();
     let client = options.client()?;
     let urls = match own.get(RegistryConfig::URL) {
         Some(urls) => urls.as_str(),

@@ -20,6 +20,7 @@ use super::{GroupTool, ToolError, advice, internal_topics};
 use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
 use crate::config::{read_bounded, unicode_text};
 use crate::memory::process_limit;
+use crate::types::CollectMap;
 
 const NOT_EXECUTED: &str = "WARN: No offsets are changed without --execute. Pass --dry-run to preview a reset; Kafka 5.0 will require one \
  of the two.";
@@ -272,7 +273,7 @@ pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> 
         session.admin.alter_share_group_offsets(group_id, offsets).await?
     } else {
         let committed = offsets.iter().map(|(partition, offset)| (partition.clone(), CommittedOffset::new(*offset)));
-        session.admin.alter_offsets(group_id, &committed.collect()).await?
+        session.admin.alter_offsets(group_id, &committed.collect_map()).await?
     };
     check_altered(&results)
 }

@@ -10,7 +10,7 @@ use crate::client::admin::{
     AdminError, ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, OffsetSpec, ShareOffset,
     TopicPartition, TopologyDetails, all,
 };
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 /// The log offsets of each partition.
 pub(super) type OffsetsByPartition = BTreeMap<TopicPartition, PartitionOffsets>;
@@ -115,7 +115,7 @@ impl Session {
         partitions: &BTreeSet<TopicPartition>,
         spec: OffsetSpec,
     ) -> Result<BTreeMap<TopicPartition, i64>, ToolError> {
-        let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
+        let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect_map();
         let mut listed: ByPartition<ListedOffset> = self.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?;
         listed.retain(|_, result| !result.as_ref().is_err_and(is_missing));
         let mut offsets = BTreeMap::new();
@@ -135,11 +135,11 @@ pub(super) fn input_topics(details: Option<&GroupDetails>) -> Vec<String> {
 }
 
 fn from_committed_offsets(offsets: BTreeMap<TopicPartition, CommittedOffset>) -> CurrentOffsets {
-    offsets.into_iter().map(|(partition, committed)| (partition, Some(committed.offset))).collect()
+    offsets.into_iter().map(|(partition, committed)| (partition, Some(committed.offset))).collect_map()
 }
 
 fn from_share_offsets(offsets: BTreeMap<TopicPartition, ShareOffset>) -> CurrentOffsets {
-    offsets.into_iter().map(|(partition, offset)| (partition, offset.start_offset)).collect()
+    offsets.into_iter().map(|(partition, offset)| (partition, offset.start_offset)).collect_map()
 }
 
 fn is_missing(error: &AdminError) -> bool {

@@ -14,6 +14,7 @@ use super::scope::parse_topics;
 use super::{GroupTool, ToolError};
 use crate::client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
 use crate::signals::until_signal;
+use crate::types::CollectMap;
 
 /// The maximum number of new groups that a warning lists by name.
 const NEW_GROUPS_LISTED: usize = 10;
@@ -76,8 +77,10 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
         }
         // Committing offsets for an unknown group creates a simple consumer group.
         session.tool = details.as_ref().map_or(GroupTool::Consumer, GroupTool::for_group);
-        let offsets =
-            group_rows.iter().map(|(partition, row)| (partition.clone(), CommittedOffset::new(row.offset))).collect();
+        let offsets = group_rows
+            .iter()
+            .map(|(partition, row)| (partition.clone(), CommittedOffset::new(row.offset)))
+            .collect_map();
         let line = |partition: &TopicPartition| group_rows.get(partition).map_or(0, |row| row.line);
         check_offsets(&log_offsets, &offsets, |partition| format!("{file}, line {}", line(partition)))?;
         let is_share_group = session.tool == GroupTool::Share;
@@ -119,7 +122,7 @@ async fn apply(session: &mut Session, changes: &[OffsetChange]) -> Result<(), To
     check_and_write(&mut session.admin, changes, session.options.has("dry-run")).await?;
     let rows = changes.iter().map(|OffsetChange { group_id, set, .. }| GroupOffsets {
         group_id: group_id.clone(),
-        offsets: set.iter().map(|(partition, committed)| (partition.clone(), committed.offset)).collect(),
+        offsets: set.iter().map(|(partition, committed)| (partition.clone(), committed.offset)).collect_map(),
     });
     print(session, &rows.collect::<Vec<_>>());
     Ok(())

@@ -6,6 +6,7 @@
 pub(crate) mod access;
 pub(crate) mod base64;
 mod checks;
+mod collect;
 pub(crate) mod duration;
 mod error_code;
 mod ids;
@@ -26,6 +27,7 @@ pub(crate) mod units;
 
 pub(crate) use access::{AccessImage, Authorizer, Principal, ScramCredential, ScramMechanism};
 pub(crate) use checks::IS_CHECKED_BUILD;
+pub(crate) use collect::CollectMap;
 pub use error_code::ErrorCode;
 pub use ids::{ClusterId, GroupId, InstanceId, MemberId, ProcessId, TopicId, TopicName, TransactionalId};
 pub use image::{Image, TopicImage};

@@ -10,6 +10,7 @@ use crate::client::admin::{Admin, ConfigResourceType, OffsetChange};
 use crate::protocol::message;
 use crate::protocol::messages::DescribeLogDirsRequest;
 use crate::runtime::default_floor_bytes;
+use crate::types::CollectMap;
 
 /// Enough for the fields of a Produce request around its batch.
 const REQUEST_OVERHEAD_BYTES: u64 = 400;
@@ -23,7 +24,7 @@ impl BrokerSettings {
     pub(super) async fn read(admin: &mut Admin) -> Result<Self, BackupError> {
         let ids: Vec<_> = admin.nodes().keys().take(1).map(i32::to_string).collect();
         let entries = admin.describe_configs(ConfigResourceType::Broker, &ids).await?.into_values().flatten().flatten();
-        Ok(Self(entries.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect()))
+        Ok(Self(entries.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect_map()))
     }
 
     fn number(&self, key: &str) -> Option<u64> {

@@ -10,6 +10,7 @@ use crate::client::admin::{Admin, ConfigResourceType, all};
 use crate::config::{NewTopic, RETENTION_HOLD};
 use crate::runtime::{Clock, StoredTopic};
 use crate::storage::store::retention_hold;
+use crate::types::CollectMap;
 
 pub(super) type Configs = BTreeMap<String, String>;
 
@@ -123,7 +124,7 @@ pub(super) fn new_topic(topic: &StoredTopic, name: &str, configs: Configs) -> Ne
 /// Replaces all of a topic's own configs.
 pub(super) async fn replace(admin: &mut Admin, name: &str, configs: &Configs) -> Result<(), BackupError> {
     let (present, _) = own_and_inherited(admin, name).await?;
-    let mut changes: BTreeMap<_, _> = present.keys().map(|key| (key.as_str(), None)).collect();
+    let mut changes = present.keys().map(|key| (key.as_str(), None)).collect_map();
     changes.extend(configs.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))));
     admin.alter_topic_configs(name, &changes).await.map_err(|error| rejected(&error))
 }

@@ -25,8 +25,8 @@ use crate::client::records::earliest_and_latest_offsets;
 use crate::config::did_you_mean;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::signals::until_signal;
-use crate::types::ErrorCode;
 use crate::types::printable::printable;
+use crate::types::{CollectMap, ErrorCode};
 
 /// The log start offset and the log end offset of each partition of a topic.
 type Logs = BTreeMap<i32, Range<i64>>;
@@ -110,7 +110,7 @@ async fn logs_of(admin: &mut Admin, topic: Option<&TopicDescription>) -> Result<
     let Some(topic) = topic else { return Ok(Logs::new()) };
     let partitions: Vec<_> = topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)).collect();
     let [starts, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;
-    Ok(starts.into_iter().zip(ends.into_values()).map(|((it, start), end)| (it.partition, start..end)).collect())
+    Ok(starts.into_iter().zip(ends.into_values()).map(|((it, start), end)| (it.partition, start..end)).collect_map())
 }
 
 /// Marks an error that came before the first write.

@@ -4,13 +4,12 @@
 //! describes a prefix. But a restore or a repair can give a segment other contents under the same name. After the
 //! broker has restarted, a file is therefore reused only if its checksum still matches.
 
-use std::collections::BTreeMap;
-
 use super::manifest::{LOGS_DIR, Manifest, STATES_DIR, StoredFile};
 use super::source::{Source, Transfer};
 use super::{BackupError, Progress};
 use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
+use crate::types::CollectMap;
 
 /// The transfers of the full backup `number`. `is_taken` tells whether another backup uses a path.
 pub(super) fn full(
@@ -41,7 +40,7 @@ pub(super) fn reuse(
     source: &mut dyn Source,
     progress: &mut dyn Progress,
 ) -> Result<(), BackupError> {
-    let stored: BTreeMap<_, _> = previous.segments().collect();
+    let stored = previous.segments().collect_map();
     let mut candidates = Vec::new();
     for transfer in transfers {
         let Some(segment) = transfer.segment else { continue };

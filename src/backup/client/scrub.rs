@@ -3,7 +3,7 @@
 //! Every file is due once a week, at a time that depends on its path. This spreads the reads evenly over the backups,
 //! however often backups run. The scrub runs before the broker is contacted, so it does not pause compaction.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 
 use super::directory::BackupDir;
@@ -12,7 +12,7 @@ use super::manifest::{FileKind, Manifest, StoredFile, twin_path};
 use super::source::{Source, Transfer};
 use super::verify::{Problem, check_files, check_manifests, longest_prefixes};
 use super::{BackupError, Options, Progress};
-use crate::types::TimestampMs;
+use crate::types::{CollectMap, TimestampMs};
 
 /// Holds the time of the last scrub.
 const TIME_FILE: &str = "VERIFIED";
@@ -99,8 +99,8 @@ impl Scrub {
     ) -> BTreeSet<String> {
         let files = longest_prefixes(&history.manifests().collect::<Vec<_>>());
         let corrupt: BTreeSet<&str> = self.problems.iter().map(|problem| &*problem.path).collect();
-        let transfers_by_segment: BTreeMap<_, _> =
-            transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect();
+        let transfers_by_segment =
+            transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect_map();
 
         let mut unrepaired = BTreeSet::new();
         for problem in &self.problems {

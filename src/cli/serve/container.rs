@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::config::{Address, ConfigError, ImageSettings, Setting, Variables};
+use crate::types::CollectMap;
 
 /// The `wurstmeister/kafka` variables that hold a shell command. Each is paired with the variable, if any, whose
 /// default value is the command's output.
@@ -22,7 +23,7 @@ pub(super) fn add_settings(
     listen: Option<&Address>,
 ) -> Result<(), ConfigError> {
     let text = |text: OsString| text.to_string_lossy().into_owned();
-    let mut variables: Variables = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+    let mut variables: Variables = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect_map();
     run_commands(&mut variables)?;
     let image = ImageSettings { variables, settings, overrides, listen, root: Path::new("/") };
     let unused = image.apply()?;

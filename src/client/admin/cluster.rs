@@ -19,7 +19,7 @@ use crate::protocol::messages::find_coordinator_response::Coordinator;
 use crate::protocol::messages::metadata_response::MetadataResponseBroker;
 use crate::protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 use crate::protocol::{StrBytes, message};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 /// The first `FindCoordinator` version that supports batched lookups (KIP-699).
 const BATCHED_FIND_FROM: i16 = 4;
@@ -156,7 +156,8 @@ impl Cluster {
         }
         check(response.error_code, None, || Subject::Request("Metadata"))?;
 
-        let nodes: BTreeMap<i32, Node> = response.brokers.iter().map(|broker| (broker.node_id, node(broker))).collect();
+        let nodes: BTreeMap<i32, Node> =
+            response.brokers.iter().map(|broker| (broker.node_id, node(broker))).collect_map();
         // Close the connections to brokers that have left or have a new address.
         self.connections.retain(|id, _| self.nodes.get(id).map(Node::address) == nodes.get(id).map(Node::address));
         self.nodes = nodes;

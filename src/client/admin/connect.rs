@@ -14,6 +14,7 @@ use super::error::{MayNeedSasl, NEEDS_TLS, Subject, check};
 use super::{AdminError, AdminOptions};
 use crate::client::{Client, ClientError, Security, check_correlation, with_timeout};
 use crate::security::{Stream, tls};
+use crate::types::CollectMap;
 
 /// The timeout for establishing a connection (`socket.connection.setup.timeout.ms`).
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,7 +62,7 @@ impl BrokerConnection {
             security: security.clone(),
             authenticate_at: Some(Instant::now()),
             may_need_sasl: security.credentials.is_none(),
-            versions: versions.collect(),
+            versions: versions.collect_map(),
             options: options.clone(),
         })
     }

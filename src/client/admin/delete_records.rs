@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::error::{Subject, check};
 use super::leaders::Until;
+use super::results::topic_entries;
 use super::{Admin, AdminError, ByPartition, TopicPartition};
 use crate::protocol::message;
 use crate::protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
@@ -23,14 +24,11 @@ impl Admin {
 }
 
 fn request(offsets: &BTreeMap<TopicPartition, i64>, timeout_ms: i32) -> DeleteRecordsRequest {
-    let mut topics: BTreeMap<&str, Vec<DeleteRecordsPartition>> = BTreeMap::new();
-    for (partition, offset) in offsets {
-        let entry = message!(DeleteRecordsPartition { partition_index: partition.partition, offset: *offset });
-        topics.entry(&partition.topic).or_default().push(entry);
-    }
-    let topic =
-        |(name, partitions): (&str, Vec<_>)| message!(DeleteRecordsTopic { name: name.into(), partitions: partitions });
-    message!(DeleteRecordsRequest { topics: topics.into_iter().map(topic).collect(), timeout_ms: timeout_ms })
+    let entries = topic_entries(offsets, |index, offset| {
+        message!(DeleteRecordsPartition { partition_index: index, offset: *offset })
+    });
+    let topics = entries.map(|(name, partitions)| message!(DeleteRecordsTopic { name: name, partitions: partitions }));
+    message!(DeleteRecordsRequest { topics: topics.collect(), timeout_ms: timeout_ms })
 }
 
 fn read(response: DeleteRecordsResponse) -> Vec<(TopicPartition, Result<i64, AdminError>)> {

@@ -8,6 +8,7 @@ use super::error::{Subject, check};
 use super::{AclOperation, Admin, AdminError, ByGroup, GroupState, GroupType, Node};
 use crate::protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, ListGroupsRequest, ListGroupsResponse};
 use crate::protocol::{Exchange, message};
+use crate::types::CollectMap;
 
 /// The first `ListGroups` version that reports the group state and filters by it.
 const STATES_FROM: i16 = 4;
@@ -83,7 +84,7 @@ impl Admin {
         self.cluster.refresh().await?;
         // `send_to_all` returns each request's items with its response. `ListGroups` has no items, so `request` passes
         // the negotiated version as the items instead. The initial 0 is only a placeholder.
-        let brokers = self.cluster.nodes().keys().map(|id| (*id, 0)).collect();
+        let brokers = self.cluster.nodes().keys().map(|id| (*id, 0)).collect_map();
         let request = |_: i16, version: i16| {
             let lacks_state_filter = version < STATES_FROM && !options.states.is_empty();
             let lacks_type_filter = version < TYPES_FROM && !options.types.is_empty();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::error::{Subject, check};
 use super::leaders::Until;
+use super::results::topic_entries;
 use super::{Admin, AdminError, ByPartition, TopicPartition};
 use crate::protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use crate::protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -111,20 +112,17 @@ fn list_request(
     version: i16,
     isolation: Isolation,
 ) -> Result<ListOffsetsRequest, AdminError> {
-    let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
-    for (partition, spec) in partitions {
-        let (timestamp, min_version) = spec.timestamp_and_min_version();
-        if version < min_version {
-            return Err(AdminError::UnsupportedVersion { api: ListOffsetsRequest::NAME });
-        }
-        let entry = message!(ListOffsetsPartition { partition_index: partition.partition, timestamp: timestamp });
-        topics.entry(&partition.topic).or_default().push(entry);
+    if partitions.values().any(|spec| version < spec.timestamp_and_min_version().1) {
+        return Err(AdminError::UnsupportedVersion { api: ListOffsetsRequest::NAME });
     }
-    let topic =
-        |(name, partitions): (&str, Vec<_>)| message!(ListOffsetsTopic { name: name.into(), partitions: partitions });
+    let entries = topic_entries(partitions, |index, spec| {
+        let (timestamp, _) = spec.timestamp_and_min_version();
+        message!(ListOffsetsPartition { partition_index: index, timestamp: timestamp })
+    });
+    let topics = entries.map(|(name, partitions)| message!(ListOffsetsTopic { name: name, partitions: partitions }));
     Ok(message!(ListOffsetsRequest {
         replica_id: -1,
         isolation_level: i8::from(isolation == Isolation::ReadCommitted),
-        topics: topics.into_iter().map(topic).collect(),
+        topics: topics.collect(),
     }))
 }

@@ -12,6 +12,7 @@ use crate::protocol::messages::create_topics_request::{CreatableTopic, Creatable
 use crate::protocol::messages::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
 };
+use crate::types::CollectMap;
 
 /// The first `CreateTopics` version that accepts -1 for the default partition count and replication factor.
 const DEFAULTS_FROM: i16 = 4;
@@ -49,7 +50,7 @@ impl Admin {
         check(result.error_code, result.error_message.as_deref(), subject)?;
         check(result.topic_config_error_code, Some("cannot read its configs"), subject)?;
         let configs = result.configs.into_iter().flatten();
-        Ok(configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string()))).collect())
+        Ok(configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string()))).collect_map())
     }
 
     /// Increases the partition count of each topic to the given total.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     AclOperation, Admin, AdminError, CommittedOffset, DescribeGroupsOptions, GroupState, GroupType, TopicPartition, all,
 };
+use crate::types::CollectMap;
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
@@ -38,13 +39,15 @@ impl Admin {
     /// A group's committed offsets, or a share group's start offsets.
     pub(crate) async fn group_offsets(&mut self, group_id: &str, is_share_group: bool) -> Result<Offsets, AdminError> {
         if !is_share_group {
-            return Ok(all(self.committed_offsets(&[group_id], None).await?)?.into_values().flatten().collect());
+            return Ok(all(self.committed_offsets(&[group_id], None).await?)?.into_values().flatten().collect_map());
         }
         let offsets = match all(self.share_group_offsets(&[group_id], None).await?) {
             Err(error) if error.is_group_not_found() => return Ok(Offsets::new()),
             by_group => by_group?.into_values().flatten(),
         };
-        Ok(offsets.filter_map(|(partition, it)| Some((partition, CommittedOffset::new(it.start_offset?)))).collect())
+        Ok(offsets
+            .filter_map(|(partition, it)| Some((partition, CommittedOffset::new(it.start_offset?))))
+            .collect_map())
     }
 }
 
@@ -103,7 +106,7 @@ impl OffsetChange {
                 all(admin.delete_share_group_offsets(group_id, &[topic]).await?)?;
             }
             let start_offsets = set.iter().map(|(partition, committed)| (partition.clone(), committed.offset));
-            all(admin.alter_share_group_offsets(group_id, &start_offsets.collect()).await?)?;
+            all(admin.alter_share_group_offsets(group_id, &start_offsets.collect_map()).await?)?;
         } else {
             // Deleting needs another permission, so it comes first. Its rejection then changes nothing.
             if !delete.is_empty() {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cluster::Versions;
 use super::error::{Subject, check};
+use super::results::topic_entries;
 use super::{Admin, AdminError, ByGroup, ByPartition, Node, TopicPartition};
 use crate::protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest,
@@ -250,23 +251,21 @@ fn commit_request(
     use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     /// The first version with leader epochs.
     const EPOCHS_FROM: i16 = 6;
-    let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
-    for (partition, committed) in offsets {
+    let entries = topic_entries(offsets, |index, committed| {
         let epoch = if version >= EPOCHS_FROM { committed.leader_epoch.unwrap_or(NO_EPOCH) } else { NO_EPOCH };
-        topics.entry(&partition.topic).or_default().push(message!(OffsetCommitRequestPartition {
-            partition_index: partition.partition,
+        message!(OffsetCommitRequestPartition {
+            partition_index: index,
             committed_offset: committed.offset,
             committed_leader_epoch: epoch,
-            committed_metadata: Some(committed.metadata.as_str().into()),
-        }));
-    }
-    let topic = |(name, partitions): (&str, Vec<_>)| {
-        message!(OffsetCommitRequestTopic { name: name.into(), partitions: partitions })
-    };
+            committed_metadata: Some(committed.metadata.as_str().into())
+        })
+    });
+    let topics =
+        entries.map(|(name, partitions)| message!(OffsetCommitRequestTopic { name: name, partitions: partitions }));
     message!(OffsetCommitRequest {
         group_id: group_id.into(),
         member_id: member_id.into(),
         generation_id_or_member_epoch: member_epoch,
-        topics: topics.into_iter().map(topic).collect(),
+        topics: topics.collect(),
     })
 }

@@ -8,6 +8,7 @@ use crate::protocol::message;
 use crate::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use crate::protocol::messages::describe_client_quotas_request::ComponentData;
 use crate::protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
+use crate::types::CollectMap;
 use crate::types::access::EntityName;
 
 // The match types of a filter component.
@@ -48,7 +49,7 @@ impl Admin {
                 (part.entity_type.to_string(), name.unwrap_or(EntityName::Default))
             });
             let values = entry.values.iter().map(|quota| (quota.key.to_string(), quota.value));
-            quotas.insert(entity.collect(), values.collect());
+            quotas.insert(entity.collect_map(), values.collect_map());
         }
         Ok(quotas)
     }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::error::{Subject, check};
 use super::leaders::Until;
+use super::results::topic_entries;
 use super::topics::TopicDescription;
 use super::{Admin, AdminError, ByPartition, Isolation, TopicPartition};
 use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -97,15 +98,11 @@ impl Admin {
     ) -> Result<ByPartition<i64>, AdminError> {
         let timeout_ms = self.cluster.request_timeout_ms();
         let build = |batches: &BTreeMap<TopicPartition, Bytes>, _| {
-            let mut topics: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
-            for (partition, records) in batches {
-                let data =
-                    message!(PartitionProduceData { index: partition.partition, records: Some(records.clone()) });
-                topics.entry(&partition.topic).or_default().push(data);
-            }
-            let topics = topics
-                .into_iter()
-                .map(|(name, partitions)| message!(TopicProduceData { name: name.into(), partition_data: partitions }));
+            let entries = topic_entries(batches, |index, records| {
+                message!(PartitionProduceData { index: index, records: Some(records.clone()) })
+            });
+            let topics =
+                entries.map(|(name, partitions)| message!(TopicProduceData { name: name, partition_data: partitions }));
             Ok(message!(ProduceRequest {
                 transactional_id: transactional_id.cloned(),
                 acks: ACKS_ALL,
@@ -134,26 +131,22 @@ impl Admin {
         let partition_bytes = (FETCH_BYTES_MAX / offsets.len().max(1)).clamp(PARTITION_BYTES_MIN, PARTITION_BYTES_MAX);
         let to_i32 = |bytes: usize| i32::try_from(bytes).unwrap_or(i32::MAX);
         let build = |offsets: &BTreeMap<TopicPartition, i64>, _| {
-            let mut topics: BTreeMap<&str, Vec<FetchPartition>> = BTreeMap::new();
-            for (partition, offset) in offsets {
-                let entry = message!(FetchPartition {
-                    partition: partition.partition,
+            let entries = topic_entries(offsets, |index, offset| {
+                message!(FetchPartition {
+                    partition: index,
                     current_leader_epoch: -1,
                     fetch_offset: *offset,
-                    partition_max_bytes: to_i32(partition_bytes),
-                });
-                topics.entry(&partition.topic).or_default().push(entry);
-            }
-            let topic = |(name, partitions): (&str, Vec<_>)| {
-                message!(FetchTopic { topic: name.into(), partitions: partitions })
-            };
+                    partition_max_bytes: to_i32(partition_bytes)
+                })
+            });
+            let topics = entries.map(|(name, partitions)| message!(FetchTopic { topic: name, partitions: partitions }));
             Ok(message!(FetchRequest {
                 max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
                 min_bytes: 1,
                 max_bytes: to_i32(FETCH_BYTES_MAX),
                 isolation_level: i8::from(isolation == Isolation::ReadCommitted),
                 session_epoch: -1,
-                topics: topics.into_iter().map(topic).collect(),
+                topics: topics.collect(),
             }))
         };
         let throttle_ms = AtomicI32::new(0);

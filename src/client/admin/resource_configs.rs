@@ -11,6 +11,7 @@ use crate::protocol::messages::describe_configs_response::DescribeConfigsResourc
 use crate::protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use crate::protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest};
 use crate::protocol::{Exchange, message};
+use crate::types::CollectMap;
 
 /// The maximum number of resources per `DescribeConfigs` request, which bounds the size of the response.
 const RESOURCES_PER_REQUEST_MAX: usize = 100;
@@ -100,7 +101,7 @@ impl Admin {
             })
         };
         let missing = |name: &String| (name.clone(), Err(AdminError::NotAnswered(resource_type.subject(name))));
-        let mut described: ConfigsByResource = names.iter().map(missing).collect();
+        let mut described: ConfigsByResource = names.iter().map(missing).collect_map();
         let resources_per_request = if resource_type.is_per_broker() { 1 } else { RESOURCES_PER_REQUEST_MAX };
         for batch in names.chunks(resources_per_request) {
             let resources = batch.iter().map(resource).collect();

@@ -1,9 +1,10 @@
-//! The results of calls that operate on several groups, topics or partitions.
+//! The entries and results of calls that operate on several groups, topics or partitions.
 
 use std::collections::BTreeMap;
 
 use super::error::AdminError;
 use super::types::TopicPartition;
+use crate::protocol::StrBytes;
 
 /// One result per requested group, by group id.
 pub type ByGroup<T> = BTreeMap<String, Result<T, AdminError>>;
@@ -17,5 +18,25 @@ pub type ByPartition<T> = BTreeMap<TopicPartition, Result<T, AdminError>>;
 /// # Errors
 /// Returns the first error in key order.
 pub fn all<K: Ord, T>(results: BTreeMap<K, Result<T, AdminError>>) -> Result<BTreeMap<K, T>, AdminError> {
-    results.into_iter().map(|(key, result)| Ok((key, result?))).collect()
+    let mut values = BTreeMap::new();
+    for (key, result) in results {
+        values.insert(key, result?);
+    }
+    Ok(values)
+}
+
+/// Builds an entry of a request from each partition's index and value, and groups the entries by topic.
+pub(super) fn topic_entries<T, E>(
+    values: &BTreeMap<TopicPartition, T>,
+    entry: impl Fn(i32, &T) -> E,
+) -> impl Iterator<Item = (StrBytes, Vec<E>)> {
+    let mut topics: Vec<(StrBytes, Vec<E>)> = Vec::new();
+    for (TopicPartition { topic, partition }, value) in values {
+        let entry = entry(*partition, value);
+        match topics.last_mut() {
+            Some((name, entries)) if name.as_str() == topic => entries.push(entry),
+            _ => topics.push((topic.as_str().into(), vec![entry])),
+        }
+    }
+    topics.into_iter()
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::cluster::Versions;
 use super::error::{Subject, check};
 use super::offsets::{by_topic, single_result};
+use super::results::topic_entries;
 use super::{Admin, AdminError, ByGroup, ByPartition, ByTopic, Node, TopicPartition};
 use crate::protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
@@ -13,6 +14,7 @@ use crate::protocol::messages::{
     describe_share_group_offsets_response,
 };
 use crate::protocol::{StrBytes, message};
+use crate::types::CollectMap;
 
 /// A share group's position in a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,7 +55,7 @@ impl Admin {
             message!(DescribeShareGroupOffsetsRequest { groups: ids.iter().map(group).collect() })
         };
         let read = |response: &DescribeShareGroupOffsetsResponse, _: &Node, _: &[String]| {
-            response.groups.iter().map(|group| (group.group_id.to_string(), share_offsets(group))).collect()
+            response.groups.iter().map(|group| (group.group_id.to_string(), share_offsets(group))).collect_map()
         };
         self.cluster.send_to_coordinators(group_ids, Versions::BATCHED, build, read).await
     }
@@ -71,19 +73,13 @@ impl Admin {
             AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
         };
         let build = |_: &[StrBytes], _| {
-            let mut topics: BTreeMap<&str, Vec<AlterShareGroupOffsetsRequestPartition>> = BTreeMap::new();
-            for (partition, start_offset) in start_offsets {
-                let entry = message!(AlterShareGroupOffsetsRequestPartition {
-                    partition_index: partition.partition,
-                    start_offset: *start_offset,
-                });
-                topics.entry(&partition.topic).or_default().push(entry);
-            }
-            let topic = |(name, partitions): (&str, Vec<_>)| {
-                message!(AlterShareGroupOffsetsRequestTopic { topic_name: name.into(), partitions: partitions })
-            };
-            let topics = topics.into_iter().map(topic).collect();
-            message!(AlterShareGroupOffsetsRequest { group_id: group_id.into(), topics: topics })
+            let entries = topic_entries(start_offsets, |index, offset| {
+                message!(AlterShareGroupOffsetsRequestPartition { partition_index: index, start_offset: *offset })
+            });
+            let topics = entries.map(|(name, partitions)| {
+                message!(AlterShareGroupOffsetsRequestTopic { topic_name: name, partitions: partitions })
+            });
+            message!(AlterShareGroupOffsetsRequest { group_id: group_id.into(), topics: topics.collect() })
         };
         let read = |response: &AlterShareGroupOffsetsResponse, _: &Node, _: &[String]| {
             let mut results = ByPartition::new();

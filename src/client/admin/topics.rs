@@ -11,7 +11,7 @@ use crate::protocol::messages::metadata_request::MetadataRequestTopic;
 use crate::protocol::messages::metadata_response::MetadataResponseTopic;
 use crate::protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
 use crate::protocol::{message, topic_id};
-use crate::types::{ErrorCode, TopicId};
+use crate::types::{CollectMap, ErrorCode, TopicId};
 
 /// The first `DeleteTopics` version that identifies topics by name or id.
 const DELETE_BY_NAME_OR_ID_FROM: i16 = 6;
@@ -65,7 +65,7 @@ impl Admin {
                 Ok(response) => {
                     // Skip topics with an error instead of failing the whole listing.
                     let described = response.topics.iter().filter_map(|topic| self.topic_description(topic).ok());
-                    return Ok(described.map(|topic| (topic.name.clone(), topic)).collect());
+                    return Ok(described.map(|topic| (topic.name.clone(), topic)).collect_map());
                 }
                 Err(error) if error.is_retriable() => retries.wait(Some(error)).await?,
                 Err(error) => return Err(error),
@@ -224,7 +224,7 @@ impl Admin {
             };
             (partition.partition_index, description)
         });
-        let partitions = partitions.collect();
+        let partitions = partitions.collect_map();
         Ok(TopicDescription { name, topic_id: topic_id(topic.topic_id), is_internal: topic.is_internal, partitions })
     }
 }

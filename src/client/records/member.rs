@@ -8,7 +8,7 @@ use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
-use crate::types::{ErrorCode, TopicId};
+use crate::types::{CollectMap, ErrorCode, TopicId};
 
 /// The maximum time that the coordinator waits for the member to revoke partitions.
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
@@ -133,7 +133,7 @@ impl Member {
             return Ok(name);
         }
         let topics = admin.list_topics().await?;
-        self.topic_ids = topics.into_iter().map(|(name, topic)| (name, topic.topic_id)).collect();
+        self.topic_ids = topics.into_iter().map(|(name, topic)| (name, topic.topic_id)).collect_map();
         // If the topic has been deleted, use its id as the name. There is nothing to read from it.
         Ok(find_name(&self.topic_ids).unwrap_or_else(|| id.to_string()))
     }
@@ -148,7 +148,7 @@ impl Member {
         let offsets = positions
             .iter()
             .map(|(partition, position)| (partition.clone(), CommittedOffset::new(*position)))
-            .collect();
+            .collect_map();
         let committed = admin.commit(&self.group_id, (&self.id, self.epoch), &offsets).await;
         let fenced_codes = [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::StaleMemberEpoch];
         let Err(error) = committed.and_then(all) else { return Ok(()) };

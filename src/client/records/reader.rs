@@ -8,7 +8,7 @@ use super::batch_filter::BatchFilter;
 use crate::client::admin::{Admin, AdminError, Isolation, OffsetSpec, TopicPartition, all};
 use crate::protocol::batch::{BatchError, Record, RecordIter, TimestampType, records, split};
 use crate::protocol::messages::fetch_response::PartitionData;
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 /// The maximum decompressed size of a batch.
 pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024 * 1024;
@@ -166,10 +166,10 @@ pub(crate) async fn earliest_and_latest_offsets(
 ) -> Result<[BTreeMap<TopicPartition, i64>; 2], AdminError> {
     let mut offsets = [BTreeMap::new(), BTreeMap::new()];
     for (spec, by_partition) in [OffsetSpec::Earliest, OffsetSpec::Latest].into_iter().zip(&mut offsets) {
-        let requested = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
+        let requested = partitions.iter().map(|partition| (partition.clone(), spec)).collect_map();
         let results = admin.list_offsets(&requested, isolation).await?;
         let all_listed = all(results)?;
-        *by_partition = all_listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect();
+        *by_partition = all_listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect_map();
     }
     Ok(offsets)
 }

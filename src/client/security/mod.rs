@@ -11,6 +11,7 @@ use rustls::ClientConfig;
 use super::transport;
 use crate::config::{ConfigError, SecurityProtocol};
 use crate::security::{Settings, Stream, tls};
+use crate::types::CollectMap;
 pub(super) use authentication::Credentials;
 
 /// TLS and SASL settings for [`Admin::connect_with`](super::Admin::connect_with).
@@ -47,7 +48,7 @@ impl Security {
     pub fn from_settings(
         settings: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
     ) -> Result<Self, ConfigError> {
-        let settings = Settings::new(settings.into_iter().map(|(key, value)| (key.into(), value.into())).collect());
+        let settings = Settings::new(settings.into_iter().map(|(key, value)| (key.into(), value.into())).collect_map());
         let protocol = protocol(&settings)?;
         Ok(Self {
             tls: if protocol.has_tls { Some(tls::client_config(&settings)?) } else { None },

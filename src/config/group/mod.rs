@@ -12,7 +12,7 @@ use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
 use super::key::{Bounds, list_elements};
 use super::table::config_table;
 use super::{BALANCED, Config, ConfigError, pairs};
-use crate::types::{Image, MetadataImage};
+use crate::types::{CollectMap, Image, MetadataImage};
 
 config_table! {
     /// The settings that a group may override.
@@ -243,7 +243,7 @@ impl GroupConfig {
     pub fn validate(broker: &Config, overrides: &BTreeMap<String, String>) -> Result<(), String> {
         Self::check_names(overrides.keys().map(String::as_str)).map_err(|error| error.message)?;
         let released = overrides.iter().map(|(name, value)| (Self::released_name(name).to_owned(), value.clone()));
-        let overrides = &released.collect::<BTreeMap<_, _>>();
+        let overrides = &released.collect_map();
         let mut group = Self::from_broker(broker);
         for key in GROUP_KEYS {
             if let Some(value) = overrides.get(key.name) {

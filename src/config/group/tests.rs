@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::config::BROKER_KEYS;
+use crate::types::CollectMap;
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect_map()
 }
 
 fn error_message(overrides: &[(&str, &str)]) -> Option<String> {

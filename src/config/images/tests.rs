@@ -4,12 +4,13 @@ use std::fs;
 
 use super::*;
 use crate::config::{NewTopic, host_name};
+use crate::types::CollectMap;
 
 /// Reads `environment`, a `|`-separated list of `NAME=VALUE` without the `KAFKA_` prefix. Also returns the unused
 /// variables.
 fn read_in(root: &Path, environment: &str) -> Result<(Config, Vec<String>), String> {
     let pairs = environment.split('|').map(|pair| pair.split_once('=').expect("NAME=VALUE"));
-    let variables = pairs.map(|(name, value)| (format!("KAFKA_{name}"), value.to_owned())).collect();
+    let variables = pairs.map(|(name, value)| (format!("KAFKA_{name}"), value.to_owned())).collect_map();
     let mut settings = Vec::new();
     let image = ImageSettings { variables, settings: &mut settings, overrides: &[], listen: None, root };
     let unused = image.apply().map_err(|error| error.to_string())?;

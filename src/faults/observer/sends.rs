@@ -9,7 +9,7 @@ use super::Tick;
 use super::fault_log::FaultId;
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::Handle;
-use crate::types::{Offset, ProducerId, TopicId, TopicPartition};
+use crate::types::{CollectMap, Offset, ProducerId, TopicId, TopicPartition};
 
 /// The maximum number of failed sends that are kept.
 const SENDS_MAX: usize = 10_000;
@@ -76,7 +76,7 @@ impl Sends {
         let topic_id = send.partition.topic_id;
         self.log_ends.entry(topic_id).or_insert_with(|| {
             let logs = handle.logs_of(topic_id);
-            logs.iter().map(|log| (log.partition().partition, log.bounds().high_watermark)).collect()
+            logs.iter().map(|log| (log.partition().partition, log.bounds().high_watermark)).collect_map()
         });
         self.failed.push(send);
     }

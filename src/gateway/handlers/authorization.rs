@@ -13,7 +13,7 @@ use crate::protocol::messages::metadata_request::MetadataRequestTopic;
 use crate::protocol::messages::{DescribeGroupsRequest, MetadataRequest, MetadataResponse};
 use crate::protocol::{ApiKey, StrBytes, message};
 use crate::types::access::Operation;
-use crate::types::{ErrorCode, TopicName};
+use crate::types::{CollectMap, ErrorCode, TopicName};
 
 /// How long READ permission on a group is cached. Heartbeats are served locally, so the periodic recheck also keeps the
 /// broker from closing the connection as idle.
@@ -74,7 +74,7 @@ impl Session<'_> {
         let request = message!(DescribeGroupsRequest { groups: groups, include_authorized_operations: true });
         let version = self.gateway.versions.at_most(ApiKey::DescribeGroups, DESCRIBE_GROUPS_VERSION);
         let response = self.call_broker(&request, version).await?;
-        Ok(response.groups.into_iter().map(|group| (group.group_id.to_string(), group)).collect())
+        Ok(response.groups.into_iter().map(|group| (group.group_id.to_string(), group)).collect_map())
     }
 
     pub(super) async fn authorize_topics_describe(&mut self, topics: &BTreeSet<TopicName>) -> Result<(), ErrorCode> {

@@ -15,7 +15,7 @@ use crate::protocol::messages::{
 use crate::protocol::{ApiKey, Response, ResponseMeter, StrBytes, TooLarge, message};
 use crate::state::coordinator::remote::GroupStatus;
 use crate::types::access::Operation;
-use crate::types::{ErrorCode, TopicName};
+use crate::types::{CollectMap, ErrorCode, TopicName};
 
 impl Session<'_> {
     pub(super) async fn describe_streams_groups(&mut self, request: &StreamsGroupDescribeRequest) -> HandlerResult {
@@ -99,8 +99,7 @@ impl Session<'_> {
         };
         check_code(local.error_code)?;
 
-        let mut local_by_id: BTreeMap<_, _> =
-            local.groups.into_iter().map(|group| (group.group_id.clone(), group)).collect();
+        let mut local_by_id = local.groups.into_iter().map(|group| (group.group_id.clone(), group)).collect_map();
         let states = ListFilter::new(&request.states_filter);
         let types = ListFilter::new(&request.types_filter);
         let upstream_groups = std::mem::take(&mut response.groups);
@@ -162,7 +161,7 @@ impl Session<'_> {
     /// Returns the status of each id that is a local streams group.
     async fn local_groups(&self, ids: Vec<StrBytes>) -> Result<BTreeMap<StrBytes, GroupStatus>, ErrorCode> {
         let statuses = self.gateway.coordinator.group_statuses(ids.clone()).await?;
-        Ok(ids.into_iter().zip(statuses).filter(|(_, status)| *status != GroupStatus::Unknown).collect())
+        Ok(ids.into_iter().zip(statuses).filter(|(_, status)| *status != GroupStatus::Unknown).collect_map())
     }
 
     /// Whether the gateway serves this group. If the streams group is empty and other clients use the same group id in

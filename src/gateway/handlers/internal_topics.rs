@@ -11,7 +11,7 @@ use crate::protocol::messages::CreateTopicsRequest;
 use crate::runtime::Input;
 use crate::state::metadata::TopicSpec;
 use crate::types::access::Operation;
-use crate::types::{ErrorCode, TopicName};
+use crate::types::{CollectMap, ErrorCode, TopicName};
 
 /// The first version of `CreateTopics` that supports the broker's default replication factor.
 const CREATE_TOPICS_VERSION: i16 = 4;
@@ -90,6 +90,6 @@ fn new_topic(topic: &TopicSpec) -> NewTopic {
         name: topic.name.to_string(),
         partition_count: Some(topic.partition_count),
         replication_factor: Some(topic.replication_factor),
-        configs: topic.configs.iter().cloned().collect(),
+        configs: topic.configs.iter().cloned().collect_map(),
     }
 }

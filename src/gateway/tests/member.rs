@@ -19,7 +19,7 @@ use crate::protocol::messages::{
     TxnOffsetCommitRequest,
 };
 use crate::protocol::{Exchange, message};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 /// A lazily opened connection to the group coordinator.
 pub(super) struct CoordinatorConnection {
@@ -159,8 +159,9 @@ impl Member {
             && let Some(tasks) = response.active_tasks
         {
             let partitions = tasks.into_iter().flat_map(|task| task.partitions);
-            self.owned =
-                partitions.map(|partition| (partition, *self.owned.get(&partition).unwrap_or(&self.epoch))).collect();
+            self.owned = partitions
+                .map(|partition| (partition, *self.owned.get(&partition).unwrap_or(&self.epoch)))
+                .collect_map();
             for (partition, assignment_epoch) in &self.owned {
                 checker.on_assignment(&self.id, *partition, *assignment_epoch);
             }

@@ -21,7 +21,7 @@ use super::sampler::query_stats;
 use crate::config::similar;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::protocol::{Response, StrBytes, message};
-use crate::runtime::work::in_place;
+use crate::runtime::blocking::in_place;
 use crate::runtime::{self, Handle, Input, Unavailable};
 use crate::server::{Running, lookups};
 use crate::state::coordinator::stats::StatsQuery;

@@ -16,6 +16,7 @@ use crate::state::registry::{
     Change, CompatibilityLevel, CompatibilityPolicy, Contract, Mode, Outcome, RegistryError, Settings, Subject,
     parse_name,
 };
+use crate::types::CollectMap;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -76,7 +77,7 @@ async fn respond(registry: &Registry<'_>, level_name: &str, settings: &Settings)
         ("defaultRuleSet", raw(defaults.rule_set.as_ref()).map(Field::Json)),
         ("overrideRuleSet", raw(overrides.rule_set.as_ref()).map(Field::Json)),
     ];
-    let present: BTreeMap<_, _> = fields.into_iter().filter_map(|(name, field)| Some((name, field?))).collect();
+    let present = fields.into_iter().filter_map(|(name, field)| Some((name, field?))).collect_map();
     let json = to_json(&present)?;
     Ok(memory.respond(json))
 }

@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use super::errors::{INVALID_RULE_SET, invalid_field};
 use super::request::is_empty;
 use crate::state::registry::{Contract, RegistryError};
+use crate::types::CollectMap;
 
 /// Maximum size of the metadata, and of the rule set, as JSON.
 const PART_BYTES_MAX: usize = 256 << 10;
@@ -114,7 +115,7 @@ impl Part for RuleSet {
         let lists = [other.migration_rules, other.domain_rules, other.encoding_rules];
         for (rules, others) in self.lists().into_iter().zip(lists) {
             let names = rules.iter().map(|rule| text(rule, "name").to_owned());
-            let positions: BTreeMap<String, usize> = names.zip(0..).collect();
+            let positions: BTreeMap<String, usize> = names.zip(0..).collect_map();
             for rule in others {
                 let position = positions.get(text(&rule, "name"));
                 match position.and_then(|position| rules.get_mut(*position)) {

@@ -33,11 +33,11 @@ pub(crate) use contract::has_rules;
 pub(crate) use limits::{Work, check_parsed_size};
 pub(crate) use parsed::ParsedSchemas;
 
-use super::blocking::run_blocking;
 use super::body::ReceivedBody;
 use super::responses::{HttpResponse, with_content_type};
 use super::{HttpAuth, Service};
 use crate::memory::{Pool, Purpose};
+use crate::runtime::blocking::run_blocking;
 use crate::runtime::{self, Handle, Unavailable};
 use crate::schema::SchemaError;
 use crate::schema::wire::SchemaKey;

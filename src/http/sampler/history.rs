@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::sample::{GroupSample, Sample};
 use crate::metrics::Metrics;
-use crate::types::{GroupId, TopicName};
+use crate::types::{CollectMap, GroupId, TopicName};
 
 /// The interval between two data points.
 pub(in crate::http) const STEP: Duration = Duration::from_secs(5);
@@ -108,7 +108,7 @@ impl SampleHistory {
 
     /// The broker-wide rates, by name.
     pub(in crate::http) fn server_rates(&self) -> BTreeMap<&'static str, Vec<f64>> {
-        self.server.iter().map(|(name, rate)| (*name, self.values(Some(&rate.series)))).collect()
+        self.server.iter().map(|(name, rate)| (*name, self.values(Some(&rate.series)))).collect_map()
     }
 
     fn values(&self, series: Option<&TimeSeries>) -> Vec<f64> {
@@ -147,7 +147,7 @@ fn update_all<K: Ord, T: Default, N>(
         apply(&mut series, update);
         kept.push((key, series));
     }
-    *all_series = kept.into_iter().collect();
+    *all_series = kept.into_iter().collect_map();
 }
 
 impl LagRise {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::runtime::work::in_place;
+use crate::runtime::blocking::in_place;
 use crate::runtime::{Call, Handle, Unavailable};
 use crate::server::lookups::{self, Lookup};
 use crate::state::coordinator::stats::{GroupStats, Position, StatsPage, StatsQuery};
 use crate::storage::log::Logs;
-use crate::types::{GroupId, MetadataImage, TimestampMs, TopicImage, TopicName, TopicPartition};
+use crate::types::{CollectMap, GroupId, MetadataImage, TimestampMs, TopicImage, TopicName, TopicPartition};
 
 /// The cost of sampling one log, relative to sampling one committed offset.
 const PARTITION_WEIGHT: usize = 5;
@@ -103,7 +103,7 @@ impl Sample {
         let counts = image.topics.values().map(|topic| usize::try_from(topic.partition_count).unwrap_or(0));
         let weight = PARTITION_WEIGHT * (image.topics.len() + counts.sum::<usize>());
         let topics = image.topics.iter().map(|(name, topic)| (name.clone(), TopicSample::of(handle.logs(), topic)));
-        let topics = in_place(weight > LARGE_WEIGHT, || topics.collect());
+        let topics = in_place(weight > LARGE_WEIGHT, || topics.collect_map());
         let mut sample = Self { taken_at: Instant::now(), groups: Vec::new(), topics, now: handle.now(), weight };
         let mut series_left = usize::try_from(handle.config().metrics_max_series).unwrap_or(0);
         loop {

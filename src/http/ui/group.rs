@@ -21,7 +21,7 @@ use crate::runtime::Unavailable;
 use crate::server::lookups;
 use crate::state::coordinator::GroupExplanation;
 use crate::state::coordinator::stats::{GroupDetails, StatsQuery};
-use crate::types::TopicName;
+use crate::types::{CollectMap, TopicName};
 
 pub(in crate::http) const ID: Parameter<String> =
     Parameter::new("id").if_missing("missing parameter 'id': the group id");
@@ -101,7 +101,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
     let existing = names.into_iter().filter_map(|name| image.topic(name));
-    let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect();
+    let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect_map();
     let group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
 
     let mut rows = partition_rows(&group, owners, &topics);
@@ -119,7 +119,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
         summary,
         explanation,
         streams: streams.map(|details| StreamsView::of(details, &group.stats.health, handle)),
-        lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect(),
+        lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect_map(),
         uncommitted_partitions,
         partitions,
     })
@@ -143,7 +143,7 @@ fn partition_owners(explained: &GroupExplanation, explanation: &Explanation) -> 
             }
         }
     }
-    let indexes: BTreeMap<&String, usize> = explanation.members.iter().map(|member| &member.id).zip(0..).collect();
+    let indexes: BTreeMap<&String, usize> = explanation.members.iter().map(|member| &member.id).zip(0..).collect_map();
     for assigned in &explanation.partitions {
         let topic = TopicName::from(assigned.topic.as_str());
         for partition in &assigned.partitions {

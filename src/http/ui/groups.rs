@@ -18,7 +18,7 @@ use crate::runtime::Handle;
 use crate::state::coordinator::GroupType;
 use crate::state::coordinator::streams::tasks::Role;
 use crate::types::printable::pluralize;
-use crate::types::{GroupId, TimestampMs, TopicName};
+use crate::types::{CollectMap, GroupId, TimestampMs, TopicName};
 
 /// How long the list waits for explanations before it is returned without them.
 const EXPLAIN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -158,7 +158,7 @@ fn with_totals(groups: Listing<GroupRow>, sample: &Sample, history: &SampleHisto
     }
     GroupList {
         sample_age_ms: sample.taken_at.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
-        by_type: by_type.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
+        by_type: by_type.into_iter().map(|(name, count)| (name.to_owned(), count)).collect_map(),
         members: sample.groups.iter().map(|group| group.stats.membership.member_count).sum(),
         troubled: sample.groups.iter().filter(|group| needs_attention(group, history)).count(),
         lag: Some(sample.groups.iter().filter_map(GroupSample::lag).fold(0, i64::saturating_add)),

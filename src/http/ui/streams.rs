@@ -8,7 +8,7 @@ use crate::runtime::Handle;
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyDescriptionValue, TopicInfo};
 use crate::state::coordinator::streams::stats::{Health, StreamsDetails, StreamsMemberDetails};
 use crate::state::coordinator::streams::tasks::{Role, SubtopologyId};
-use crate::types::{InstanceId, MemberId, ProcessId, TopicName};
+use crate::types::{CollectMap, InstanceId, MemberId, ProcessId, TopicName};
 
 /// The topology and tasks of a streams group.
 #[derive(Debug, Serialize, Deserialize)]
@@ -100,7 +100,7 @@ impl StreamsView {
         });
         Self {
             topology_epoch: details.topology_epoch,
-            partition_counts: topics.map(|topic| (topic.name.clone(), topic.partition_count)).collect(),
+            partition_counts: topics.map(|topic| (topic.name.clone(), topic.partition_count)).collect_map(),
             subtopologies,
             description: details.description,
             takes_descriptions: handle.config().group_streams_topology_description_plugin_class.is_some(),
@@ -141,7 +141,7 @@ fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<
         let key = (progress.process_id, progress.subtopology, progress.partition, progress.role);
         (key, Restore { lag: progress.lag, end: progress.end_offset })
     });
-    let restores: BTreeMap<_, _> = restores.collect();
+    let restores = restores.collect_map();
     let mut by_subtopology = BTreeMap::<SubtopologyId, Vec<TaskReplica>>::new();
     for (member_index, StreamsMemberDetails { metadata, assigned, revoking, target, .. }) in members.iter().enumerate()
     {

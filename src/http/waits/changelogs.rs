@@ -4,7 +4,7 @@
 //! The name alone is not enough, because any consumer may read a topic that is named like a changelog.
 
 use crate::protocol::batch::{self, BatchHeader, FieldKind, RecordStream};
-use crate::runtime::work::in_place;
+use crate::runtime::blocking::in_place;
 use crate::state::coordinator::GroupExplanation;
 use crate::storage::log::{PartitionLog, ReadLimit};
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::protocol::batch::{self, BatchError};
-use crate::runtime::work::in_place;
+use crate::runtime::blocking::in_place;
 use crate::storage::log::{Bounds, Logs, PartitionLog, ReadError, ReadLimit};
 use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
 

@@ -22,7 +22,7 @@ use super::*;
 use crate::runtime::dumps_in;
 use crate::runtime::tests::sample_dir::Observations;
 use crate::storage::disk::RealDisk;
-use crate::types::Rng;
+use crate::types::{CollectMap, Rng};
 
 fn below(rng: &mut Rng, bound: usize) -> usize {
     usize::try_from(rng.below(bound as u64)).unwrap()
@@ -80,7 +80,7 @@ fn corrupt_name(files: &mut Files, path: &Path, rng: &mut Rng) -> (PathBuf, Stri
             Ok(rest) => (new.join(rest), bytes),
             Err(_) => (path, bytes),
         });
-        *files = moved.collect();
+        *files = moved.collect_map();
         return (old, format!("renamed to {}", new.display()));
     }
 }

@@ -15,7 +15,7 @@ use crate::state::{coordinator, metadata, partitions, share_partitions};
 use crate::storage::disk::Disk;
 use crate::storage::log::{LogError, RecoveredOffsets, SalvageSummary, salvage};
 use crate::storage::store::StoreError;
-use crate::types::{GroupId, Offset, ProducerId, TopicId, TopicName, TopicPartition};
+use crate::types::{CollectMap, GroupId, Offset, ProducerId, TopicId, TopicName, TopicPartition};
 
 /// Stands for the marker offset of a transaction that is still open.
 const NO_MARKER: Offset = Offset(i64::MAX);
@@ -192,7 +192,7 @@ impl BackupContents {
         let Some(stored) = topic.partitions.get(&partition.partition) else { return Ok(None) };
 
         let aborted = stored.uncommitted.keys().filter(|(_, offset)| *offset != NO_MARKER);
-        let markers = aborted.filter_map(|(producer_id, offset)| abort_marker(*producer_id, *offset)).collect();
+        let markers = aborted.filter_map(|(producer_id, offset)| abort_marker(*producer_id, *offset)).collect_map();
         let Range { start: log_start, end } = stored.offsets;
         let offsets = RecoveredOffsets { partition, durable_end: end, log_start, journal_end: end };
         let summary = salvage(disk, logs_dir, offsets, &markers)?;

@@ -32,6 +32,7 @@ use super::checkpoint::Work;
 use super::checkpoint::view::{Segments, ViewRequest};
 use super::disk_space::DiskMonitor;
 use super::{Handle, Input, Options, Unavailable, random_seed};
+use crate::runtime::blocking::run_blocking;
 use crate::storage::disk::hint;
 use crate::storage::log::{Logs, SegmentFile};
 use crate::storage::store::{ExportedStore, StoreError};
@@ -150,7 +151,7 @@ impl Handle {
     pub(crate) async fn begin_backup(&self) -> Result<BackupView, ViewError> {
         let Some(backups) = self.shared.backups.clone() else { return Err(ViewError::NoData) };
         let status = Arc::clone(&backups.status);
-        let attempt = tokio::task::spawn_blocking(|| Attempt::begin(status)).await.map_err(|_| ViewError::Dropped)?;
+        let attempt = run_blocking(|| Attempt::begin(status)).await.map_err(|_| ViewError::Dropped)?;
         let time = self.wall();
         let logs = Arc::clone(self.logs());
         let hold = backups.hold_files(&logs).await;

@@ -11,6 +11,7 @@ use bytes::BytesMut;
 use crate::config::{GroupConfig, TopicConfig};
 use crate::memory::Budget;
 use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, FieldKind, NewRecord, RecordStream};
+use crate::runtime::blocking::run_blocking;
 use crate::runtime::{Call, Handle, Input, Unavailable};
 use crate::state::share_partitions::{DeadLetters, RecordState};
 use crate::state::{metadata, partitions};
@@ -84,7 +85,7 @@ async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(
         now: handle.wall(),
     };
 
-    let build_result = tokio::task::spawn_blocking(move || builder.build_batch(letters)).await;
+    let build_result = run_blocking(move || builder.build_batch(letters)).await;
     let Ok(Some(DeadLetterBatch { letters, meta, batch })) = build_result else { return Err(Unavailable::Panicked) };
     let build_input = |to| {
         let append =

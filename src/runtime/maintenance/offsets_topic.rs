@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::protocol::batch::{self, RecordIter};
+use crate::runtime::blocking::run_blocking;
 use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
 use crate::runtime::handle::OffsetsTopicReader;
 use crate::runtime::{Call, Handle, Unavailable};
@@ -100,7 +101,7 @@ async fn append_tombstones(handle: &Handle, log: Arc<PartitionLog>) -> Result<()
     let mut next = bounds.log_start;
     while next < bounds.high_watermark {
         let log = Arc::clone(&log);
-        let reading = tokio::task::spawn_blocking(move || read_keys(&log, next, bounds.high_watermark));
+        let reading = run_blocking(move || read_keys(&log, next, bounds.high_watermark));
         let read = reading.await.map_err(|_| ErrorCode::UnknownServerError)?;
         let (keys, continue_at) = read?;
         next = continue_at;

@@ -27,7 +27,9 @@ use crate::storage::log::{
     salvage,
 };
 use crate::storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
-use crate::types::{Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition};
+use crate::types::{
+    CollectMap, Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition,
+};
 
 /// A data directory that is opened read-only, and locked while it is open.
 pub(crate) struct ReadOnlyDataDir {
@@ -164,7 +166,7 @@ impl ReadOnlyDataDir {
     ) -> Result<(), DumpError> {
         let image = self.engine.image();
         let dir_status = |partition| directory_status(partition, image, &self.suffix);
-        let mut bounds: BTreeMap<_, _> = self.bounds.iter().map(|offsets| (offsets.partition, *offsets)).collect();
+        let mut bounds = self.bounds.iter().map(|offsets| (offsets.partition, *offsets)).collect_map();
         for partition in spill_file.ranges.keys().copied() {
             bounds.entry(partition).or_insert_with(|| RecoveredOffsets::empty(partition));
         }
@@ -199,7 +201,7 @@ impl ReadOnlyDataDir {
     pub(crate) fn check_logs(&self, report: &mut dyn FnMut(Finding)) -> Result<(), OpenError> {
         let image = self.engine.image();
         let dir_status = |partition| directory_status(partition, image, &self.suffix);
-        let bounds = self.bounds.iter().map(|offsets| (offsets.partition, *offsets)).collect();
+        let bounds = self.bounds.iter().map(|offsets| (offsets.partition, *offsets)).collect_map();
         let expected = ExpectedLogs { recovered: bounds, dir_status: &dir_status };
         Ok(check_logs(&self.disk, &self.dir.logs_dir(), Some(expected), report)?)
     }
@@ -218,7 +220,7 @@ impl ReadOnlyDataDir {
 
         let aborted = self.engine.partitions().aborted().filter(|(aborted_in, ..)| *aborted_in == partition);
         let markers = aborted.filter_map(|(_, offset, value)| abort_marker(value.producer_id, offset));
-        Ok(salvage(&self.disk, &self.dir.logs_dir(), *offsets, &markers.collect())?)
+        Ok(salvage(&self.disk, &self.dir.logs_dir(), *offsets, &markers.collect_map())?)
     }
 }
 

@@ -17,7 +17,7 @@ use crate::protocol::messages::{CreateTopicsRequest, OffsetCommitRequest, Offset
 use crate::protocol::{Response, message};
 use crate::state::{ReplyTo, RequestContext, coordinator, metadata, partitions};
 use crate::storage::log::ReadLimit;
-use crate::types::{Authorizer, Offset, Rng, TimestampMs, TopicPartition};
+use crate::types::{Authorizer, CollectMap, Offset, Rng, TimestampMs, TopicPartition};
 
 pub(super) const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 6;
@@ -206,7 +206,7 @@ pub(super) async fn committed_offsets(handle: &Handle) -> Result<BTreeMap<i32, i
     let Reply::Response(Response::OffsetFetch(fetched)) = response else { panic!("{response:?}") };
     let partitions = fetched.groups[0].topics.iter().flat_map(|topic| &topic.partitions);
     let with_offset = partitions.filter(|partition| partition.committed_offset >= 0);
-    Ok(with_offset.map(|partition| (partition.partition_index, partition.committed_offset)).collect())
+    Ok(with_offset.map(|partition| (partition.partition_index, partition.committed_offset)).collect_map())
 }
 
 /// Reads all committed offsets and records.

@@ -8,6 +8,7 @@ use super::error::{Quoted, Step, list, located};
 use super::model::{Body, Definition, DefinitionId, Field, Name, Type, comparison_steps};
 use super::primitive::Primitive;
 use crate::schema::{Comparison, DEPTH_MAX, INCOMPATIBILITIES_MAX};
+use crate::types::CollectMap;
 
 /// Maximum work for one check. Each type of the reader may have to be compared with each type of the writer.
 const STEPS_MAX: usize = 10_000_000;
@@ -176,7 +177,7 @@ impl<'a> Checker<'a> {
         let bodies_match = match (&reader.body, &writer.body) {
             (Body::Record { fields: reader, .. }, Body::Record { fields: writer, .. }) => {
                 self.steps += comparison_steps(reader.iter().chain(writer).map(|field| &field.name));
-                let writer_fields = writer.iter().map(|field| (&*field.name, field)).collect();
+                let writer_fields = writer.iter().map(|field| (&*field.name, field)).collect_map();
                 self.all(reader, |checker, field| {
                     checker.at(Step::Field(&field.name), |checker| checker.field(field, &writer_fields))
                 })

@@ -1,6 +1,5 @@
 //! Converts JSON to Avro's binary encoding. Accepts Avro's JSON encoding, plain JSON and the decoder's output.
 
-use std::collections::BTreeMap;
 use std::mem;
 
 use uuid::Uuid;
@@ -12,6 +11,7 @@ use super::model::{Body, Field, Type, comparison_steps};
 use super::primitive::Primitive;
 use super::{AvroSchema, union};
 use crate::schema::{DEPTH_MAX, Value};
+use crate::types::CollectMap;
 
 /// A record may take `STEPS_BASE` steps, plus `STEPS_PER_BYTE` for each byte of its JSON. Without this limit, the
 /// expansion of defaults and the search for the branches of nested unions could take exponential time.
@@ -132,7 +132,7 @@ impl Encoder<'_> {
 
     fn record(&mut self, fields: &[Field], members: &[(String, Value)]) -> Result<()> {
         self.charge(fields.len())?;
-        let mut members: BTreeMap<_, _> = members.iter().map(|(key, value)| (key.as_str(), value)).collect();
+        let mut members = members.iter().map(|(key, value)| (key.as_str(), value)).collect_map();
         let values: Vec<_> = fields.iter().map(|field| members.remove(&*field.name)).collect();
         if self.origin == Origin::Record
             && let Some(unknown) = members.keys().next()

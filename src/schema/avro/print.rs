@@ -8,6 +8,7 @@ use super::model::{Body, Definition, DefinitionId, Field, Name, Type};
 use super::primitive::Primitive;
 use crate::schema::json_string::{HexCase, push_string};
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
+use crate::types::CollectMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
@@ -55,7 +56,7 @@ impl<'a> Printer<'a> {
     fn run(schema: &'a AvroSchema, style: Style) -> Self {
         let known_count = if style == Style::Resolved { 0 } else { schema.imported };
         let known = schema.definitions.iter().take(known_count);
-        let is_complete = known.map(|definition| (definition.name.full(), true)).collect();
+        let is_complete = known.map(|definition| (definition.name.full(), true)).collect_map();
         let mut printer =
             Self { schema, style, is_complete, out: String::new(), depth: 0, is_too_deep: false, unnameable: None };
         printer.any_type(&schema.root, "");

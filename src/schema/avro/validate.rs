@@ -1,12 +1,11 @@
 //! The checks of names and default values that only new schemas must pass.
 
-use std::collections::BTreeMap;
-
 use super::AvroSchema;
 use super::error::{Quoted, describe};
 use super::model::{Body, Definition, Field, Type, comparison_steps};
 use super::primitive::Primitive;
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
+use crate::types::CollectMap;
 
 /// Maximum work for all defaults of a schema. A record's default includes the defaults of its fields, so without a
 /// limit the work could be exponential or endless.
@@ -103,7 +102,7 @@ impl Defaults<'_> {
 
     fn is_valid_record(&mut self, fields: &[Field], members: &[(String, Value)], depth: usize) -> bool {
         self.steps += comparison_steps(members.iter().map(|(key, _)| key)) + fields.len();
-        let members: BTreeMap<_, _> = members.iter().map(|(key, value)| (key.as_str(), value)).collect();
+        let members = members.iter().map(|(key, value)| (key.as_str(), value)).collect_map();
         fields.iter().all(|field| match members.get(&*field.name) {
             Some(value) => self.is_valid(&field.of, value, depth + 1),
             None => self.has_valid_default(field, depth + 1),

@@ -11,6 +11,7 @@ use prost_reflect::prost_types::{
 
 use super::symbols::Symbols;
 use super::{camel_case, join, literal, map_entry_name, options};
+use crate::types::CollectMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
@@ -190,7 +191,7 @@ fn sort_enum(enumeration: &mut EnumDescriptorProto) {
 fn sort_imports(file: &mut FileDescriptorProto) {
     let mut imports: Vec<_> = file.dependency.drain(..).zip(0..).collect();
     imports.sort();
-    let new_index_by_old: BTreeMap<i32, i32> = imports.iter().map(|&(_, old)| old).zip(0..).collect();
+    let new_index_by_old: BTreeMap<i32, i32> = imports.iter().map(|&(_, old)| old).zip(0..).collect_map();
     for index in file.public_dependency.iter_mut().chain(&mut file.weak_dependency) {
         *index = new_index_by_old.get(index).copied().unwrap_or(*index);
     }

@@ -1,10 +1,11 @@
 //! The rules by which one Protobuf schema can read the records of another.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
 
 use crate::schema::INCOMPATIBILITIES_MAX;
+use crate::types::CollectMap;
 
 /// Compares all messages of the writer's file, and the imported messages that their fields use.
 pub(super) fn check(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<String> {
@@ -130,7 +131,7 @@ impl Check<'_> {
     }
 
     fn oneofs(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
-        let written_oneofs: BTreeMap<_, _> = oneofs(writer).map(|oneof| (oneof.name().to_owned(), oneof)).collect();
+        let written_oneofs = oneofs(writer).map(|oneof| (oneof.name().to_owned(), oneof)).collect_map();
         for oneof in oneofs(reader) {
             let is_member = |field: &FieldDescriptor| oneof_of(field).is_some_and(|other| other.name() == oneof.name());
             let name = oneof.name();

@@ -17,6 +17,7 @@ use super::{
     Dependency, NAME_BYTES_MAX, Result, SchemaError, builtin, camel_case, editions, fail, join, literal, options, print,
 };
 use crate::schema::message::{excerpt, first_few};
+use crate::types::CollectMap;
 
 /// The file name of the schema itself. No import can have it.
 const ROOT: &str = "";
@@ -36,7 +37,7 @@ const LOCATIONS_MAX: usize = 20_000;
 ///
 /// An import without a reference counts as an empty file, because it may only define options.
 pub(super) fn link(root: Input, dependencies: &[Dependency<'_>]) -> Result<(FileDescriptorProto, FileDescriptor)> {
-    let texts = dependencies.iter().map(|dependency| (dependency.name, dependency.text)).collect();
+    let texts = dependencies.iter().map(|dependency| (dependency.name, dependency.text)).collect_map();
     let mut linker =
         Linker { texts, pool: DescriptorPool::new(), exports: BTreeMap::new(), missing: Vec::new(), cost: 0 };
     for (index, name) in root.file.dependency.iter().enumerate() {

@@ -13,6 +13,7 @@ use super::literal::{self, OPTION_DEPTH_MAX};
 use super::print::{TEXT_BYTES_MAX, too_large};
 use super::symbols::Symbols;
 use super::{NAME_BYTES_MAX, Result, SchemaError, fail, join};
+use crate::types::CollectMap;
 
 /// The number of the field `uninterpreted_option` in all kinds of options.
 const UNINTERPRETED: u32 = 999;
@@ -263,7 +264,7 @@ impl Printer<'_> {
                 let items: Result<Vec<_>> = items.iter().map(|item| self.value(item, kind)).collect();
                 return Ok(format!("[ {} ]", items?.join(" , ")));
             }
-            Value::Map(entries) => return self.map(&entries.iter().collect(), kind),
+            Value::Map(entries) => return self.map(&entries.iter().collect_map(), kind),
         };
         self.count(text)
     }

@@ -12,6 +12,7 @@ use prost_reflect::prost_types::{
 
 use super::{Result, camel_case, fail, literal, map_entry_name};
 use crate::schema::SCHEMA_BYTES_MAX;
+use crate::types::CollectMap;
 
 /// Maximum size of a printed schema.
 pub(super) const TEXT_BYTES_MAX: usize = 4 * SCHEMA_BYTES_MAX;
@@ -117,8 +118,7 @@ impl Printer {
 
     fn imports(&mut self, file: &FileDescriptorProto) -> Result<()> {
         let public = file.public_dependency.iter().map(|&index| (index, "public "));
-        let modifiers: BTreeMap<_, _> =
-            file.weak_dependency.iter().map(|&index| (index, "weak ")).chain(public).collect();
+        let modifiers = file.weak_dependency.iter().map(|&index| (index, "weak ")).chain(public).collect_map();
         let imports = file.dependency.iter().zip(0..);
         let mut imports: Vec<_> = imports.map(|(path, index)| (*modifiers.get(&index).unwrap_or(&""), path)).collect();
         imports.sort_by_key(|&(modifier, _)| modifier);

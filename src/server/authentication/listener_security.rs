@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::sasl_mechanisms::SaslMechanisms;
 use crate::config::{Config, ConfigError};
 use crate::runtime::Handle;
+use crate::runtime::blocking::run_blocking;
 use crate::security::sasl::Mechanism;
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{Reloadable, Settings};
@@ -99,7 +100,7 @@ pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], hand
             }
         };
         // A panic has already been reported, and the previous configuration stays in effect.
-        let _ = tokio::task::spawn_blocking(refresh).await;
+        let _ = run_blocking(refresh).await;
     }
 }
 

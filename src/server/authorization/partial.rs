@@ -1,7 +1,5 @@
 //! Partial authorization: requests with a list of items, of which only some are denied.
 
-use std::collections::BTreeMap;
-
 use super::{AuthzResult, RequestAuthorizer, Verdict};
 use crate::protocol::Response;
 use crate::types::ErrorCode;
@@ -44,14 +42,17 @@ impl Verdict {
     }
 }
 
-/// Splits items into those that pass the check and those that fail it, grouped by error code.
-pub(super) fn split<T>(items: Vec<T>, check: impl Fn(&T) -> AuthzResult) -> (Vec<T>, BTreeMap<ErrorCode, Vec<T>>) {
+/// Splits items into those that pass the check and those that fail it, grouped and ordered by error code.
+pub(super) fn split<T>(items: Vec<T>, check: impl Fn(&T) -> AuthzResult) -> (Vec<T>, Vec<(ErrorCode, Vec<T>)>) {
     let mut allowed = Vec::with_capacity(items.len());
-    let mut denied: BTreeMap<ErrorCode, Vec<T>> = BTreeMap::new();
+    let mut denied: Vec<(ErrorCode, Vec<T>)> = Vec::new();
     for item in items {
         match check(&item) {
             Ok(()) => allowed.push(item),
-            Err(error) => denied.entry(error).or_default().push(item),
+            Err(error) => match denied.iter_mut().find(|(code, _)| *code == error) {
+                Some((_, items)) => items.push(item),
+                None => denied.insert(denied.partition_point(|(code, _)| *code < error), (error, vec![item])),
+            },
         }
     }
     (allowed, denied)

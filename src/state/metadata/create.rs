@@ -20,7 +20,7 @@ use crate::protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use crate::protocol::{ResponseMeter, TooLarge, message, wire_uuid};
 use crate::state::{Caller, Decision, Env, ReplyTo, RequestContext};
 use crate::types::topic_names::is_internal;
-use crate::types::{ErrorCode, GroupId, MetadataImage, Rng, TopicId, TopicName};
+use crate::types::{CollectMap, ErrorCode, GroupId, MetadataImage, Rng, TopicId, TopicName};
 
 /// The partition count of a request that leaves the choice to the broker.
 const DEFAULT_PARTITION_COUNT: i32 = -1;
@@ -204,7 +204,7 @@ impl<'a> CreationBatch<'a> {
         }
 
         self.check_name(&spec.name)?;
-        let configs: Configs = spec.configs.iter().cloned().collect();
+        let configs: Configs = spec.configs.iter().cloned().collect_map();
         check_configs(&self.metadata.image, &env.config, &configs)?;
         check_enough_brokers(spec.replication_factor, &env.config)?;
         let count = if spec.partition_count == 0 { DEFAULT_PARTITION_COUNT } else { spec.partition_count };

@@ -12,7 +12,7 @@ use super::{
     Subject, SubjectConfigValue, SubjectVersionValue, VersionSelector,
 };
 use crate::schema::wire::SchemaKey;
-use crate::types::Lsn;
+use crate::types::{CollectMap, Lsn};
 
 /// Maximum number of versions of a subject, so that deleting the subject fits in one journal entry.
 pub(super) const VERSIONS_MAX: usize = 10_000;
@@ -352,7 +352,7 @@ impl RegistryImage {
     /// Returns the subjects that have lost schema `id`: they had it in the predecessor or in an earlier image, and lack
     /// it in this image. Each subject is paired with its newest version of that schema.
     fn missing_versions(&self, predecessor: &Self, id: i32, value: &SchemaValue) -> Vec<(Subject, i32)> {
-        let in_predecessor: BTreeMap<_, _> = predecessor.usages(id, Deleted::Included).collect();
+        let in_predecessor = predecessor.usages(id, Deleted::Included).collect_map();
         let earlier = value.former_versions.iter().map(|(subject, version)| (subject, *version));
         let only_earlier = earlier.filter(|(subject, _)| !in_predecessor.contains_key(subject));
         let all = in_predecessor.iter().map(|(subject, version)| (*subject, *version)).chain(only_earlier);

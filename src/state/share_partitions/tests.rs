@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::AcknowledgeType::{Accept, Reject, Release, Renew};
 use super::*;
 use crate::config::Config;
-use crate::types::{MetadataImage, Rng, TopicImage};
+use crate::types::{CollectMap, MetadataImage, Rng, TopicImage};
 
 const P0: TopicPartition = TopicPartition { topic_id: TopicId::from_bytes([1; 16]), partition: 0 };
 const CALLER: ReplyTo = ReplyTo(1);
@@ -33,7 +33,7 @@ fn session_id(member: char) -> SessionId {
 impl Queue {
     fn new(batch_count: i64, batch_size: i64, configs: &[(&str, &str)]) -> Self {
         let topic = TopicImage { id: P0.topic_id, name: "t".into(), partition_count: 1, configs: Arc::default() };
-        let configs = configs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let configs = configs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect_map();
         let mut image = MetadataImage::default();
         image.insert_topic(topic);
         image.group_configs.insert("g".into(), Arc::new(configs));
@@ -87,7 +87,7 @@ impl Queue {
             is_fetch: true,
             added: vec![P0],
             forgotten: Vec::new(),
-            acknowledgements: acks.first().map(|_| (P0, Ok(acks.to_vec()))).into_iter().collect(),
+            acknowledgements: acks.first().map(|_| (P0, Ok(acks.to_vec()))).into_iter().collect_map(),
         };
         let Some(Reply::Begun(update)) = self.input(Input::Begin { to: CALLER, request }) else { panic!() };
         let acknowledged = update?.acknowledged;
@@ -348,7 +348,8 @@ fn range_based_state_matches_a_per_record_model() {
         let mut rng = Rng::from_seed(seed);
         let mut random_below = |bound| i64::try_from(rng.below(bound)).unwrap();
         let mut queue = Queue::new(12, 5, &[]);
-        let mut model: BTreeMap<i64, ModelRecord> = (0..60).map(|offset| (offset, ModelRecord::default())).collect();
+        let mut model: BTreeMap<i64, ModelRecord> =
+            (0..60).map(|offset| (offset, ModelRecord::default())).collect_map();
         for _ in 0..200 {
             let member = if random_below(2) == 0 { 'a' } else { 'b' };
             let expires_at = queue.env.now.plus_ms(30_000);

@@ -12,7 +12,7 @@ use super::manifest::{Manifest, Slot};
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::recovery::{self, DirStatus, RecoveredOffsets, RecoveryPlan, SegmentFiles};
 use crate::storage::disk::{Disk, Finding, OpenMode};
-use crate::types::{Lsn, Offset, TopicPartition};
+use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
 
 const ADVICE: &str = "restore the file or directory, for example from a backup; if there is no backup, run `streamkeeper repair \
  --give-up TOPIC-PARTITION` to discard the unreadable records";
@@ -32,7 +32,7 @@ pub(crate) fn read_logs<E: From<LogError>>(
     dir_status: &dyn Fn(TopicPartition) -> DirStatus,
     visit: VisitBatch<'_, E>,
 ) -> Result<(), E> {
-    let by_partition = recovered.map(|offsets| (offsets.partition, offsets)).collect();
+    let by_partition = recovered.map(|offsets| (offsets.partition, offsets)).collect_map();
     let (manifest, _) = recovery::load_manifest(disk, dir, checkpoint);
     let plan = RecoveryPlan::build(disk, dir, by_partition, dir_status, &manifest)?;
     for (partition, segments) in plan.into_segments() {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::keys::Kind;
 use super::{Change, DataDir, Key, KvStore, MemStore, ScratchStore, SledStore, StoreError};
-use crate::types::{ClusterId, GroupId, Lsn, Rng, TopicName};
+use crate::types::{ClusterId, CollectMap, GroupId, Lsn, Rng, TopicName};
 
 type Content = BTreeMap<Bytes, Bytes>;
 
@@ -81,7 +81,7 @@ fn delete_prefix(prefix: impl AsRef<[u8]>) -> Change {
 }
 
 fn content<const N: usize>(entries: [(&'static str, &'static str); N]) -> Content {
-    entries.into_iter().map(|(key, value)| (Bytes::from(key), Bytes::from(value))).collect()
+    entries.into_iter().map(|(key, value)| (Bytes::from(key), Bytes::from(value))).collect_map()
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::platform;
-use crate::types::{Rng, seeds};
+use crate::types::{CollectMap, Rng, seeds};
 
 const DISK_PAGE_BYTES: usize = 4096;
 
@@ -94,7 +94,7 @@ pub(crate) fn simulate_for_store(synced: &Files, later: &Files, survival_percent
     };
 
     // The other copies of the store are being created or removed.
-    let others: Files = later.iter().filter(|(path, _)| !is_in_copy(path, active)).map(clone_entry).collect();
+    let others: Files = later.iter().filter(|(path, _)| !is_in_copy(path, active)).map(clone_entry).collect_map();
     let mut image = simulate(&Files::new(), &others, survival_percent, rng);
     image.retain(|path, _| path.extension().is_none_or(|extension| extension != "whole"));
     image.extend(files);
@@ -119,5 +119,5 @@ fn is_in_copy(path: &Path, number: Option<u64>) -> bool {
 }
 
 fn files_of_copy(files: &Files, number: Option<u64>) -> Files {
-    files.iter().filter(|(path, _)| is_in_copy(path, number)).map(clone_entry).collect()
+    files.iter().filter(|(path, _)| is_in_copy(path, number)).map(clone_entry).collect_map()
 }

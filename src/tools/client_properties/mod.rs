@@ -8,6 +8,7 @@ use std::time::Duration;
 pub(super) use self::support::ClientKind;
 use self::support::Support;
 use super::ToolError;
+use crate::types::CollectMap;
 
 use crate::client::Security;
 use crate::config::{
@@ -54,7 +55,7 @@ impl ClientProperties {
     }
 
     pub(super) fn to_map(&self) -> BTreeMap<String, String> {
-        self.0.iter().map(|setting| (setting.key.clone(), setting.value.clone())).collect()
+        self.0.iter().map(|setting| (setting.key.clone(), setting.value.clone())).collect_map()
     }
 
     /// Parses the value of a key. The error quotes the value and its location, so do not use this for secrets.

@@ -8,8 +8,8 @@ use crate::tools::ToolError;
 use crate::tools::options::Options;
 use crate::tools::output::Output;
 use crate::tools::rules::reject_if;
-use crate::types::ScramMechanism;
 use crate::types::access::EntityName;
+use crate::types::{CollectMap, ScramMechanism};
 
 const CLIENT_QUOTAS: [&str; 4] =
     ["producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"];
@@ -72,7 +72,7 @@ fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
     )?;
 
     let file = options.settings_in_file("add-config-file")?;
-    let mut pairs: BTreeMap<&str, &str> = file.iter().map(|setting| (&*setting.key, &*setting.value)).collect();
+    let mut pairs: BTreeMap<&str, &str> = file.iter().map(|setting| (&*setting.key, &*setting.value)).collect_map();
     if let Some(list) = options.value("add-config") {
         pairs.extend(parse_list(list)?);
     }

@@ -9,7 +9,7 @@ use crate::client::admin::{Admin, AdminError, TopicPartition, all};
 use crate::client::records::{HeartbeatOutcome, Member, RecordReader};
 use crate::runtime::Clock;
 use crate::tools::ToolError;
-use crate::types::TimestampMs;
+use crate::types::{CollectMap, TimestampMs};
 
 /// The group membership and its commit progress.
 pub(super) struct GroupConsumer {
@@ -97,7 +97,7 @@ impl GroupConsumer {
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let by_group = all(self.admin.committed_offsets(&[&self.id], Some(partitions)).await?)?;
-        Ok(by_group.into_values().flatten().map(|(partition, committed)| (partition, committed.offset)).collect())
+        Ok(by_group.into_values().flatten().map(|(partition, committed)| (partition, committed.offset)).collect_map())
     }
 
     async fn commit(&mut self) -> Result<(), AdminError> {

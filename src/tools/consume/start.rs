@@ -10,7 +10,7 @@ use crate::client::admin::{
 use crate::client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
 use crate::tools::scope::whole_name_regex;
 use crate::tools::{ToolError, output};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 /// Returns the partitions to read when not in a group.
 pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<TopicPartition>, ToolError> {
@@ -140,7 +140,7 @@ pub(super) async fn assign(
     }
     let mut offsets_for_time = BTreeMap::new();
     if let StartPosition::Time(ms) = plan.start {
-        let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect();
+        let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect_map();
         offsets_for_time = admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)?;
     }
 

@@ -13,8 +13,8 @@ use super::ToolError;
 use super::command::{Invocation, Runner, Session, no_positional, single_positional};
 use super::style::Style;
 use crate::client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
-use crate::types::ErrorCode;
 use crate::types::printable::printable;
+use crate::types::{CollectMap, ErrorCode};
 
 const FILE_OPTION: &str = "offset-json-file";
 /// The offset that deletes all records of a partition.
@@ -92,7 +92,7 @@ async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), Tool
 /// Returns the errors that the deletion would have, without deleting anything.
 async fn check(session: &mut Session<()>, offsets: &Offsets) -> Result<ByPartition<i64>, ToolError> {
     // A deletion up to offset 0 deletes nothing, but the broker still checks the permission and the cleanup policy.
-    let zeros = offsets.keys().map(|partition| (partition.clone(), 0)).collect();
+    let zeros = offsets.keys().map(|partition| (partition.clone(), 0)).collect_map();
     let mut rejected = session.admin.delete_records(&zeros).await?;
     // Keep only the errors. Ignore `OffsetOutOfRange`, which is about offset 0: the real offset is checked below.
     rejected.retain(|_, result| result.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::OffsetOutOfRange)));
@@ -102,7 +102,7 @@ async fn check(session: &mut Session<()>, offsets: &Offsets) -> Result<ByPartiti
         }
     }
     let accepted = offsets.keys().filter(|partition| !rejected.contains_key(*partition));
-    let specs = accepted.map(|partition| (partition.clone(), OffsetSpec::Latest)).collect();
+    let specs = accepted.map(|partition| (partition.clone(), OffsetSpec::Latest)).collect_map();
     for (partition, latest) in session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await? {
         let error = match (latest, offsets.get(&partition)) {
             (Err(error), _) => error,

@@ -14,6 +14,7 @@ use crate::client::admin::{
     ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, Node, OffsetSpec, Partitions,
     ShareOffset, TopicPartition,
 };
+use crate::types::CollectMap;
 
 /// The view that the options select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,7 +110,7 @@ async fn list_offsets(
     partitions: &BTreeSet<TopicPartition>,
     spec: OffsetSpec,
 ) -> Result<ByPartition<ListedOffset>, ToolError> {
-    let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
+    let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect_map();
     Ok(session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?)
 }
 

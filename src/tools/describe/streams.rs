@@ -8,6 +8,7 @@ use crate::tools::command::Session;
 use crate::tools::output::Output;
 use crate::tools::table::{Cell, Table, Width};
 use crate::tools::{ToolError, topology};
+use crate::types::CollectMap;
 
 pub(super) fn describe(
     output: &mut Output,
@@ -87,7 +88,7 @@ pub(super) async fn source_partitions(
     groups: &[GroupDetails],
 ) -> Result<BTreeMap<String, BTreeSet<TopicPartition>>, ToolError> {
     let topics: BTreeMap<&str, BTreeSet<&str>> =
-        groups.iter().map(|group| (group.group.group_id.as_str(), source_topics(group))).collect();
+        groups.iter().map(|group| (group.group.group_id.as_str(), source_topics(group))).collect_map();
     let names: BTreeSet<&str> = topics.values().flatten().copied().collect();
     let described = session.admin.describe_topics(&Vec::from_iter(names)).await?;
 

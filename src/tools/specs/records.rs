@@ -266,7 +266,7 @@ Exits after reading the existing records, unless --follow is given.",
                     Arity::Millis,
                     "Exit if no record arrives for this long, such as 10s. The exit code is 1 if expected \
                      records are missing. It also limits each operation, but to no less than 3s. A number without a unit \
-                     is in milliseconds.",
+                     is in milliseconds [default: 10s with --group and without --follow].",
                 ),
                 OptionSpec::new("timeout-ms", Arity::Millis, "Like --timeout, but does not limit the operations."),
                 OptionSpec::value(

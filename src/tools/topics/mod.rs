@@ -17,7 +17,7 @@ use super::style::Style;
 use super::suggestions::unknown_action;
 use super::table::{Table, Width};
 use crate::client::admin::{ByTopic, TopicDescription};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
@@ -113,7 +113,7 @@ async fn create(session: &mut Session) -> Result<(), ToolError> {
 async fn alter(session: &mut Session) -> Result<(), ToolError> {
     let topics = selected_topics(session).await?;
     if let Some(count) = usage::partitions(&session.options)? {
-        let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect();
+        let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
         let altered = session.admin.create_partitions(&counts).await?;
         report(session, altered, |output, name| output.note(format_args!("Added partitions to topic {name}.")));
     }
@@ -121,7 +121,7 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
     let values = usage::configs(options)?;
     let set = values.iter().map(|(name, value)| (*name, Some(value.as_str())));
     let unset = options.values("delete-config").iter().map(|name| (name.trim(), None));
-    let configs: BTreeMap<&str, Option<&str>> = unset.chain(set).collect();
+    let configs: BTreeMap<&str, Option<&str>> = unset.chain(set).collect_map();
     if !configs.is_empty() {
         let mut altered = ByTopic::new();
         for topic in &topics {

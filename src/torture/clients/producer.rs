@@ -13,7 +13,7 @@ use crate::protocol::message;
 use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use crate::protocol::messages::{InitProducerIdRequest, ProduceRequest};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
+use crate::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The minimum number of most recent records that are read back after each restart.
 const READ_BACK_RECORDS: usize = 100;
@@ -89,7 +89,7 @@ pub(super) struct Producer {
 
 impl Producer {
     pub(super) fn new(topic: &str, partition_count: i32, base_timestamp: TimestampMs, rng: WorkloadRng) -> Self {
-        let partitions = (0..partition_count).map(|index| (index, Partition::default())).collect();
+        let partitions = (0..partition_count).map(|index| (index, Partition::default())).collect_map();
         Self {
             topic: topic.to_owned(),
             partitions,

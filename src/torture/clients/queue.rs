@@ -18,7 +18,7 @@ use crate::protocol::messages::{
 };
 use crate::protocol::{message, topic_id, wire_uuid};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
-use crate::types::{ErrorCode, TimestampMs, TopicId};
+use crate::types::{CollectMap, ErrorCode, TimestampMs, TopicId};
 
 const TOPIC: &str = "jobs";
 const DEAD_LETTERS: &str = "dlq.jobs";
@@ -239,7 +239,7 @@ impl Queue {
     /// Checks that no job was skipped. Jobs are delivered oldest first, so every job before `last_delivered` must be
     /// acquired or done. This also resolves the in-doubt acknowledgements in that range.
     fn check_skipped(&mut self, last_delivered: i64) -> Result<(), WorkerError> {
-        let resolved = self.in_doubt.extract_if(..last_delivered, |_, _| true).collect();
+        let resolved = self.in_doubt.extract_if(..last_delivered, |_, _| true).collect_map();
         self.record_done(resolved);
         let is_skipped = |offset: &i64| !self.done.contains_key(offset) && !self.acquired.contains_key(offset);
         match (0..last_delivered).find(is_skipped) {

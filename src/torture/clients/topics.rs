@@ -10,7 +10,7 @@ use crate::protocol::messages::delete_topics_request::DeleteTopicState;
 use crate::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest};
 use crate::protocol::{message, topic_id};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
-use crate::types::TopicId;
+use crate::types::{CollectMap, TopicId};
 
 /// The name prefix of this client's topics.
 const PREFIX: &str = "passing-";
@@ -63,7 +63,7 @@ pub(super) async fn list(broker: &mut Client) -> Result<TopicMap, WorkerError> {
         let name = topic.name.as_deref().unwrap_or_default().to_owned();
         (name, Topic { id, partition_count: topic.partitions.len() })
     });
-    Ok(topics.collect())
+    Ok(topics.collect_map())
 }
 
 /// Lists the topics of the [`Topics`] client.

@@ -16,7 +16,7 @@ use crate::protocol::messages::txn_offset_commit_request::{
 };
 use crate::protocol::messages::{OffsetFetchRequest, ProduceRequest, TxnOffsetCommitRequest};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
-use crate::types::TimestampMs;
+use crate::types::{CollectMap, TimestampMs};
 
 /// The minimum number of most recent records that are read back after each restart.
 const READ_BACK_RECORDS: usize = 100;
@@ -59,7 +59,7 @@ pub(super) struct Transactions {
 impl Transactions {
     /// `name` is used as the topic name, the group id and the transactional id.
     pub(super) fn new(name: &str, partition_count: i32, base_timestamp: TimestampMs, rng: WorkloadRng) -> Self {
-        let partitions = (0..partition_count).map(|index| (index, Partition::default())).collect();
+        let partitions = (0..partition_count).map(|index| (index, Partition::default())).collect_map();
         Self {
             topic: name.to_owned(),
             id: name.to_owned(),
@@ -251,7 +251,7 @@ impl Worker for Transactions {
         }
 
         let expected: BTreeMap<i32, i64> =
-            self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset)).collect();
+            self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset)).collect_map();
         if offsets != expected {
             let lost = expected.iter().filter(|(index, offset)| offsets.get(index) != Some(offset)).count();
             let detail = format!("found offsets {offsets:?}, expected {expected:?}");

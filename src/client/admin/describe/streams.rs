@@ -10,6 +10,7 @@ use super::{merge_results, partitions, strings};
 use crate::protocol::messages::{
     DescribedStreamsGroup, StreamsGroupDescribeResponse, streams_group_describe_response as wire,
 };
+use crate::types::CollectMap;
 
 pub(super) fn read(response: &StreamsGroupDescribeResponse, node: &Node, _: &[String]) -> ByGroup<GroupDetails> {
     merge_results(response.groups.iter().map(|described| (described.group_id.to_string(), group(described, node))))
@@ -54,11 +55,11 @@ fn member(described: &wire::Member) -> MemberDetails {
 }
 
 fn pairs(pairs: &[wire::KeyValue]) -> BTreeMap<String, String> {
-    pairs.iter().map(|pair| (pair.key.to_string(), pair.value.to_string())).collect()
+    pairs.iter().map(|pair| (pair.key.to_string(), pair.value.to_string())).collect_map()
 }
 
 fn offsets(offsets: &[wire::TaskOffset]) -> BTreeMap<(String, i32), i64> {
-    offsets.iter().map(|task| ((task.subtopology_id.to_string(), task.partition), task.offset)).collect()
+    offsets.iter().map(|task| ((task.subtopology_id.to_string(), task.partition), task.offset)).collect_map()
 }
 
 fn tasks(assignment: &wire::Assignment) -> Tasks {

@@ -1,6 +1,6 @@
 //! The differences between two registries, and the order in which a copy removes them. No I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::Value;
 
@@ -8,6 +8,7 @@ use super::api::scope_name;
 use super::snapshot::{Scope, Snapshot};
 use super::version::covers;
 use super::{VersionName, describe};
+use crate::types::CollectMap;
 
 #[derive(Default)]
 pub(crate) struct Plan {
@@ -92,7 +93,7 @@ pub(super) fn drop_dangling(source: &mut Snapshot) {
 
 /// Orders the versions by id, but each after those that it refers to. Does not recurse, because chains can be long.
 fn in_reference_order(snapshot: &Snapshot) -> Vec<&VersionName> {
-    let mut unvisited: BTreeMap<_, _> = snapshot.versions.iter().collect();
+    let mut unvisited = snapshot.versions.iter().collect_map();
     let by_id: BTreeSet<_> = unvisited.iter().map(|(name, version)| (version.id, *name)).collect();
     // The flag tells whether the version's references have been pushed.
     let mut stack: Vec<_> = by_id.into_iter().rev().map(|(_, name)| (name, false)).collect();

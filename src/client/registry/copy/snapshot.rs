@@ -8,6 +8,7 @@ use super::api::{Api, Label, Listed};
 use super::version::Version;
 use super::{Result, VersionName, describe};
 use crate::client::registry::RegistryError;
+use crate::types::CollectMap;
 
 /// Four times the default of `schema.registry.max.bytes`.
 const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
@@ -104,7 +105,7 @@ impl Snapshot {
     /// A reference to version -1 means the latest.
     fn resolve_latest_references(&mut self) {
         let live = self.versions.iter().filter(|(_, version)| !version.deleted);
-        let latest: BTreeMap<String, i32> = live.map(|(name, _)| name.clone()).collect();
+        let latest: BTreeMap<String, i32> = live.map(|(name, _)| name.clone()).collect_map();
         let references = self.versions.values_mut().flat_map(|version| version.references.iter_mut().flatten());
         for reference in references.filter(|reference| reference.version < 0) {
             reference.version = latest.get(&reference.subject).copied().unwrap_or(-1);
@@ -117,7 +118,7 @@ impl Snapshot {
     }
 
     pub(super) fn by_id(&self) -> BTreeMap<i32, &Version> {
-        self.versions.values().map(|version| (version.id, version)).collect()
+        self.versions.values().map(|version| (version.id, version)).collect_map()
     }
 
     /// Takes the source's text for each schema that differs only in spelling, so that texts can be compared.

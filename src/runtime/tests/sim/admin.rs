@@ -14,7 +14,7 @@ use crate::protocol::messages::{
 use crate::protocol::{Response, message};
 use crate::runtime::{Input, Reply};
 use crate::state::{metadata, partitions};
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::types::{CollectMap, ErrorCode, Offset, TopicPartition};
 
 /// The topics and their default partition counts.
 const TOPICS: [(&str, i32); 4] = [("events", 2), ("in", 4), ("in2", 2), ("scratch", 1)];
@@ -57,7 +57,7 @@ pub(super) struct Admin {
 impl Admin {
     pub(super) fn new(groups: Vec<String>, has_members: bool, ctx: &mut SimContext) -> Self {
         Self {
-            missing: TOPICS.iter().map(|(name, _)| (*name, ctx.now)).collect(),
+            missing: TOPICS.iter().map(|(name, _)| (*name, ctx.now)).collect_map(),
             step: None,
             next_at: ctx.now,
             does_random_operations: !ctx.is_one_in(3),

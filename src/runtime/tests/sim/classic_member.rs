@@ -20,7 +20,7 @@ use crate::protocol::messages::{
 use crate::protocol::{Response, message};
 use crate::runtime::Input;
 use crate::state::coordinator;
-use crate::types::{ErrorCode, MetadataImage, TopicId, TopicPartition};
+use crate::types::{CollectMap, ErrorCode, MetadataImage, TopicId, TopicPartition};
 
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
@@ -196,7 +196,7 @@ impl ClassicMember {
 }
 
 fn partition_counts(topics: &[&str], image: &MetadataImage) -> BTreeMap<TopicId, i32> {
-    topics.iter().filter_map(|name| image.topic(name)).map(|topic| (topic.id, topic.partition_count)).collect()
+    topics.iter().filter_map(|name| image.topic(name)).map(|topic| (topic.id, topic.partition_count)).collect_map()
 }
 
 /// The heartbeat interval.

@@ -12,7 +12,7 @@ use crate::protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
 use crate::protocol::{Response, message, topic_id, wire_uuid};
 use crate::runtime::Input;
 use crate::state::coordinator;
-use crate::types::{ErrorCode, TopicId, TopicPartition};
+use crate::types::{CollectMap, ErrorCode, TopicId, TopicPartition};
 
 /// The errors expected when a member has been removed, has a stale epoch, or its topic was deleted.
 const EXPECTED_ERRORS: [ErrorCode; 7] = [
@@ -70,7 +70,7 @@ impl Commits {
         let key = |partition| (Rc::clone(&member.group), partition);
         if should_fetch {
             let oracles_at_send =
-                partitions.into_iter().map(|owned| (owned, *oracles.entry(key(owned)).or_default())).collect();
+                partitions.into_iter().map(|owned| (owned, *oracles.entry(key(owned)).or_default())).collect_map();
             let sim_request = offset_fetch_request(member, &oracles_at_send);
             self.step = Some(Step::OffsetFetch(oracles_at_send));
             return Some(sim_request);
@@ -81,7 +81,7 @@ impl Commits {
             oracle.on_commit_sent(number);
             (partition, number)
         });
-        let sent = sent.collect();
+        let sent = sent.collect_map();
         let sim_request = offset_commit_request(member, &sent);
         self.step = Some(Step::OffsetCommit(sent));
         Some(sim_request)

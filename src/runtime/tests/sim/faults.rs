@@ -2,7 +2,7 @@
 
 use super::fault_profile::FaultKind;
 use super::world::{Connection, Event, World};
-use crate::runtime::Failure;
+use crate::runtime::{Durability, Failure};
 use crate::storage::disk::sim::Fault;
 use crate::storage::store::mem;
 
@@ -63,7 +63,8 @@ impl World {
         let is_interrupted = self.chance_percent(self.profile.startup_crash_percent);
         if is_interrupted {
             self.storage.disk.die_at_change(1 + self.rng.below(30));
-            self.is_power_loss_pending = *self.config.durability == *"synced" && self.chance_percent(50);
+            self.is_power_loss_pending =
+                Durability::configured(&self.config) == Durability::Synced && self.chance_percent(50);
         }
         let jump = self.random_between(-self.profile.clock_jump_ms_max, self.profile.clock_jump_ms_max);
         let loaded = self.storage.load(&self.config, self.ctx.now + jump, self.rng.next_u64());
@@ -93,7 +94,7 @@ impl World {
 
     pub(super) fn inject_fault(&mut self) {
         let Some(interval_ms_max) = self.profile.fault_interval_ms_max else { return };
-        let is_relaxed = *self.config.durability == *"relaxed";
+        let is_relaxed = Durability::configured(&self.config) == Durability::Relaxed;
         let kind = self.profile.next_fault(&mut self.rng, is_relaxed);
         self.log(format!("{kind:?}"));
         match kind {
@@ -112,7 +113,7 @@ impl World {
         if self.ctx.faults_stopped || self.chance_percent(50) {
             return;
         }
-        let loses_power = *self.config.durability == *"synced" && self.chance_percent(50);
+        let loses_power = Durability::configured(&self.config) == Durability::Synced && self.chance_percent(50);
         let kind = if loses_power { FaultKind::PowerLoss } else { FaultKind::Kill };
         self.log(format!("{kind:?}"));
         self.inject_broker_fault(kind);

@@ -19,7 +19,7 @@ use crate::state::share_partitions::{
     SessionId, SessionUpdate, ShareRequest,
 };
 use crate::state::{ReplyTo, coordinator};
-use crate::types::{ErrorCode, TopicPartition};
+use crate::types::{CollectMap, ErrorCode, TopicPartition};
 
 const DELIVERY_COUNT_LIMIT: i16 = 5;
 const MAX_RECORDS: i64 = 100;
@@ -132,7 +132,7 @@ impl ShareMember {
                 .first()
                 .map(|(partition, ..)| (*partition, Ok(acks.collect())))
                 .into_iter()
-                .collect(),
+                .collect_map(),
         };
         share_request(move |to| share_partitions::Input::Begin { to, request: begin.clone() })
     }

@@ -24,7 +24,7 @@ use crate::storage::disk::sim::Fault;
 use crate::storage::journal::Item;
 use crate::storage::log::{BackgroundWrite, ReadLimit};
 use crate::storage::store::power_loss;
-use crate::types::{Lsn, Offset, Rng, TopicPartition};
+use crate::types::{CollectMap, Lsn, Offset, Rng, TopicPartition};
 
 const TO: ReplyTo = ReplyTo(0);
 
@@ -52,7 +52,7 @@ struct Model {
 
 fn ranges(engine: &Engine) -> Ranges {
     let states = engine.partitions().iter().filter(|(_, state)| state.log_end_offset > Offset(0));
-    states.map(|(partition, state)| (partition, (state.log_start_offset, state.log_end_offset))).collect()
+    states.map(|(partition, state)| (partition, (state.log_start_offset, state.log_end_offset))).collect_map()
 }
 
 impl Model {

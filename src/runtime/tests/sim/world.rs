@@ -15,7 +15,7 @@ use super::recovery::assert_same;
 use super::streams_invariants::StreamsChecker;
 use super::workload::Workload;
 use crate::config::Config;
-use crate::runtime::{Reply, Unavailable, persist};
+use crate::runtime::{Durability, Reply, Unavailable, persist};
 use crate::state::Limits;
 use crate::types::Rng;
 
@@ -347,7 +347,7 @@ impl World {
     /// Checks that recovery from a copy of the storage yields the live state, wherever the last checkpoint was.
     pub(super) fn check_recovery(&mut self) {
         let Some(node) = self.node.as_ref().filter(|node| node.is_idle()) else { return };
-        let is_synced = *self.config.durability == *"synced";
+        let is_synced = Durability::configured(&self.config) == Durability::Synced;
         let loses_power = is_synced && self.rng.below(2) == 0;
         let power_loss = if loses_power { Some(self.rng.next_u64()) } else { None };
         if power_loss.is_some() {

@@ -22,7 +22,9 @@ use crate::state::transactions::{self, IfNotAdded, TxnWrite};
 use crate::state::{ReplyTo, metadata, partitions};
 use crate::storage::log::{PartitionLog, ReadLimit};
 use crate::storage::store::power_loss;
-use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicPartition, TransactionalId};
+use crate::types::{
+    CollectMap, ErrorCode, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicPartition, TransactionalId,
+};
 
 const STEPS: usize = 250;
 const PRODUCERS: usize = 3;
@@ -187,7 +189,7 @@ impl Model {
             let unexpected: Vec<_> = actual.iter().filter(|record| !expected.contains(record)).collect();
             assert!(unexpected.is_empty() && actual.is_sorted(), "{label}, {name}: {unexpected:?}");
             let last_by_key = |records: &[(i64, u64, u64)]| -> BTreeMap<u64, u64> {
-                records.iter().map(|(_, key, number)| (*key, *number)).collect()
+                records.iter().map(|(_, key, number)| (*key, *number)).collect_map()
             };
             assert_eq!(last_by_key(&actual), last_by_key(&expected), "{label}, {name}: the last record of each key");
         }

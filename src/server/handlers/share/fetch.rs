@@ -94,7 +94,7 @@ impl ShareFetch {
         let batch_size = request.batch_size.into();
         Some(Self {
             session,
-            is_read_committed: config.share_isolation_level == "read_committed",
+            is_read_committed: config.shares_only_committed(),
             config,
             context: context.clone(),
             limits: AcquireLimits { max_records, batch_size, is_strict },

@@ -1,7 +1,5 @@
 //! Handles `SyncGroup`, versions 0 to 5 (Kafka's `GroupMetadataManager.classicGroupSync`).
 
-use std::collections::BTreeMap;
-
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::groups;
 use super::live::LiveGroup;
@@ -11,7 +9,7 @@ use crate::protocol::messages::SyncGroupRequest;
 use crate::state::coordinator::members::classic_requests::has_protocol;
 use crate::state::coordinator::{Coordinator, Record, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MemberId};
+use crate::types::{CollectMap, ErrorCode, GroupId, MemberId};
 
 /// The first version in which a request must include the protocol type and name (KIP-559).
 const PROTOCOL_SINCE: i16 = 5;
@@ -77,7 +75,7 @@ impl GroupUpdate<'_> {
     /// Applies the leader's assignment. A member that the leader omits gets an empty assignment.
     fn assign(&mut self, request: &SyncGroupRequest) {
         let assignments = request.assignments.iter().map(|entry| (&*entry.member_id, &entry.assignment));
-        let by_member: BTreeMap<_, _> = assignments.collect();
+        let by_member = assignments.collect_map();
         self.group
             .set_assignments(|member_id| by_member.get(member_id).map(|bytes| bytes.to_vec()).unwrap_or_default());
         let record = Record::GroupMetadata { group: self.group_id.clone(), value: Some(self.group.to_record()) };

@@ -1,10 +1,9 @@
 //! Online migration of a group between the classic protocol and KIP-848, one member at a time, as allowed by
 //! `group.consumer.migration.policy` (Kafka's `convertToConsumerGroup` and `convertToClassicGroup`).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::config::Config;
+use crate::config::MigrationPolicy;
 use crate::protocol::consumer::{assigned_partitions, has_user_data, subscription};
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
@@ -20,33 +19,12 @@ use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
 use crate::state::coordinator::{ClassicGroupState, Coordinator, GroupError, GroupKind, Record, Soft, classic};
 use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MetadataImage, TimestampMs, TopicName};
+use crate::types::{CollectMap, ErrorCode, GroupId, MetadataImage, TimestampMs, TopicName};
 
 // Reasons why a classic group cannot be upgraded.
 const NOT_CONSUMER_PROTOCOL: &str = "the group does not use the consumer embedded protocol";
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
 const CUSTOM_ASSIGNOR: &str = "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default assignor before re-attempting the upgrade";
-
-/// The directions in which a non-empty group may migrate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct MigrationPolicy {
-    /// From the classic protocol to KIP-848.
-    pub(super) upgrades: bool,
-    /// From KIP-848 to the classic protocol.
-    pub(super) downgrades: bool,
-}
-
-impl MigrationPolicy {
-    pub(super) fn of(config: &Config) -> Self {
-        let is = |name: &str| config.group_consumer_migration_policy.eq_ignore_ascii_case(name);
-        Self { upgrades: is("upgrade") || is("bidirectional"), downgrades: is("downgrade") || is("bidirectional") }
-    }
-
-    /// Whether one group may have members of both protocols.
-    pub(super) fn allows_mixed_groups(self) -> bool {
-        self.upgrades || self.downgrades
-    }
-}
 
 /// Upgrades a non-empty classic group to a consumer group when a KIP-848 member joins. If the join is rejected, the
 /// group stays classic.
@@ -86,7 +64,7 @@ fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(Cons
     if stored.protocol_type != CONSUMER {
         return Err(NOT_CONSUMER_PROTOCOL);
     }
-    if !MigrationPolicy::of(&env.config).upgrades {
+    if !matches!(env.config.migration_policy(), MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional) {
         return Err("online upgrade is disabled (group.consumer.migration.policy)");
     }
     let size_max = usize::try_from(env.config.group_consumer_max_size).unwrap_or(usize::MAX);
@@ -191,7 +169,7 @@ pub(in crate::state::coordinator) fn downgrade(
     let Some(group_id) = records.iter().find(is_member_record).map(|record| record.group().clone()) else { return };
     let Some(GroupKind::Consumer(group)) = coordinator.groups.get(&group_id).map(|group| &group.kind) else { return };
     let Some(remaining) = group.remaining_if_all_classic(records) else { return };
-    if !MigrationPolicy::of(&env.config).downgrades {
+    if !matches!(env.config.migration_policy(), MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional) {
         return;
     }
     let members: Vec<MemberMetadata> = remaining.classic_members(&env.image).map(to_classic_member).collect();
@@ -209,8 +187,8 @@ pub(in crate::state::coordinator) fn downgrade(
         && members.iter().all(uses_protocol);
     // Omitting the leader makes the group rebalance, even after a restart.
     let leader = if keeps_assignment { members.first().map(|member| member.member_id.clone()) } else { None };
-    let member_epochs: BTreeMap<_, _> =
-        members.iter().map(|member| (member.member_id.clone(), remaining.epoch_of(&member.member_id))).collect();
+    let member_epochs =
+        members.iter().map(|member| (member.member_id.clone(), remaining.epoch_of(&member.member_id))).collect_map();
     let value = GroupMetadataValue {
         protocol_type: CONSUMER.to_owned(),
         // The generation is the highest of the member epochs and the group epoch before `records`. If a leave in

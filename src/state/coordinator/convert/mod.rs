@@ -10,11 +10,11 @@ mod tests;
 
 pub(super) use migration::downgrade;
 
-use self::migration::MigrationPolicy;
 use super::consumer::classic_members::{self, JoinError};
 use super::consumer::{self, ConsumerGroup};
 use super::group::GroupType;
 use super::{Coordinator, GroupError, GroupKind, Record, Soft, classic, streams};
+use crate::config::MigrationPolicy;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::{
@@ -108,7 +108,7 @@ fn join_consumer_group(
     context: &RequestContext<JoinGroupRequest>,
     group: &ConsumerGroup,
 ) -> Decision<Coordinator> {
-    if !MigrationPolicy::of(&env.config).allows_mixed_groups() {
+    if env.config.migration_policy() == MigrationPolicy::Disabled {
         return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
     }
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);

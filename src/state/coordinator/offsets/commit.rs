@@ -73,15 +73,6 @@ pub(super) struct CommitHandler<'a> {
 type AcceptedOffsets = Vec<((TopicName, i32), OffsetCommitValue)>;
 
 impl<'a> CommitHandler<'a> {
-    /// Returns the topic if the partition exists, otherwise the partition's error code.
-    fn find_topic(
-        &self,
-        topic: &OffsetCommitRequestTopic,
-        partition: &OffsetCommitRequestPartition,
-    ) -> Result<&'a TopicImage, ErrorCode> {
-        with_partition(self.look_up(topic), partition)
-    }
-
     fn look_up(&self, topic: &OffsetCommitRequestTopic) -> Result<&'a TopicImage, ErrorCode> {
         self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id)).map(|image| &**image)
     }
@@ -94,11 +85,12 @@ impl<'a> CommitHandler<'a> {
 
     /// The requested partitions that exist, each with its topic.
     fn known_partitions(&self) -> impl Iterator<Item = (&'a TopicImage, i32)> {
-        let topics = self.request.topics.iter();
-        let requested = topics.flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
-        requested.filter_map(|(topic, partition)| {
-            let topic = self.find_topic(topic, partition).ok()?;
-            Some((topic, partition.partition_index))
+        self.request.topics.iter().flat_map(|topic| {
+            let found = self.look_up(topic);
+            topic.partitions.iter().filter_map(move |partition| {
+                let image = with_partition(found, partition).ok()?;
+                Some((image, partition.partition_index))
+            })
         })
     }
 

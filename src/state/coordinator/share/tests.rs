@@ -6,7 +6,7 @@ use crate::protocol::messages::ShareGroupHeartbeatRequest;
 use crate::protocol::{Response, message};
 use crate::state::coordinator::harness::{Harness, config};
 use crate::state::coordinator::{Effect, Input};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 fn harness(settings: &[(&str, &str)]) -> Harness {
     Harness::new(config(&[&[("group.share.assignment.interval.ms", "0")], settings].concat()))
@@ -98,9 +98,9 @@ fn every_member_has_a_partition_and_every_partition_a_member() {
         for member_count in (1..=10usize).chain((1..10).rev()) {
             let _ = heartbeat(harness, &member_count.to_string(), -1, &[]);
             let two_passes = (0..member_count).chain(0..member_count);
-            let assignment: BTreeMap<_, _> = two_passes
+            let assignment = two_passes
                 .map(|member| (member, heartbeat(harness, &member.to_string(), 0, &["in"]).unwrap().1.unwrap()))
-                .collect();
+                .collect_map();
             let members_max = member_count.div_ceil(partition_count.into());
             for partition in 0..partition_count.into() {
                 let members = assignment.values().filter(|partitions| partitions.contains(&partition)).count();

@@ -24,7 +24,7 @@ use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::{Soft, TimerKey};
 use crate::state::{Env, Timers};
-use crate::types::{GroupId, MemberId, TimestampMs, TopicName};
+use crate::types::{CollectMap, GroupId, MemberId, TimestampMs, TopicName};
 
 /// The explanation of a streams group.
 #[derive(Clone, Debug)]
@@ -203,7 +203,7 @@ impl Explainer<'_> {
         let subtopologies = self.group.topology.iter().flat_map(|topology| &topology.subtopologies);
         subtopologies
             .map(|subtopology| (subtopology.subtopology_id.clone(), subtopology.inputs().cloned().collect()))
-            .collect()
+            .collect_map()
     }
 
     fn members(&self) -> Vec<ExplainedMember> {

@@ -10,7 +10,7 @@ use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::RequestContext;
 use crate::state::coordinator::Record;
 use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
-use crate::types::{GroupId, MemberId, ProcessId};
+use crate::types::{CollectMap, GroupId, MemberId, ProcessId};
 
 /// Returns the metadata of a new member before its first heartbeat is applied.
 pub(super) fn initial_metadata() -> StreamsGroupMemberMetadataValue {
@@ -83,7 +83,7 @@ pub(super) fn updated(
     }
     if let Some(tags) = &request.client_tags {
         let tags: BTreeMap<String, String> =
-            tags.iter().map(|tag| (tag.key.to_string(), tag.value.to_string())).collect();
+            tags.iter().map(|tag| (tag.key.to_string(), tag.value.to_string())).collect_map();
         if stored.client_tags != tags {
             next.to_mut().client_tags = tags;
         }

@@ -15,7 +15,7 @@ use crate::state::Env;
 use crate::state::coordinator::Soft;
 use crate::state::coordinator::members::findings::{Findings, NameSample};
 use crate::state::coordinator::members::membership::Membership;
-use crate::types::{GroupId, MemberId, ProcessId, TopicName};
+use crate::types::{CollectMap, GroupId, MemberId, ProcessId, TopicName};
 
 /// How long a rejected join counts as recent, in milliseconds.
 const RECENT_REJECTION_MS: i64 = 300_000;
@@ -196,7 +196,7 @@ pub(in crate::state::coordinator) fn details(
     StreamsDetails {
         topology_epoch: topology.map(|topology| topology.epoch),
         subtopologies: topology.map(|topology| topology.subtopologies.clone()).unwrap_or_default(),
-        task_counts: task_counts.collect(),
+        task_counts: task_counts.collect_map(),
         description: group.current_description().cloned(),
         members: group.members.iter().map(|(id, metadata)| member_details(group, id, metadata)).collect(),
         task_offset_interval_ms: config.streams_task_offset_interval_ms,

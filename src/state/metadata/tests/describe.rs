@@ -6,7 +6,7 @@ use crate::config::{BROKER_KEYS, KNOWN_WITHOUT_EFFECT, SECURITY_KEYS};
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use crate::protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
-use crate::types::ErrorCode;
+use crate::types::{CollectMap, ErrorCode};
 
 fn query(resource_type: i8, name: &str, keys: &[&str]) -> DescribeConfigsResource {
     let keys = if keys.is_empty() { None } else { Some(keys.iter().map(|key| (*key).into()).collect()) };
@@ -228,7 +228,7 @@ fn group_configs_default_to_broker_values() {
     let fixture = Fixture::with_config(&[("group.streams.num.standby.replicas", "1")]);
     let configs = describe(&fixture, GROUP, "any", &[]);
     let values: BTreeMap<&str, &str> =
-        configs.iter().map(|config| (&*config.name, config.value.as_deref().expect("a value"))).collect();
+        configs.iter().map(|config| (&*config.name, config.value.as_deref().expect("a value"))).collect_map();
     assert_eq!(values.len(), 21);
     assert_eq!(values["streams.num.standby.replicas"], "1");
     assert_eq!(values["share.auto.offset.reset"], "latest");

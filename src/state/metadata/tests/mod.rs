@@ -17,7 +17,7 @@ use crate::protocol::messages::create_topics_request::{CreatableTopic, Creatable
 use crate::protocol::messages::create_topics_response::CreatableTopicResult;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::protocol::{Response, message};
-use crate::types::{Authorizer, Rng, TimestampMs};
+use crate::types::{Authorizer, CollectMap, Rng, TimestampMs};
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -183,5 +183,5 @@ fn resource(resource_type: i8, name: &str, configs: &[AlterableConfig]) -> Alter
 }
 
 fn configs(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect_map()
 }

@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::types::CollectMap;
 
 fn topic(id: u8, name: &str, partition_count: i32) -> Record {
     let value = TopicValue { name: name.into(), partition_count, configs: BTreeMap::new() };
@@ -196,7 +197,7 @@ fn compacted(history: &[Record]) -> Vec<Record> {
                 | Record::BrokerConfig { value: None, .. }
         )
     };
-    let last: BTreeMap<_, &Record> = history.iter().map(|record| (key(record), record)).collect();
+    let last: BTreeMap<_, &Record> = history.iter().map(|record| (key(record), record)).collect_map();
     last.into_values().filter(|record| !is_tombstone(record)).cloned().collect()
 }
 

@@ -31,7 +31,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockWriteGuard};
 
 use crate::platform::Os;
-use crate::types::Rng;
+use crate::types::{CollectMap, Rng};
 use dir_faults::DirFaults;
 use file::SimFile;
 use namespace::{Namespace, NodeId};
@@ -165,7 +165,7 @@ impl SimDisk {
             .iter()
             .filter(|(node, _)| namespace.is_reachable(**node))
             .map(|(node, pages)| (*node, pages.after_power_loss(&mut rng, percent)))
-            .collect();
+            .collect_map();
         let power_losses = state.power_losses + 1;
         Self::from_state(State { namespace, files, power_losses, ..Self::without_faults(&state) })
     }
@@ -273,7 +273,7 @@ impl SimDisk {
     pub(crate) fn contents(&self) -> BTreeMap<String, Vec<u8>> {
         let state = self.state();
         let paths = state.namespace.file_paths();
-        paths.into_iter().filter_map(|(path, node)| Some((path, state.files.get(&node)?.live().to_vec()))).collect()
+        paths.into_iter().filter_map(|(path, node)| Some((path, state.files.get(&node)?.live().to_vec()))).collect_map()
     }
 }
 

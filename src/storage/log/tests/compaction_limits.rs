@@ -6,6 +6,7 @@ use super::compaction::{COMPACTION, ConsumedRecord};
 use super::*;
 use crate::memory::{Budget, Purpose};
 use crate::protocol::batch::Compression;
+use crate::types::CollectMap;
 
 /// With this much free space a piece holds about 1,000 bytes.
 const TIGHT_FREE_BYTES: u64 = 19_000;
@@ -55,7 +56,7 @@ impl Fixture {
 
 /// The latest record of each key.
 fn latest(records: &[ConsumedRecord]) -> Vec<ConsumedRecord> {
-    let by_key: BTreeMap<_, _> = records.iter().map(|record| (&record.1, record.clone())).collect();
+    let by_key = records.iter().map(|record| (&record.1, record.clone())).collect_map();
     let mut latest: Vec<_> = by_key.into_values().collect();
     latest.sort();
     latest

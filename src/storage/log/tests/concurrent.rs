@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use super::compaction::{COMPACTION, build_batch, records_in};
 use super::*;
 use crate::storage::log::timestamps::TimestampOffset;
+use crate::types::CollectMap;
 
 const BATCHES: i64 = 3000;
 
@@ -159,7 +160,7 @@ fn table_is_restored_completely_during_writes_and_compaction() {
         table
     });
     let expected = (BATCHES - 7..BATCHES).map(|base| ((base % 7).to_string(), base.to_string()));
-    assert_eq!(table, expected.collect());
+    assert_eq!(table, expected.collect_map());
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::compaction::COMPACTION;
 use super::*;
 use crate::storage::disk::sim::Fault;
+use crate::types::CollectMap;
 
 #[test]
 fn unreadable_segment_does_not_affect_other_segments() {
@@ -45,7 +46,7 @@ fn deleted_topic_directory_is_removed_even_if_the_rename_fails() {
 
 /// The latest value of each key, which compaction must never change.
 fn last_values(fixture: &Fixture) -> BTreeMap<String, Option<String>> {
-    fixture.all_records().into_iter().map(|(_, key, value)| (key, value)).collect()
+    fixture.all_records().into_iter().map(|(_, key, value)| (key, value)).collect_map()
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use super::*;
 use crate::server::recent_fetches::Fetcher;
 use crate::server::testing::START;
-use crate::types::Rng;
+use crate::types::{CollectMap, Rng};
 
 pub(super) fn in_session(mut request: FetchRequest, id: i32, epoch: i32) -> FetchRequest {
     request.session_id = id;
@@ -344,7 +344,7 @@ fn session_client_always_knows_the_current_partition_state() {
     for seed in 0..300 {
         let mut rng = Rng::from_seed(seed);
         let sessions = FetchSessionCache::new(3, seed);
-        let mut actual: BTreeMap<i32, State> = (0..PARTITIONS).map(|index| (index, State::default())).collect();
+        let mut actual: BTreeMap<i32, State> = (0..PARTITIONS).map(|index| (index, State::default())).collect_map();
         let mut client = ModelClient::default();
         for step in 0..60 {
             for state in actual.values_mut() {
@@ -360,8 +360,11 @@ fn session_client_always_knows_the_current_partition_state() {
             let Ok(fetch_context) = sessions.begin(request, START) else {
                 panic!("{location}: a client that follows the session protocol is never rejected")
             };
-            let requested: BTreeMap<_, _> =
-                fetch_context.partitions().iter().map(|(key, params)| (key.partition, params.fetch_offset.0)).collect();
+            let requested = fetch_context
+                .partitions()
+                .iter()
+                .map(|(key, params)| (key.partition, params.fetch_offset.0))
+                .collect_map();
             assert_eq!(requested, client.fetch_offsets, "{location}");
             let statuses: Vec<_> = fetch_context.partitions().iter().map(|(key, _)| status_of(&actual, key)).collect();
             let finished = sessions.finish(&fetch_context, &statuses, START).unwrap();

@@ -37,7 +37,7 @@ use crate::protocol::{Response, StrBytes, message};
 use crate::state::coordinator::harness::{Harness, InputResult, config};
 use crate::state::coordinator::{GroupExplanation, Input, classic};
 use crate::state::{ReplyTo, RequestContext};
-use crate::types::{ErrorCode, GroupId};
+use crate::types::{CollectMap, ErrorCode, GroupId};
 
 /// Runs a script with no initial rebalance delay.
 pub(super) fn check(script: &str, expected: &Expect) {
@@ -99,7 +99,7 @@ impl<'a> Words<'a> {
     fn parse(line: &'a str) -> Self {
         let line = line.split('#').next().unwrap_or_default();
         let (options, positional): (Vec<_>, Vec<_>) = line.split_whitespace().partition(|word| word.contains('='));
-        Self { positional, options: options.into_iter().filter_map(|word| word.split_once('=')).collect() }
+        Self { positional, options: options.into_iter().filter_map(|word| word.split_once('=')).collect_map() }
     }
 
     fn text(&self, key: &str, default: &'a str) -> &'a str {

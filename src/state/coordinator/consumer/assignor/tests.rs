@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{Assignment, GroupSpec, MemberSpec, RANGE, UNIFORM, assign, preferred};
 use crate::state::coordinator::consumer::Partitions;
-use crate::types::{MemberId, Rng, TopicId};
+use crate::types::{CollectMap, MemberId, Rng, TopicId};
 
 /// A group's topics, subscriptions and previous assignment.
 struct Group {
@@ -25,7 +25,7 @@ impl Group {
             .iter()
             .map(|(id, subscribed)| (MemberId::from(*id), subscribed.iter().map(|number| topic(*number)).collect()));
         let topics = (1..).zip(topics).map(|(number, count)| (topic(number), *count));
-        Self { topics: topics.collect(), members: members.collect(), previous_assignment: Assignment::new() }
+        Self { topics: topics.collect_map(), members: members.collect_map(), previous_assignment: Assignment::new() }
     }
 
     /// Computes and checks a new assignment, then stores it as the previous one.
@@ -44,7 +44,7 @@ impl Group {
         let subscribed_topics: BTreeSet<&TopicId> = self.members.values().flatten().collect();
         let topics =
             self.topics.iter().filter(|(id, _)| subscribed_topics.contains(id)).map(|(id, count)| (*id, *count));
-        let spec = GroupSpec { members: members.collect(), topics: topics.collect() };
+        let spec = GroupSpec { members: members.collect_map(), topics: topics.collect_map() };
         let assignment = assign(assignor, &spec);
         assert_eq!(assignment, assign(assignor, &spec), "the assignor is deterministic");
         self.check(&assignment);

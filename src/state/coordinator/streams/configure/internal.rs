@@ -9,7 +9,7 @@ use crate::state::coordinator::InternalTopic;
 use crate::state::coordinator::streams::records::{Subtopology, TopicInfo};
 use crate::state::coordinator::streams::status::Status;
 use crate::state::coordinator::streams::tasks::SubtopologyId;
-use crate::types::{MetadataImage, TopicName};
+use crate::types::{CollectMap, MetadataImage, TopicName};
 
 /// Builds every configured subtopology from the computed partition counts.
 pub(super) fn configure_all(
@@ -45,9 +45,9 @@ fn configure_one(
         task_count,
         is_stateful: !subtopology.state_changelog_topics.is_empty(),
         source_topics: subtopology.sources().cloned().collect(),
-        repartition_source_topics: subtopology.repartition_source_topics.iter().map(repartition).collect(),
+        repartition_source_topics: subtopology.repartition_source_topics.iter().map(repartition).collect_map(),
         repartition_sink_topics: subtopology.repartition_sink_topics.iter().cloned().collect(),
-        changelog_topics: subtopology.state_changelog_topics.iter().map(changelog).collect(),
+        changelog_topics: subtopology.state_changelog_topics.iter().map(changelog).collect_map(),
     })
 }
 
@@ -56,7 +56,7 @@ fn internal_topic(info: &TopicInfo, partition_count: i32) -> InternalTopic {
         name: info.name.clone(),
         partition_count,
         replication_factor: info.replication_factor,
-        configs: info.topic_configs.iter().cloned().collect(),
+        configs: info.topic_configs.iter().cloned().collect_map(),
     }
 }
 
@@ -69,7 +69,8 @@ pub(super) fn missing(
     let internal_topics = subtopologies.values().flat_map(|subtopology| {
         subtopology.repartition_source_topics.values().chain(subtopology.changelog_topics.values())
     });
-    let expected: BTreeMap<&TopicName, &InternalTopic> = internal_topics.map(|topic| (&topic.name, topic)).collect();
+    let expected: BTreeMap<&TopicName, &InternalTopic> =
+        internal_topics.map(|topic| (&topic.name, topic)).collect_map();
     let mut missing = Vec::new();
     for (name, topic) in expected {
         let Some(existing) = image.topic(name) else {

@@ -9,6 +9,7 @@ use crate::protocol::messages::draft::{
 use crate::protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
 use crate::state::coordinator::Coordinator;
 use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState};
+use crate::types::CollectMap;
 
 /// Converts a released-protocol description. Fields that only the draft has are read from the group.
 pub(in crate::state::coordinator) fn group(
@@ -51,7 +52,7 @@ fn source_patterns(group: &StreamsGroup) -> BTreeMap<&str, &str> {
         let pattern = subtopology.source_topic_regex.first()?;
         Some((&*subtopology.subtopology_id, pattern.as_str()))
     });
-    patterns.collect()
+    patterns.collect_map()
 }
 
 fn subtopology(patterns: &BTreeMap<&str, &str>, subtopology: response::Subtopology) -> DescribedSubtopology {

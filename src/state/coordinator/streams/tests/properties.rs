@@ -14,7 +14,7 @@ use crate::protocol::messages::DescribedStreamsGroup;
 use crate::state::coordinator::Coordinator;
 use crate::state::coordinator::streams::tasks::{AssignedTasks, SubtopologyId, TaskSet};
 use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState, describe};
-use crate::types::GroupId;
+use crate::types::{CollectMap, GroupId};
 
 const GROUPS: [&str; 2] = ["g", "h"];
 const MEMBERS: [&str; 5] = ["m0", "m1", "m2", "m3", "m4"];
@@ -214,7 +214,7 @@ fn check_epochs(script: &Script, before: &Epochs, was_deleted: bool) -> Epochs {
         let group = group(&script.harness.coordinator, group_id)?;
         Some((*group_id, (group.epoch(), group.assignment_epoch())))
     };
-    let after: Epochs = GROUPS.iter().filter_map(epochs).collect();
+    let after: Epochs = GROUPS.iter().filter_map(epochs).collect_map();
     for (group_id, epochs) in &after {
         if !was_deleted && let Some(before) = before.get(group_id) {
             assert!(epochs.0 >= before.0 && epochs.1 >= before.1, "{before:?} became {epochs:?}");

@@ -15,7 +15,7 @@ use super::topic_offsets::TopicOffsets;
 use crate::state::coordinator::streams::configure::from_source_topics;
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
-use crate::types::{MetadataImage, TopicName};
+use crate::types::{CollectMap, MetadataImage, TopicName};
 
 /// The maximum number of entries in each list of a [`TopologyDiff`]. Further entries are only counted.
 const ENTRIES_MAX: usize = 200;
@@ -269,7 +269,7 @@ fn setting_differences<'a>(before: &Indexed<'a>, after: &Indexed<'a>) -> Vec<Dif
 /// Returns everything that the topology specifies for an internal topic.
 fn settings(topic: &TopicInfo) -> BTreeMap<&str, String> {
     let configs = topic.topic_configs.iter().map(|(name, value)| (name.as_str(), value.clone()));
-    let mut settings: BTreeMap<&str, String> = configs.collect();
+    let mut settings: BTreeMap<&str, String> = configs.collect_map();
     if topic.partitions != 0 {
         settings.insert("partition count", topic.partitions.to_string());
     }

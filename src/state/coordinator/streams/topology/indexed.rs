@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
-use crate::types::{MetadataImage, TopicName};
+use crate::types::{CollectMap, MetadataImage, TopicName};
 
 /// How a subtopology uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,7 +54,7 @@ impl<'a> Indexed<'a> {
 
     /// Returns the source and repartition topics that each subtopology reads.
     pub(super) fn inputs(&self) -> BTreeMap<&'a str, BTreeSet<&'a TopicName>> {
-        self.subtopologies.iter().map(|(id, subtopology)| (*id, subtopology.inputs().collect())).collect()
+        self.subtopologies.iter().map(|(id, subtopology)| (*id, subtopology.inputs().collect())).collect_map()
     }
 
     /// Returns a config that the topology requests for an internal topic.
@@ -66,6 +66,6 @@ impl<'a> Indexed<'a> {
     /// Returns the topics that have `role`, each with the first subtopology that uses it.
     pub(super) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
         let with_role = self.users.iter().filter(|(key, _)| key.0 == role);
-        with_role.filter_map(|(key, users)| Some((key.1, *users.first()?))).collect()
+        with_role.filter_map(|(key, users)| Some((key.1, *users.first()?))).collect_map()
     }
 }

@@ -7,7 +7,7 @@ use super::world::World;
 use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment};
 use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn, GroupSpec, PendingMoves};
 use crate::state::coordinator::streams::tasks::{TaskSet, Tasks};
-use crate::types::{MemberId, ProcessId};
+use crate::types::{CollectMap, MemberId, ProcessId};
 
 const TAGS: [&str; 3] = ["zone", "cluster", "rack"];
 const PROCESS_COUNT: usize = 6;
@@ -164,7 +164,7 @@ impl Run {
             let process: usize = spec.process_id.parse().unwrap();
             let values = self.scenario.processes[process];
             let tags = TAGS.iter().zip(values).filter_map(|(key, value)| Some((key.to_string(), value?.to_string())));
-            spec.client_tags = tags.collect();
+            spec.client_tags = tags.collect_map();
             spec.is_silent = process < self.scenario.silent_count;
         }
     }
@@ -173,7 +173,7 @@ impl Run {
     fn checked_step(&mut self) -> Result<PendingMoves, TestCaseError> {
         let group = self.group();
         let targets = group.members.iter().filter_map(|(id, spec)| Some((id.clone(), spec.target.clone()?)));
-        let before = placements(group, &targets.collect());
+        let before = placements(group, &targets.collect_map());
         let (assignment, moves) = self.world.plan();
         let after = placements(group, &assignment);
         for (task, old) in &before {

@@ -7,7 +7,7 @@ use crate::state::coordinator::streams::assignor::testing::{Group, format_assign
 use crate::state::coordinator::streams::assignor::validate::validate;
 use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn, MemberSpec, PendingMoves, TaskOffsets};
 use crate::state::coordinator::streams::tasks::TaskSet;
-use crate::types::{MemberId, ProcessId};
+use crate::types::{CollectMap, MemberId, ProcessId};
 
 /// The end offset of every changelog.
 const END: i64 = 100;
@@ -65,14 +65,14 @@ impl World {
             let disk = self.disks.entry(spec.process_id.clone()).or_default();
             let is_running = |task: &Task| spec.active.contains(&task.0, task.1) && disk.get(task) == Some(&END);
             let followed = held_tasks(spec).filter(|task| disk.contains_key(task) && !is_running(task));
-            let end_offsets = followed.map(|task| (task, END)).collect();
+            let end_offsets = followed.map(|task| (task, END)).collect_map();
             spec.task_offsets = disk
                 .iter()
                 .filter(|(task, _)| {
                     !is_running(task) && (!self.is_in_memory || held_tasks(spec).any(|held| held == **task))
                 })
                 .map(|(task, offset)| (task.clone(), *offset))
-                .collect();
+                .collect_map();
             spec.task_end_offsets = end_offsets;
         }
     }

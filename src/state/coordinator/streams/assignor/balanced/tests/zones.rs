@@ -9,6 +9,7 @@ use super::oracle::placements;
 use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment, group};
 use crate::state::coordinator::streams::assignor::validate::validate;
 use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn};
+use crate::types::CollectMap;
 
 /// Assigns a group that has one standby, the tag `zone` and two warm-up tasks, unless `case` says otherwise.
 fn check_with(assignors: &[BuiltIn], case: &str, expected: Expect) {
@@ -234,7 +235,7 @@ fn join(group: &mut Group, number: usize, tags: &[(&str, usize)]) {
     let id = format!("m{number:03}");
     group.join(&id, &id);
     let tags = tags.iter().map(|(key, value)| (key.to_string(), value.to_string()));
-    group.0.members.get_mut(id.as_str()).unwrap().client_tags = tags.collect();
+    group.0.members.get_mut(id.as_str()).unwrap().client_tags = tags.collect_map();
 }
 
 /// Returns a group of 30 members in three zones with 600 stateful tasks, and its applied assignment.

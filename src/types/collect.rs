@@ -1,0 +1,17 @@
+//! Builds a `BTreeMap` from an iterator with little generated code.
+
+use std::collections::BTreeMap;
+
+pub(crate) trait CollectMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
+    /// Like `collect`, which compiles a copy of the stable sort for each call. Use `collect` on hot paths and for large
+    /// maps that live long, because it is faster and fills the nodes.
+    fn collect_map(self) -> BTreeMap<K, V> {
+        let mut map = BTreeMap::new();
+        for (key, value) in self {
+            map.insert(key, value);
+        }
+        map
+    }
+}
+
+impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectMap<K, V> for I {}
