@@ -1,33 +1,32 @@
 //! The number of groups by type and state. Replay maintains the counts, so they are correct immediately after a load.
 
-use std::collections::BTreeMap;
-
 use super::consumer::ConsumerGroupState;
 use super::group::{GroupLabel, GroupType};
+use super::members::Counts;
 use super::streams::StreamsGroupState;
 
 /// Group counts by type and state, and the number of warm-up tasks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupCounts {
-    /// The number of groups with each label. Counts of zero are removed.
-    by_label: BTreeMap<GroupLabel, usize>,
+    /// The number of groups with each label.
+    by_label: Counts<GroupLabel>,
     warmups: usize,
 }
 
 impl GroupCounts {
     /// The number of streams groups in `state`.
     pub(crate) fn streams(&self, state: StreamsGroupState) -> usize {
-        self.by_label.get(&GroupLabel::Streams(state)).copied().unwrap_or(0)
+        self.by_label.of(&GroupLabel::Streams(state))
     }
 
     /// The number of consumer groups in `state`.
     pub(crate) fn consumers(&self, state: ConsumerGroupState) -> usize {
-        self.by_label.get(&GroupLabel::Consumer(state)).copied().unwrap_or(0)
+        self.by_label.of(&GroupLabel::Consumer(state))
     }
 
     /// The number of share groups in `state`.
     pub(crate) fn shares(&self, state: super::ShareGroupState) -> usize {
-        self.by_label.get(&GroupLabel::Share(state)).copied().unwrap_or(0)
+        self.by_label.of(&GroupLabel::Share(state))
     }
 
     /// The number of groups of a type.
@@ -47,22 +46,6 @@ impl GroupCounts {
 
     /// Records that one group's label changed from `before` to `after`. `None` means that the group does not exist.
     pub(super) fn update_label(&mut self, before: Option<GroupLabel>, after: Option<GroupLabel>) {
-        if before == after {
-            return;
-        }
-        if let Some(label) = before {
-            self.remove(label);
-        }
-        if let Some(label) = after {
-            *self.by_label.entry(label).or_default() += 1;
-        }
-    }
-
-    fn remove(&mut self, label: GroupLabel) {
-        let count = self.by_label.get_mut(&label).expect("every group is counted");
-        *count -= 1;
-        if *count == 0 {
-            self.by_label.remove(&label);
-        }
+        self.by_label.transfer(before, after);
     }
 }

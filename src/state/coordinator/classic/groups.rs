@@ -6,6 +6,7 @@ use super::live::LiveGroup;
 use super::records::GroupMetadataValue;
 use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState, rebalance};
+use crate::state::coordinator::members::Counts;
 use crate::state::coordinator::members::history::History;
 use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
 use crate::state::{Activity, CheckedResponse, Decision, Env, Evictable, ReplyTo};
@@ -21,7 +22,7 @@ pub(crate) struct LiveGroups {
     /// The pending members, and the members that are not in their group's record yet.
     unstored: Evictable<(GroupId, MemberId)>,
     /// The number of live groups in each state.
-    by_state: BTreeMap<ClassicGroupState, usize>,
+    by_state: Counts<ClassicGroupState>,
 }
 
 impl LiveGroups {
@@ -68,21 +69,7 @@ impl LiveGroups {
 
     /// Returns the number of live groups in `state`.
     pub(crate) fn count_in_state(&self, state: ClassicGroupState) -> usize {
-        self.by_state.get(&state).copied().unwrap_or(0)
-    }
-
-    /// Updates `by_state` for one group's state change. `None` means that the group is not live.
-    fn count_transition(&mut self, from: Option<ClassicGroupState>, to: Option<ClassicGroupState>) {
-        if from == to {
-            return;
-        }
-        if let Some(state) = from {
-            let count = self.by_state.entry(state).or_default();
-            *count = count.checked_sub(1).expect("every live group is counted");
-        }
-        if let Some(state) = to {
-            *self.by_state.entry(state).or_default() += 1;
-        }
+        self.by_state.of(&state)
     }
 }
 
@@ -134,7 +121,7 @@ pub(super) fn decide(
         timers.cancel(&TimerKey::ClassicJoin(group_id.clone()));
         timers.cancel(&TimerKey::ClassicSync(group_id.clone()));
     }
-    classic.count_transition(state_before, state);
+    classic.by_state.transfer(state_before, state);
 
     let records = record.map(|value| Record::GroupMetadata { group: group_id.clone(), value: Some(value) });
     Decision {
@@ -166,7 +153,7 @@ pub(in crate::state::coordinator) fn load(
 pub(in crate::state::coordinator) fn unload(soft: &mut Soft, group_id: &GroupId) -> Vec<ReplyTo> {
     soft.classic.histories.remove(group_id);
     let Some(group) = soft.classic.groups.remove(group_id) else { return Vec::new() };
-    soft.classic.count_transition(group.counted_state, None);
+    soft.classic.by_state.transfer(group.counted_state, None);
     for member_id in group.members().keys().chain(&group.pending_members) {
         soft.timers.cancel(&TimerKey::Session(group_id.clone(), member_id.clone()));
         soft.classic.unstored.remove(&(group_id.clone(), member_id.clone()));

@@ -10,6 +10,7 @@ use super::ClassicGroupState;
 use super::records::{GroupMetadataValue, MemberMetadata};
 use super::subscription::Subscription;
 use crate::protocol::messages::{JoinGroupRequest, SyncGroupRequest};
+use crate::state::coordinator::members::Counts;
 use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::state::coordinator::members::history::History;
 use crate::state::{Caller, CheckedResponse, ReplyTo};
@@ -103,7 +104,7 @@ pub(crate) struct LiveGroup {
     /// Maps each static member's instance id to its member id.
     static_members: BTreeMap<InstanceId, MemberId>,
     /// The number of members that support each protocol.
-    protocol_member_counts: BTreeMap<String, usize>,
+    protocol_member_counts: Counts<String>,
     /// The number of members awaiting a join response.
     awaiting_join_count: usize,
     metadata_bytes: usize,
@@ -136,7 +137,7 @@ impl LiveGroup {
             leader: stored.and_then(|stored| stored.leader.clone()),
             members: BTreeMap::new(),
             static_members: BTreeMap::new(),
-            protocol_member_counts: BTreeMap::new(),
+            protocol_member_counts: Counts::default(),
             awaiting_join_count: 0,
             metadata_bytes: 0,
             pending_members: BTreeSet::new(),
@@ -288,7 +289,7 @@ impl LiveGroup {
         self.pending_members.remove(&member_id);
         self.leader.get_or_insert_with(|| member_id.clone());
         for name in member.distinct_protocol_names() {
-            *self.protocol_member_counts.entry(name.clone()).or_default() += 1;
+            self.protocol_member_counts.increment(name);
         }
         if let Some(instance_id) = &member.metadata.group_instance_id {
             self.static_members.insert(instance_id.clone(), member_id.clone());
@@ -302,11 +303,7 @@ impl LiveGroup {
     pub(super) fn remove(&mut self, member_id: &str) -> Option<Member> {
         let member = self.members.remove(member_id)?;
         for name in member.distinct_protocol_names() {
-            let count = self.protocol_member_counts.get_mut(name).expect("the protocols of every member are counted");
-            *count -= 1;
-            if *count == 0 {
-                self.protocol_member_counts.remove(name);
-            }
+            self.protocol_member_counts.decrement(name);
         }
         if let Some(instance_id) = &member.metadata.group_instance_id {
             self.static_members.remove(instance_id);

@@ -15,7 +15,7 @@ use super::records::{
 use super::{Partitions, assignor};
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
 use crate::state::coordinator::members::static_members::StaticMembers;
-use crate::state::coordinator::members::{Holders, ReconciledCounts};
+use crate::state::coordinator::members::{Counts, Holders};
 use crate::types::{MemberId, TimestampMs, TopicId, TopicName};
 
 /// The state of a consumer group, derived from its records.
@@ -69,15 +69,15 @@ pub(crate) struct ConsumerGroup {
     /// The static members by instance id.
     pub(super) instances: StaticMembers,
     /// The number of members in the `Stable` state at each member epoch.
-    pub(super) reconciled: ReconciledCounts,
+    pub(super) reconciled: Counts<i32>,
     /// The members that hold each partition, either assigned or pending revocation.
     pub(super) holders: Holders<TopicId, MemberId>,
     /// The number of members that use the classic protocol.
     pub(super) classic_member_count: usize,
     /// The number of members that subscribe to each topic by name.
-    pub(super) name_subscribers: BTreeMap<TopicName, usize>,
+    pub(super) name_subscribers: Counts<TopicName>,
     /// The number of members that use each subscription regex.
-    pub(super) regex_subscribers: BTreeMap<Arc<str>, usize>,
+    pub(super) regex_subscribers: Counts<Arc<str>>,
 }
 
 /// The metadata of a group that has no metadata record yet.
@@ -165,7 +165,7 @@ impl ConsumerGroup {
         if self.epoch() > self.assignment_epoch() {
             return ConsumerGroupState::Assigning;
         }
-        let reconciled = self.reconciled.at(self.assignment_epoch());
+        let reconciled = self.reconciled.of(&self.assignment_epoch());
         if reconciled < self.members.len() { ConsumerGroupState::Reconciling } else { ConsumerGroupState::Stable }
     }
 

@@ -3,7 +3,7 @@
 //! Records with different keys can be replayed in any order. A member exists while its metadata record does, and its
 //! contribution to the derived state is removed before each change and added back afterwards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::group::{ConsumerGroup, initial_assignment};
 use super::member::tombstones;
@@ -61,14 +61,14 @@ impl ConsumerGroup {
         let Some(metadata) = self.members.get(member_id) else { return };
         static_members::link(&mut self.instances, metadata.instance_id.as_ref(), member_id);
         for topic in &*metadata.subscribed_topic_names {
-            increment(&mut self.name_subscribers, topic);
+            self.name_subscribers.increment(topic);
         }
         if let Some(pattern) = &metadata.subscribed_topic_regex {
-            increment(&mut self.regex_subscribers, &pattern.as_str().into());
+            self.regex_subscribers.increment(&pattern.as_str().into());
         }
         self.classic_member_count += usize::from(metadata.classic_member_metadata.is_some());
         let current = self.current.get(member_id);
-        self.reconciled.add(reconciled_epoch(current));
+        self.reconciled.transfer(None, reconciled_epoch(current));
         for (topic, partition, _) in current.into_iter().flat_map(held_partitions) {
             self.holders.add(topic, partition, member_id);
         }
@@ -79,14 +79,14 @@ impl ConsumerGroup {
         let Some(metadata) = self.members.get(member_id) else { return };
         static_members::unlink(&mut self.instances, metadata.instance_id.as_ref(), member_id);
         for topic in &*metadata.subscribed_topic_names {
-            decrement(&mut self.name_subscribers, topic);
+            self.name_subscribers.decrement(topic);
         }
         if let Some(pattern) = &metadata.subscribed_topic_regex {
-            decrement(&mut self.regex_subscribers, pattern.as_str());
+            self.regex_subscribers.decrement(pattern.as_str());
         }
         self.classic_member_count -= usize::from(metadata.classic_member_metadata.is_some());
         let current = self.current.get(member_id);
-        self.reconciled.remove(reconciled_epoch(current));
+        self.reconciled.transfer(reconciled_epoch(current), None);
         for (topic, partition, _) in current.into_iter().flat_map(held_partitions) {
             self.holders.remove(topic, partition, member_id);
         }
@@ -104,20 +104,4 @@ fn reconciled_epoch(current: Option<&ConsumerGroupCurrentMemberAssignmentValue>)
     let current = current.unwrap_or(&initial);
     let is_stable = current.state == MemberState::Stable.to_byte();
     is_stable.then_some(current.member_epoch)
-}
-
-fn increment<K: Ord + Clone>(counts: &mut BTreeMap<K, usize>, key: &K) {
-    if let Some(count) = counts.get_mut(key) {
-        *count += 1;
-    } else {
-        counts.insert(key.clone(), 1);
-    }
-}
-
-fn decrement<K: Ord + std::borrow::Borrow<str>>(counts: &mut BTreeMap<K, usize>, key: &str) {
-    let count = counts.get_mut(key).expect("every subscription is counted");
-    *count -= 1;
-    if *count == 0 {
-        counts.remove(key);
-    }
 }

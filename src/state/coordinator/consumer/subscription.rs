@@ -63,13 +63,13 @@ impl<'a> SubscribedTopics<'a> {
         added_member: Option<&'a ConsumerGroupMemberMetadataValue>,
     ) -> i64 {
         let mut topics: BTreeSet<&TopicName> = BTreeSet::new();
-        for (name, subscriber_count) in &self.group.name_subscribers {
+        for (name, subscriber_count) in &*self.group.name_subscribers {
             let leaving = removed_members.iter().filter(|member| member.subscribed_topic_names.contains(name));
             if *subscriber_count > leaving.count() {
                 topics.insert(name);
             }
         }
-        for (pattern, subscriber_count) in &self.group.regex_subscribers {
+        for (pattern, subscriber_count) in &*self.group.regex_subscribers {
             let leaving =
                 removed_members.iter().filter(|member| member.subscribed_topic_regex.as_deref() == Some(pattern));
             if *subscriber_count > leaving.count() {

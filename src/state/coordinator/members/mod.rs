@@ -6,6 +6,7 @@
 
 pub(super) mod classic_requests;
 pub(super) mod config;
+mod counts;
 pub(super) mod epochs;
 pub(crate) mod findings;
 pub(crate) mod history;
@@ -15,7 +16,6 @@ pub(crate) mod membership;
 pub(super) mod offload;
 pub(super) mod offset_rules;
 pub(crate) mod partitions;
-mod reconciled;
 pub(super) mod replay;
 pub(super) mod schedule;
 mod shared_map;
@@ -24,5 +24,5 @@ pub(super) mod timers;
 pub(super) mod topics;
 pub(super) mod validation;
 
+pub(super) use counts::Counts;
 pub(super) use holders::Holders;
-pub(super) use reconciled::ReconciledCounts;

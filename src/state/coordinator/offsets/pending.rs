@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use crate::memory::overflow_bytes;
 use crate::state::Limits;
+use crate::state::coordinator::members::Counts;
 use crate::state::coordinator::{Coordinator, Group, OffsetCommitValue, Record};
 use crate::types::{GroupId, Lsn, MetadataImage, ProducerId, TopicImage, TopicName};
 
@@ -69,7 +70,7 @@ pub(crate) struct OpenTransactions(BTreeMap<ProducerId, OpenTransaction>);
 #[derive(Debug, Default, PartialEq, Eq)]
 struct OpenTransaction {
     /// The number of pending offsets in each group.
-    groups: BTreeMap<GroupId, usize>,
+    groups: Counts<GroupId>,
     bytes: usize,
 }
 
@@ -116,17 +117,13 @@ impl OpenTransactions {
     fn add_offset(&mut self, producer_id: ProducerId, group: &GroupId, bytes: usize) {
         let transaction = self.0.entry(producer_id).or_default();
         transaction.bytes += bytes;
-        *transaction.groups.entry(group.clone()).or_default() += 1;
+        transaction.groups.increment(group);
     }
 
     fn remove_offset(&mut self, producer_id: ProducerId, group: &GroupId, bytes: usize) {
         let transaction = self.0.get_mut(&producer_id).expect("every pending offset has a transaction");
         transaction.bytes -= bytes;
-        let count = transaction.groups.get_mut(group).expect("every pending offset is counted");
-        *count -= 1;
-        if *count == 0 {
-            transaction.groups.remove(group);
-        }
+        transaction.groups.decrement(group);
         if transaction.groups.is_empty() {
             assert_eq!(transaction.bytes, 0, "the size of a transaction is that of its offsets");
             self.0.remove(&producer_id);

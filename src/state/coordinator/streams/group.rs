@@ -14,7 +14,7 @@ use super::records::{
 };
 use super::state::StreamsGroupState;
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
-use crate::state::coordinator::members::ReconciledCounts;
+use crate::state::coordinator::members::Counts;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
 use crate::state::coordinator::members::static_members::StaticMembers;
 use crate::types::{MemberId, TimestampMs, TopicName};
@@ -47,7 +47,7 @@ pub(crate) struct StreamsGroup {
     /// The static members by instance id.
     pub(super) instances: StaticMembers,
     /// The number of `Stable` members at each member epoch.
-    pub(super) reconciled_counts: ReconciledCounts,
+    pub(super) reconciled_counts: Counts<i32>,
     /// The subtopologies that read each source or repartition source topic.
     pub(super) readers: BTreeMap<TopicName, Vec<SubtopologyId>>,
 }
@@ -163,7 +163,7 @@ impl StreamsGroup {
         if self.epoch() > self.assignment_epoch() {
             return StreamsGroupState::Assigning;
         }
-        let reconciled = self.reconciled_counts.at(self.assignment_epoch());
+        let reconciled = self.reconciled_counts.of(&self.assignment_epoch());
         if reconciled < self.members.len() { StreamsGroupState::Reconciling } else { StreamsGroupState::Stable }
     }
 

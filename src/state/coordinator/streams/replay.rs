@@ -47,7 +47,7 @@ impl StreamsGroup {
         let Some(metadata) = self.members.get(member_id) else { return };
         static_members::link(&mut self.instances, metadata.instance_id.as_ref(), member_id);
         let current = self.current.get(member_id);
-        self.reconciled_counts.add(stable_epoch(current));
+        self.reconciled_counts.transfer(None, stable_epoch(current));
         if let Some(current) = current {
             self.ownership.add(&metadata.process_id, current);
         }
@@ -58,7 +58,7 @@ impl StreamsGroup {
         let Some(metadata) = self.members.get(member_id) else { return };
         static_members::unlink(&mut self.instances, metadata.instance_id.as_ref(), member_id);
         let current = self.current.get(member_id);
-        self.reconciled_counts.remove(stable_epoch(current));
+        self.reconciled_counts.transfer(stable_epoch(current), None);
         if let Some(current) = current {
             self.ownership.remove(&metadata.process_id, current);
         }
