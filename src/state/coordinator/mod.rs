@@ -620,22 +620,23 @@ impl Coordinator {
         match key {
             TimerKey::Session(group, member) => match kind {
                 Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
-                Some(GroupKind::Streams(_)) => streams::timers::fence_on_session_timeout(self, soft, group, member),
-                Some(GroupKind::Classic(_)) => classic::timers::session_expired(self, soft, env, group, member),
+                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, stored, key),
+                Some(GroupKind::Classic(_)) => classic::timers::expired(self, soft, env, group, key),
                 Some(GroupKind::Share(share_group)) => {
                     share::leave::session_expired(share_group, soft, env, (group, member))
                 }
                 Some(GroupKind::Simple) | None => Decision::empty(),
             },
-            TimerKey::Rebalance(group, member) => match kind {
+            TimerKey::Rebalance(..) => match kind {
                 Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
-                Some(GroupKind::Streams(_)) => streams::timers::fence_on_rebalance_timeout(self, soft, group, member),
+                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, stored, key),
                 Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Share(_)) | None => Decision::empty(),
             },
             TimerKey::StreamsInitialRebalance(group) => streams::timers::initial_delay_expired(self, soft, env, group),
             TimerKey::StreamsHeldJoin(group, member) => streams::held_joins::release(self, soft, env, group, member),
-            TimerKey::ClassicJoin(group) => classic::timers::join_expired(self, soft, env, group),
-            TimerKey::ClassicSync(group) => classic::timers::sync_expired(self, soft, env, group),
+            TimerKey::ClassicJoin(group) | TimerKey::ClassicSync(group) => {
+                classic::timers::expired(self, soft, env, group, key)
+            }
             TimerKey::OffsetRetention => offsets::expiry::decide(self, soft, env),
         }
     }

@@ -83,7 +83,7 @@ pub(super) fn decide(
     soft: &mut Soft,
     env: &mut Env,
     group_id: &GroupId,
-    change: impl FnOnce(&mut GroupUpdate<'_>),
+    change: &dyn Fn(&mut GroupUpdate<'_>),
 ) -> Decision<Coordinator> {
     let stored = coordinator.classic_group(group_id).and_then(|group| group.metadata.as_ref());
     let Soft { classic, timers, .. } = soft;
@@ -144,7 +144,7 @@ pub(in crate::state::coordinator) fn load(
     if let Some(stored) = stored
         && !stored.members.is_empty()
     {
-        decide(coordinator, soft, env, group_id, |update| rebalance::resume(update, stored));
+        decide(coordinator, soft, env, group_id, &|update| rebalance::resume(update, stored));
     }
 }
 
@@ -200,5 +200,5 @@ pub(in crate::state::coordinator) fn load_downgraded(
         group.member_epochs = member_epochs;
     }
     soft.classic.groups.insert(group_id.clone(), group);
-    decide(coordinator, soft, env, group_id, |update| rebalance::resume(update, stored));
+    decide(coordinator, soft, env, group_id, &|update| rebalance::resume(update, stored));
 }

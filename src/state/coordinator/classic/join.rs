@@ -62,7 +62,7 @@ pub(in crate::state::coordinator) fn decide(
     context: &RequestContext<JoinGroupRequest>,
 ) -> Decision<Coordinator> {
     let group_id = GroupId::from(&*context.request.group_id);
-    groups::decide(coordinator, soft, env, &group_id, |update| update.join(context))
+    groups::decide(coordinator, soft, env, &group_id, &|update| update.join(context))
 }
 
 impl GroupUpdate<'_> {

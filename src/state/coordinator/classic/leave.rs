@@ -35,7 +35,7 @@ pub(in crate::state::coordinator) fn decide(
         return Decision::respond(context, build_response(context.version, leaving, &codes), required_lsn);
     }
     let group_id = GroupId::from(&*request.group_id);
-    groups::decide(coordinator, soft, env, &group_id, |update| {
+    groups::decide(coordinator, soft, env, &group_id, &|update| {
         let mut codes = Vec::with_capacity(leaving.len());
         for identity in leaving {
             let error = update.leave(identity).err();

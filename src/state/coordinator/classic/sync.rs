@@ -45,7 +45,7 @@ pub(in crate::state::coordinator) fn decide(
         return Decision::respond(context, sync_error(code), coordinator.lsn_of(&context.request.group_id));
     }
     let group_id = GroupId::from(&*context.request.group_id);
-    groups::decide(coordinator, soft, env, &group_id, |update| update.sync(context))
+    groups::decide(coordinator, soft, env, &group_id, &|update| update.sync(context))
 }
 
 impl GroupUpdate<'_> {

@@ -37,45 +37,29 @@ pub(in crate::state::coordinator) fn clear_group(soft: &mut Soft, group_id: &Gro
     soft.streams.remove(group_id);
 }
 
-/// Fences a member whose session has timed out.
-pub(in crate::state::coordinator) fn fence_on_session_timeout(
-    coordinator: &Coordinator,
+/// Fences a member whose session has timed out, or that did not revoke its tasks within the rebalance timeout. A rebalance
+/// timeout is ignored if the member's epoch has changed since the timer was armed.
+pub(in crate::state::coordinator) fn fence_on_timeout(
     soft: &mut Soft,
-    group_id: &GroupId,
-    member_id: &MemberId,
+    group: &StreamsGroup,
+    key: &TimerKey,
 ) -> Decision<Coordinator> {
-    let Some(group) = group_with_member(coordinator, group_id, member_id) else { return Decision::empty() };
-    if soft.timers.deadline(&session(group_id, member_id)).is_some() {
-        // A heartbeat re-armed the timer after it fired but before this input was processed.
+    let (TimerKey::Session(group_id, member_id) | TimerKey::Rebalance(group_id, member_id)) = key else {
         return Decision::empty();
+    };
+    // A heartbeat may have re-armed the timer after it fired but before this input was processed.
+    if soft.timers.deadline(key).is_some() || !group.members.contains_key(member_id) {
+        return Decision::empty();
+    }
+    if matches!(key, TimerKey::Rebalance(..)) {
+        let soft_member = soft.streams.get(group_id).and_then(|group| group.members.get(member_id));
+        let armed_epoch = soft_member.and_then(|member| member.rebalance_epoch);
+        let epoch = group.current.get(member_id).map(|current| current.member_epoch);
+        if armed_epoch.is_none() || armed_epoch != epoch {
+            return Decision::empty();
+        }
     }
     Decision { records: leave::fence_member(group, soft, group_id, member_id), ..Decision::empty() }
-}
-
-/// Fences a member that did not revoke its tasks within the rebalance timeout, unless its epoch has changed since the
-/// timer was armed.
-pub(in crate::state::coordinator) fn fence_on_rebalance_timeout(
-    coordinator: &Coordinator,
-    soft: &mut Soft,
-    group_id: &GroupId,
-    member_id: &MemberId,
-) -> Decision<Coordinator> {
-    let Some(group) = group_with_member(coordinator, group_id, member_id) else { return Decision::empty() };
-    if soft.timers.deadline(&rebalance(group_id, member_id)).is_some() {
-        // A heartbeat re-armed the timer after it fired.
-        return Decision::empty();
-    }
-    let soft_member = soft.streams.get(group_id).and_then(|group| group.members.get(member_id));
-    let armed_epoch = soft_member.and_then(|member| member.rebalance_epoch);
-    let epoch = group.current.get(member_id).map(|current| current.member_epoch);
-    if armed_epoch.is_none() || armed_epoch != epoch {
-        return Decision::empty();
-    }
-    Decision { records: leave::fence_member(group, soft, group_id, member_id), ..Decision::empty() }
-}
-
-fn group_with_member<'a>(coordinator: &'a Coordinator, group_id: &str, member_id: &str) -> Option<&'a StreamsGroup> {
-    coordinator.streams_group(group_id).filter(|group| group.members.contains_key(member_id))
 }
 
 /// Computes the first assignment when the initial rebalance delay ends. Members receive it with their next heartbeats.
