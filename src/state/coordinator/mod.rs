@@ -114,6 +114,12 @@ impl Coordinator {
         self.groups.get(group_id).or_else(|| soft.drained_groups.get(group_id))
     }
 
+    /// Returns the group if it is a consumer group.
+    fn consumer_group(&self, group_id: &str) -> Option<&consumer::ConsumerGroup> {
+        let GroupKind::Consumer(group) = &self.groups.get(group_id)?.kind else { return None };
+        Some(group)
+    }
+
     /// Returns the group if it is a streams group.
     fn streams_group(&self, group_id: &str) -> Option<&streams::StreamsGroup> {
         self.groups.get(group_id)?.kind.as_streams()
@@ -131,10 +137,6 @@ impl Coordinator {
     fn contribution(&self, group_id: &str) -> (Option<GroupLabel>, usize, usize) {
         let Some(group) = self.groups.get(group_id) else { return (None, 0, 0) };
         (Some(group.label()), group.warmup_count(), group.memory_bytes(group_id))
-    }
-
-    fn label_of(&self, group_id: &str) -> Option<GroupLabel> {
-        self.groups.get(group_id).map(Group::label)
     }
 }
 

@@ -4,9 +4,10 @@ use super::records::GroupMetadataValue;
 use crate::state::coordinator::Record;
 
 /// The state of a classic group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ClassicGroupState {
     /// No members.
+    #[default]
     Empty,
     /// The join phase: waiting for members to join.
     PreparingRebalance,

@@ -172,12 +172,7 @@ pub(in crate::state::coordinator) fn unload_for_conversion(
     let Some(group) = soft.classic.groups.get_mut(group_id) else { return Vec::new() };
     let member_ids: Vec<MemberId> = group.members().keys().cloned().collect();
     for member_id in member_ids {
-        if let Some(caller) = group.take_join(&member_id) {
-            group.reject_join(caller, &member_id, ErrorCode::RebalanceInProgress);
-        }
-        if let Some(caller) = group.take_sync(&member_id) {
-            group.reject_sync(caller, ErrorCode::RebalanceInProgress);
-        }
+        group.reject_parked(&member_id, &member_id, ErrorCode::RebalanceInProgress);
     }
     let responses = std::mem::take(&mut group.outbox);
     unload(soft, group_id);

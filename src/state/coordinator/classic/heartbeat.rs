@@ -3,26 +3,16 @@
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::LiveGroup;
-use crate::protocol::message;
-use crate::protocol::messages::{HeartbeatRequest, HeartbeatResponse};
-use crate::state::coordinator::{Coordinator, Soft, TimerKey};
-use crate::state::{Decision, Env, RequestContext};
+use crate::protocol::messages::HeartbeatRequest;
+use crate::state::Env;
+use crate::state::coordinator::{Soft, TimerKey};
 use crate::types::ErrorCode;
 
-/// Handles a `Heartbeat` request.
-pub(in crate::state::coordinator) fn decide(
-    coordinator: &Coordinator,
-    soft: &mut Soft,
-    env: &Env,
-    context: &RequestContext<HeartbeatRequest>,
-) -> Decision<Coordinator> {
-    let request = &context.request;
-    let code = if request.group_id.is_empty() { ErrorCode::InvalidGroupId } else { heartbeat(soft, env, request) };
-    let response = message!(HeartbeatResponse { error_code: code.code() });
-    Decision::respond(context, response, coordinator.lsn_of(&request.group_id))
-}
-
-fn heartbeat(soft: &mut Soft, env: &Env, request: &HeartbeatRequest) -> ErrorCode {
+/// Handles a `Heartbeat` request. Returns the error code of the response.
+pub(in crate::state::coordinator) fn handle(soft: &mut Soft, env: &Env, request: &HeartbeatRequest) -> ErrorCode {
+    if request.group_id.is_empty() {
+        return ErrorCode::InvalidGroupId;
+    }
     let Some(group) = soft.classic.get(&request.group_id) else { return ErrorCode::UnknownMemberId };
     if let Err(code) = group.check_member(&request.member_id, request.group_instance_id.as_deref()) {
         return code;

@@ -34,17 +34,8 @@ pub(in crate::state::coordinator) fn check(request: &JoinGroupRequest, config: &
     }
 }
 
-/// Rejects a join, echoing the request's member id.
-pub(in crate::state::coordinator) fn reject(
-    coordinator: &Coordinator,
-    context: &RequestContext<JoinGroupRequest>,
-    code: ErrorCode,
-) -> Decision<Coordinator> {
-    reject_with_member_id(coordinator, context, &context.request.member_id, code)
-}
-
 /// Rejects a join and returns `member_id` in the response. With `MEMBER_ID_REQUIRED`, the client retries with that id.
-pub(in crate::state::coordinator) fn reject_with_member_id(
+pub(in crate::state::coordinator) fn reject(
     coordinator: &Coordinator,
     context: &RequestContext<JoinGroupRequest>,
     member_id: &str,
@@ -254,12 +245,7 @@ impl GroupUpdate<'_> {
     ) {
         let previous_leader = self.group.leader.clone().unwrap_or_default();
         let was_leader = self.group.is_leader(old_member_id);
-        if let Some(previous_caller) = self.group.take_join(old_member_id) {
-            self.group.reject_join(previous_caller, old_member_id, ErrorCode::FencedInstanceId);
-        }
-        if let Some(previous_caller) = self.group.take_sync(old_member_id) {
-            self.group.reject_sync(previous_caller, ErrorCode::FencedInstanceId);
-        }
+        self.group.reject_parked(old_member_id, old_member_id, ErrorCode::FencedInstanceId);
 
         self.record_cause(Cause::StaticRejoined(truncated_id(member_id)));
         self.cancel_session(old_member_id);

@@ -81,7 +81,7 @@ pub(super) fn metadata_bytes(
 }
 
 /// The soft state of a classic group that has members or pending members.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct LiveGroup {
     pub(super) state: ClassicGroupState,
     /// The wall-clock time at which the group entered its current state.
@@ -124,29 +124,16 @@ pub(crate) struct LiveGroup {
 impl LiveGroup {
     /// Builds the group from its record. Without a record, the group is empty as of the wall-clock time `now`.
     pub(super) fn from_record(stored: Option<&GroupMetadataValue>, now: TimestampMs) -> Self {
+        let Some(stored) = stored else { return Self { state_since: now, ..Self::default() } };
         let mut group = Self {
-            state: ClassicGroupState::Empty,
-            state_since: stored.map_or(now, |stored| stored.current_state_timestamp),
-            is_initial_rebalance: false,
-            new_member_added: false,
-            remaining_delay_ms: 0,
-            protocol_type: stored.map(|stored| stored.protocol_type.clone()).unwrap_or_default(),
-            generation: stored.map_or(0, |stored| stored.generation),
-            member_epochs: BTreeMap::new(),
-            protocol: stored.and_then(|stored| stored.protocol.clone()),
-            leader: stored.and_then(|stored| stored.leader.clone()),
-            members: BTreeMap::new(),
-            static_members: BTreeMap::new(),
-            protocol_member_counts: Counts::default(),
-            awaiting_join_count: 0,
-            metadata_bytes: 0,
-            pending_members: BTreeSet::new(),
-            subscription: Subscription::default(),
-            outbox: Vec::new(),
-            history: History::default(),
-            counted_state: None,
+            state_since: stored.current_state_timestamp,
+            protocol_type: stored.protocol_type.clone(),
+            generation: stored.generation,
+            protocol: stored.protocol.clone(),
+            leader: stored.leader.clone(),
+            ..Self::default()
         };
-        for metadata in stored.into_iter().flat_map(|stored| &stored.members) {
+        for metadata in &stored.members {
             group.state = ClassicGroupState::Stable;
             let member = Member {
                 metadata: metadata.clone(),

@@ -17,7 +17,7 @@ mod live;
 pub(crate) mod offset_rules;
 mod rebalance;
 pub(crate) mod records;
-mod responses;
+pub(super) mod responses;
 mod subscription;
 pub(crate) mod sync;
 #[cfg(test)]

@@ -5,16 +5,15 @@ use super::ClassicGroupState::{CompletingRebalance, Stable};
 use super::live::LiveGroup;
 use super::{ClassicGroup, ClassicGroupState};
 use crate::state::coordinator::members::classic_requests::CONSUMER;
+use crate::state::coordinator::members::offset_rules::Committer;
 use crate::types::{ErrorCode, TimestampMs};
 
 /// Checks whether an offset commit is allowed. `live` is `None` for an empty group.
 pub(in crate::state::coordinator) fn validate_commit(
     live: Option<&LiveGroup>,
-    member_id: &str,
-    instance_id: Option<&str>,
-    generation: i32,
-    is_transactional: bool,
+    committer: &Committer<'_>,
 ) -> Result<(), ErrorCode> {
+    let Committer { member_id, instance_id, epoch: generation, is_transactional, .. } = *committer;
     let live = live.filter(|live| live.state != ClassicGroupState::Empty);
     let Some(live) = live else {
         // An empty group accepts only commits without a generation, which come from admin clients and standalone

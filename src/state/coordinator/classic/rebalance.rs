@@ -151,12 +151,7 @@ impl GroupUpdate<'_> {
     /// Removes a member. Its parked requests get `UNKNOWN_MEMBER_ID`, which makes a client that is still running
     /// rejoin.
     pub(super) fn remove_member(&mut self, member_id: &MemberId) {
-        if let Some(caller) = self.group.take_join(member_id) {
-            self.group.reject_join(caller, "", ErrorCode::UnknownMemberId);
-        }
-        if let Some(caller) = self.group.take_sync(member_id) {
-            self.group.reject_sync(caller, ErrorCode::UnknownMemberId);
-        }
+        self.group.reject_parked(member_id, "", ErrorCode::UnknownMemberId);
         self.group.remove(member_id);
         self.cancel_session(member_id);
     }

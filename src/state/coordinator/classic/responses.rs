@@ -88,11 +88,21 @@ pub(super) fn sync_response(group: &LiveGroup, member_id: &str) -> SyncGroupResp
 }
 
 /// Builds a `SyncGroup` error response.
-pub(super) fn sync_error(code: ErrorCode) -> SyncGroupResponse {
+pub(in crate::state::coordinator) fn sync_error(code: ErrorCode) -> SyncGroupResponse {
     message!(SyncGroupResponse { error_code: code.code(), protocol_type: None, protocol_name: None })
 }
 
 impl LiveGroup {
+    /// Fails a member's parked requests. A `JoinGroup` response has `returned_id` as its member id.
+    pub(super) fn reject_parked(&mut self, member_id: &str, returned_id: &str, code: ErrorCode) {
+        if let Some(caller) = self.take_join(member_id) {
+            self.reject_join(caller, returned_id, code);
+        }
+        if let Some(caller) = self.take_sync(member_id) {
+            self.reject_sync(caller, code);
+        }
+    }
+
     /// Queues an error response to a `JoinGroup` request.
     pub(super) fn reject_join(&mut self, caller: Caller<JoinGroupRequest>, member_id: &str, code: ErrorCode) {
         self.outbox.push(caller.reply(join_error(caller.version, member_id, code)));

@@ -3,7 +3,7 @@
 use super::ConsumerGroup;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_cause, truncated_id};
-use crate::state::coordinator::{Coordinator, GroupKind, GroupType, Record, Soft};
+use crate::state::coordinator::{Coordinator, GroupType, Record, Soft};
 use crate::types::{MemberId, TimestampMs};
 
 /// Adds a history entry if the decision affects the whole group. Must be called before the records are applied.
@@ -17,10 +17,7 @@ pub(in crate::state::coordinator) fn record_decision(
     let is_consumer_record = |record: &&Record| record.group_type() == Some(GroupType::Consumer);
     let Some(group_id) = records.iter().find(is_consumer_record).map(Record::group) else { return };
     let empty = ConsumerGroup::default();
-    let group = match coordinator.groups.get(group_id).map(|group| &group.kind) {
-        Some(GroupKind::Consumer(group)) => group,
-        _ => &empty,
-    };
+    let group = coordinator.consumer_group(group_id).unwrap_or(&empty);
     if let Some(entry) = history_entry(group, now, trigger, records) {
         soft.consumers.entry(group_id.clone()).or_default().history.push(entry);
     }

@@ -6,7 +6,7 @@
 use super::assignor::Assignment;
 use super::records::ConsumerGroupTargetAssignmentMetadataValue;
 use super::{ConsumerGroup, Partitions, target};
-use crate::state::coordinator::{Coordinator, GroupKind, Soft, capacity};
+use crate::state::coordinator::{Coordinator, Soft, capacity};
 use crate::state::{Decision, Env};
 use crate::types::GroupId;
 
@@ -26,9 +26,7 @@ pub(in crate::state::coordinator) fn on_computed(
     let offload = soft.consumers.get_mut(group_id).map(|group| &mut group.offload);
     let Some(offload) = offload.filter(|offload| offload.is_in_flight(epoch)) else { return Decision::empty() };
     offload.finish();
-    let Some(GroupKind::Consumer(group)) = coordinator.groups.get(group_id).map(|group| &group.kind) else {
-        return Decision::empty();
-    };
+    let Some(group) = coordinator.consumer_group(group_id) else { return Decision::empty() };
 
     let records = outcome.and_then(|mut targets| {
         if !is_applicable(group, epoch, &targets) {

@@ -17,7 +17,7 @@ use crate::state::coordinator::consumer::records::{
 use crate::state::coordinator::consumer::{self, ConsumerGroup, ConsumerGroupState, Partitions};
 use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
-use crate::state::coordinator::{ClassicGroupState, Coordinator, GroupError, GroupKind, Record, Soft, classic};
+use crate::state::coordinator::{ClassicGroupState, Coordinator, GroupError, Record, Soft, classic};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{CollectMap, ErrorCode, GroupId, MetadataImage, TimestampMs, TopicName};
 
@@ -167,7 +167,7 @@ pub(in crate::state::coordinator) fn downgrade(
 ) {
     let is_member_record = |record: &&Record| matches!(record, Record::ConsumerGroupMemberMetadata { .. });
     let Some(group_id) = records.iter().find(is_member_record).map(|record| record.group().clone()) else { return };
-    let Some(GroupKind::Consumer(group)) = coordinator.groups.get(&group_id).map(|group| &group.kind) else { return };
+    let Some(group) = coordinator.consumer_group(&group_id) else { return };
     let Some(remaining) = group.remaining_if_all_classic(records) else { return };
     if !matches!(env.config.migration_policy(), MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional) {
         return;

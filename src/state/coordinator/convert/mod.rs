@@ -10,6 +10,7 @@ mod tests;
 
 pub(super) use migration::downgrade;
 
+use super::classic::responses::sync_error;
 use super::consumer::classic_members::{self, JoinError};
 use super::consumer::{self, ConsumerGroup};
 use super::group::GroupType;
@@ -19,7 +20,7 @@ use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest,
-    SyncGroupRequest, SyncGroupResponse,
+    SyncGroupRequest,
 };
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId};
@@ -75,7 +76,7 @@ pub(super) fn join_group(
 ) -> Decision<Coordinator> {
     let request = &context.request;
     if let Err(code) = classic::join::check(request, &env.config) {
-        return classic::join::reject(coordinator, context, code);
+        return classic::join::reject(coordinator, context, &request.member_id, code);
     }
     if let Some(group) = non_empty_consumer_group(coordinator, &request.group_id) {
         return join_consumer_group(coordinator, soft, env, context, group);
@@ -85,20 +86,17 @@ pub(super) fn join_group(
         Some(GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_)) | None => false,
     };
     if !is_classic && !coordinator.can_create(soft, &request.group_id, GroupType::Classic) {
-        return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
+        return classic::join::reject(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
     }
     if !is_classic && !request.member_id.is_empty() {
-        return classic::join::reject(coordinator, context, ErrorCode::UnknownMemberId);
+        return classic::join::reject(coordinator, context, &request.member_id, ErrorCode::UnknownMemberId);
     }
     classic::join::decide(coordinator, soft, env, context)
 }
 
 /// Returns the group if it is a non-empty consumer group, which may have members that use the classic protocol.
 fn non_empty_consumer_group<'a>(coordinator: &'a Coordinator, group_id: &str) -> Option<&'a ConsumerGroup> {
-    match coordinator.groups.get(group_id).map(|group| &group.kind) {
-        Some(GroupKind::Consumer(group)) if !group.is_empty() => Some(group),
-        _ => None,
-    }
+    coordinator.consumer_group(group_id).filter(|group| !group.is_empty())
 }
 
 fn join_consumer_group(
@@ -109,15 +107,15 @@ fn join_consumer_group(
     group: &ConsumerGroup,
 ) -> Decision<Coordinator> {
     if env.config.migration_policy() == MigrationPolicy::Disabled {
-        return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
+        return classic::join::reject(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
     }
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
     match classic_members::join(coordinator, group, soft, env, context) {
         Ok((response, records)) => Decision { records, ..Decision::respond(context, response, required_lsn) },
         Err(JoinError::MemberIdRequired(member_id)) => {
-            classic::join::reject_with_member_id(coordinator, context, &member_id, ErrorCode::MemberIdRequired)
+            classic::join::reject(coordinator, context, &member_id, ErrorCode::MemberIdRequired)
         }
-        Err(JoinError::Rejected(code)) => classic::join::reject_with_member_id(coordinator, context, "", code),
+        Err(JoinError::Rejected(code)) => classic::join::reject(coordinator, context, "", code),
     }
 }
 
@@ -131,13 +129,10 @@ pub(super) fn sync_group(
     let Some(group) = non_empty_consumer_group(coordinator, &context.request.group_id) else {
         return classic::sync::decide(coordinator, soft, env, context);
     };
-    let error_response = |code: ErrorCode| {
-        message!(SyncGroupResponse { error_code: code.code(), protocol_type: None, protocol_name: None })
-    };
     let response = if classic::sync::lacks_protocol(context) {
-        error_response(ErrorCode::InconsistentGroupProtocol)
+        sync_error(ErrorCode::InconsistentGroupProtocol)
     } else {
-        classic_members::sync(group, soft, env, &context.request).unwrap_or_else(error_response)
+        classic_members::sync(group, soft, env, &context.request).unwrap_or_else(sync_error)
     };
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
     Decision::respond(context, response, required_lsn)
@@ -150,10 +145,10 @@ pub(super) fn heartbeat(
     env: &Env,
     context: &RequestContext<HeartbeatRequest>,
 ) -> Decision<Coordinator> {
-    let Some(group) = non_empty_consumer_group(coordinator, &context.request.group_id) else {
-        return classic::heartbeat::decide(coordinator, soft, env, context);
+    let code = match non_empty_consumer_group(coordinator, &context.request.group_id) {
+        Some(group) => classic_members::heartbeat(group, soft, env, &context.request).err().unwrap_or(ErrorCode::None),
+        None => classic::heartbeat::handle(soft, env, &context.request),
     };
-    let code = classic_members::heartbeat(group, soft, env, &context.request).err().unwrap_or(ErrorCode::None);
     let response = message!(HeartbeatResponse { error_code: code.code() });
     Decision::respond(context, response, coordinator.lsn_of(&context.request.group_id))
 }

@@ -4,7 +4,7 @@
 //! same, but only in memory, so a restart drops the group sooner.
 
 use super::step::Step;
-use crate::state::coordinator::{Coordinator, Group, GroupLabel, Record};
+use crate::state::coordinator::{Coordinator, Group, Record};
 use crate::state::{Env, Evictable};
 use crate::types::GroupId;
 
@@ -47,7 +47,7 @@ impl DrainedGroups {
     }
 
     fn track(&mut self, coordinator: &Coordinator, env: &Env, group: &GroupId) {
-        let is_simple = matches!(coordinator.label_of(group), None | Some(GroupLabel::Simple));
+        let is_simple = coordinator.type_of(group).is_none();
         if is_simple && !self.ids.contains(group) {
             self.ids.set(group.clone(), group.len());
             while self.ids.pop_excess(env.limits.soft_bytes).is_some() {}

@@ -20,7 +20,8 @@ pub(super) fn validate_commit<'a>(
         return if committer.epoch < 0 { Ok(()) } else { Err(unknown_group_error(committer)) };
     };
     match &group.kind {
-        GroupKind::Simple | GroupKind::Classic(_) => validate_classic_commit(live, committer),
+        // A simple group behaves like an `Empty` classic group, which accepts any commit without a generation.
+        GroupKind::Simple | GroupKind::Classic(_) => Ok(offset_rules::validate_commit(live, committer)?),
         GroupKind::Share(_) => Err(GroupError::new(ErrorCode::GroupIdNotFound, "a share group commits no offsets")),
         GroupKind::Consumer(consumers) => {
             consumers.validate_offset_commit(committer, partitions.map(|(topic, partition)| (topic.id, partition)))
@@ -35,12 +36,6 @@ fn unknown_group_error(committer: &Committer<'_>) -> GroupError {
     let code =
         if committer.supports_member_epochs() { ErrorCode::GroupIdNotFound } else { ErrorCode::IllegalGeneration };
     GroupError::new(code, "the group does not exist")
-}
-
-/// A simple group behaves like an `Empty` classic group: it has no members and accepts any commit without a generation.
-fn validate_classic_commit(live: Option<&LiveGroup>, committer: &Committer<'_>) -> Result<(), GroupError> {
-    let Committer { member_id, instance_id, epoch, is_transactional, .. } = *committer;
-    offset_rules::validate_commit(live, member_id, instance_id, epoch, is_transactional).map_err(GroupError::from)
 }
 
 /// Checks the member id and epoch of an `OffsetFetch` request.

@@ -60,7 +60,10 @@ pub(super) fn replay_in_group(
     value: Option<&OffsetCommitValue>,
 ) {
     group.lsn = group.lsn.max(lsn);
-    offset_index.apply(&mut group.offsets, lsn, key, value);
+    match value {
+        Some(value) => group.offsets.insert(offset_index, lsn, key, value),
+        None => group.offsets.remove(offset_index, key),
+    }
 }
 
 /// Replays [`Record::PendingOffset`](super::Record::PendingOffset). Like a committed offset, a pending offset can

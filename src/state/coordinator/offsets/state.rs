@@ -175,7 +175,7 @@ impl GroupOffsets {
         offsets.get_mut(partition)
     }
 
-    fn insert(
+    pub(super) fn insert(
         &mut self,
         offset_index: &mut OffsetIndex,
         lsn: Lsn,
@@ -212,7 +212,7 @@ impl GroupOffsets {
         offset_index.count += usize::from(is_new);
     }
 
-    fn remove(&mut self, offset_index: &mut OffsetIndex, (group, name, partition): OffsetKey<'_>) {
+    pub(super) fn remove(&mut self, offset_index: &mut OffsetIndex, (group, name, partition): OffsetKey<'_>) {
         self.bytes -= self.bytes_of((group, name, partition));
         for index in self.index_range(name).rev() {
             let (_, offsets) =
@@ -253,20 +253,6 @@ impl OffsetIndex {
     ) -> impl Iterator<Item = &GroupId> + use<'_> {
         let range = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
         self.groups.get(name).map(|groups| groups.range::<GroupId, _>(range)).unwrap_or_default()
-    }
-
-    /// Applies an offset record, or its tombstone, to a group's offsets and to this index.
-    pub(super) fn apply(
-        &mut self,
-        offsets: &mut GroupOffsets,
-        lsn: Lsn,
-        key: OffsetKey<'_>,
-        value: Option<&OffsetCommitValue>,
-    ) {
-        match value {
-            Some(value) => offsets.insert(self, lsn, key, value),
-            None => offsets.remove(self, key),
-        }
     }
 
     /// Removes a deleted group's offsets from this index.

@@ -114,13 +114,6 @@ impl ShareGroup {
         self.members.iter().map(|(member_id, metadata)| (member_id, &metadata.subscribed_topic_names)).collect()
     }
 
-    /// The subscriptions of all members except the given one.
-    pub(super) fn subscriptions_without(&self, member_id: &MemberId) -> Subscriptions<'_> {
-        let mut subscriptions = self.subscriptions();
-        subscriptions.remove(member_id);
-        subscriptions
-    }
-
     /// A hash that changes whenever the assignable partitions of these topics change.
     pub(super) fn hash_of(&self, topics: &[&TopicImage]) -> i64 {
         let initialized: usize = topics.iter().map(|topic| self.initialized.of_key(&topic.id).len()).sum();

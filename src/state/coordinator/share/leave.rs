@@ -44,7 +44,8 @@ pub(super) fn fence_member(
     cause: fn(MemberId) -> Cause,
 ) -> Vec<Record> {
     timers::cancel_member(&mut soft.timers, group_id, member_id);
-    let others = group.subscriptions_without(member_id);
+    let mut others = group.subscriptions();
+    others.remove(member_id);
     let epoch = group.metadata.epoch.saturating_add(1);
     let metadata_hash = group.hash_of(&subscribed_topics(&others, &env.image));
     let entry = HistoryEntry { at: env.now, epoch, causes: vec![cause(member_id.clone())], is_assigned: false };

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::HeartbeatView;
 use super::lookup::{self, ResolvedMember};
-use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::state::coordinator::consumer::assignor::{self, Assignment};
 use crate::state::coordinator::consumer::group::initial_metadata;
 use crate::state::coordinator::consumer::member::{self, MemberRequest};
@@ -26,7 +25,6 @@ use crate::types::MemberId;
 pub(super) struct HeartbeatPlan<'a> {
     pub(super) group: &'a ConsumerGroup,
     pub(super) is_new_group: bool,
-    pub(super) is_join: bool,
     pub(super) member: ResolvedMember<'a>,
     pub(super) next_metadata: Option<ConsumerGroupMemberMetadataValue>,
     /// Set if this heartbeat resolved the member's subscription regex.
@@ -86,7 +84,6 @@ pub(super) fn build<'a>(
     let mut plan = HeartbeatPlan {
         group: view.group,
         is_new_group: view.is_new_group,
-        is_join: request.member_epoch == JOIN_EPOCH,
         member,
         next_metadata,
         resolved_regex,

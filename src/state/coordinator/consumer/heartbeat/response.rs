@@ -2,6 +2,7 @@
 
 use super::plan::HeartbeatPlan;
 use crate::config::GroupConfig;
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::ConsumerGroupHeartbeatResponse;
 use crate::protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use crate::protocol::{message, wire_uuid};
@@ -36,7 +37,7 @@ pub(super) fn from_plan(
 /// the assignment changed, the previous response was lost, or the owned partitions differ from the assigned ones. Kafka
 /// 4.4.0 does not check the last two conditions.
 fn includes_assignment(plan: &HeartbeatPlan<'_>, request: &MemberRequest, assigned: &Partitions) -> bool {
-    plan.is_join
+    request.member_epoch == JOIN_EPOCH
         || request.is_full()
         || plan.current().assigned_partitions != plan.member.current.assigned_partitions
         || plan.member.lost_response
