@@ -4,7 +4,7 @@ use super::configure::{ConfiguredSubtopology, ConfiguredTopology};
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use super::soft::{self, SoftGroup, SoftMember};
-use super::tasks::{AssignedTasks, SubtopologyId, Tasks};
+use super::tasks::{SubtopologyId, Tasks};
 use super::{StreamsGroup, config, wire};
 use crate::protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
 use crate::protocol::{StrBytes, message};
@@ -146,20 +146,12 @@ fn member(
         client_tags: metadata.client_tags.iter().map(|(key, value)| key_value(key, value)).collect(),
         task_offsets: wire::described_offsets(&soft_member.task_offsets),
         task_end_offsets: wire::described_offsets(&soft_member.task_end_offsets),
-        assignment: current.map(|current| assigned(&current.assigned)).unwrap_or_default(),
-        target_assignment: group.target_of(member_id).map(target).unwrap_or_default(),
+        assignment: current.map(|current| assignment(&current.assigned.to_tasks())).unwrap_or_default(),
+        target_assignment: group.target_of(member_id).map(assignment).unwrap_or_default(),
     })
 }
 
-fn assigned(tasks: &AssignedTasks) -> response::Assignment {
-    message!(response::Assignment {
-        active_tasks: wire::described_tasks(&tasks.active.to_set()),
-        standby_tasks: wire::described_tasks(&tasks.standby),
-        warmup_tasks: wire::described_tasks(&tasks.warmup),
-    })
-}
-
-fn target(tasks: &Tasks) -> response::Assignment {
+fn assignment(tasks: &Tasks) -> response::Assignment {
     message!(response::Assignment {
         active_tasks: wire::described_tasks(&tasks.active),
         standby_tasks: wire::described_tasks(&tasks.standby),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::StreamsGroup;
-use super::reconcile::MemberState;
+use super::reconcile::{MemberState, pending_revocation};
 use crate::state::coordinator::Record;
 use crate::state::coordinator::members::invariants::{
     EpochChanges, Violation, check_claims, check_no_orphans, require,
@@ -50,9 +50,7 @@ impl StreamsGroup {
         for current in self.current.values() {
             require(current.member_epoch <= self.assignment_epoch(), "no member is ahead of the target assignment")?;
             let pending = &current.active_pending_revocation;
-            let has_pending = !pending.is_empty()
-                || !current.standby_pending_revocation.is_empty()
-                || !current.warmup_pending_revocation.is_empty();
+            let has_pending = !pending_revocation(current).is_empty();
             let is_revoking = current.state == MemberState::UnrevokedTasks.to_byte();
             require(is_revoking == has_pending, "exactly the revoking members have tasks to revoke")?;
             let tasks = &current.assigned;

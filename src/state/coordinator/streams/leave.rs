@@ -28,7 +28,8 @@ pub(super) fn handle(
     let group_id = GroupId::from(&*request.group_id);
     // A member that was fenced before its fatal error can still shut down the application.
     if request.shutdown_application && !group.members.is_empty() {
-        request_shutdown(soft, &group_id, &MemberId::from(&*request.member_id));
+        let soft_group = soft.streams.entry(group_id.clone()).or_default();
+        soft_group.shutdown_requested_by.get_or_insert_with(|| MemberId::from(&*request.member_id));
     }
 
     let member_id = resolve_member(group, request)?;
@@ -56,13 +57,6 @@ fn resolve_member<'a>(
     match group.members.get_key_value(&*request.member_id) {
         Some((member_id, _)) => Ok(member_id),
         None => Err(unknown_member(&request.member_id, &request.group_id)),
-    }
-}
-
-fn request_shutdown(soft: &mut Soft, group_id: &GroupId, member_id: &MemberId) {
-    let group = soft.streams.entry(group_id.clone()).or_default();
-    if group.shutdown_requested_by.is_none() {
-        group.shutdown_requested_by = Some(member_id.clone());
     }
 }
 

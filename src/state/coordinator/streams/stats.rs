@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::reconcile::pending_revocation;
 use super::records::{
     StreamsGroupMemberMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue, Subtopology,
 };
@@ -210,21 +211,11 @@ fn member_details(
     metadata: &StreamsGroupMemberMetadataValue,
 ) -> StreamsMemberDetails {
     let current = group.current.get(id);
-    let assigned = current.map(|current| Tasks {
-        active: current.assigned.active.to_set(),
-        standby: current.assigned.standby.clone(),
-        warmup: current.assigned.warmup.clone(),
-    });
-    let revoking = current.map(|current| Tasks {
-        active: current.active_pending_revocation.to_set(),
-        standby: current.standby_pending_revocation.clone(),
-        warmup: current.warmup_pending_revocation.clone(),
-    });
     StreamsMemberDetails {
         id: id.clone(),
         metadata: metadata.clone(),
-        assigned: assigned.unwrap_or_default(),
-        revoking: revoking.unwrap_or_default(),
+        assigned: current.map(|current| current.assigned.to_tasks()).unwrap_or_default(),
+        revoking: current.map(|current| pending_revocation(current).to_tasks()).unwrap_or_default(),
         target: group.target_of(id).cloned().unwrap_or_default(),
     }
 }

@@ -75,6 +75,11 @@ impl Tasks {
 }
 
 impl AssignedTasks {
+    /// The tasks without their epochs.
+    pub(super) fn to_tasks(&self) -> Tasks {
+        Tasks { active: self.active.to_set(), standby: self.standby.clone(), warmup: self.warmup.clone() }
+    }
+
     pub(crate) fn role_of(&self, subtopology: &str, partition: i32) -> Option<Role> {
         if self.active.contains(subtopology, partition) {
             Some(Role::Active)

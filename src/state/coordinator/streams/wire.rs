@@ -1,15 +1,14 @@
 //! Converts tasks and task offsets between the coordinator's types and the protocol messages.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use super::assignor::TaskOffsets;
 use super::tasks::{SubtopologyId, TaskSet, Tasks};
+use crate::protocol::message;
 use crate::protocol::messages::{
     StreamsGroupHeartbeatRequest, streams_group_describe_response as describe,
     streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
 };
-use crate::protocol::{StrBytes, message};
 use crate::state::coordinator::GroupError;
 
 /// The first `StreamsGroupHeartbeat` version whose response has the 64-bit `acceptable_recovery_lag` field.
@@ -53,10 +52,7 @@ pub(super) fn task_offsets(offsets: &[request::TaskOffset]) -> Result<TaskOffset
 /// Converts tasks for a heartbeat response.
 pub(super) fn heartbeat_tasks(tasks: &TaskSet) -> Vec<response::TaskIds> {
     let convert = |(id, partitions): (&SubtopologyId, &BTreeSet<i32>)| {
-        message!(response::TaskIds {
-            subtopology_id: to_str_bytes(id),
-            partitions: partitions.iter().copied().collect()
-        })
+        message!(response::TaskIds { subtopology_id: (&**id).into(), partitions: partitions.iter().copied().collect() })
     };
     tasks.by_subtopology().map(convert).collect()
 }
@@ -64,10 +60,7 @@ pub(super) fn heartbeat_tasks(tasks: &TaskSet) -> Vec<response::TaskIds> {
 /// Converts tasks for a describe response.
 pub(super) fn described_tasks(tasks: &TaskSet) -> Vec<describe::TaskIds> {
     let convert = |(id, partitions): (&SubtopologyId, &BTreeSet<i32>)| {
-        message!(describe::TaskIds {
-            subtopology_id: to_str_bytes(id),
-            partitions: partitions.iter().copied().collect()
-        })
+        message!(describe::TaskIds { subtopology_id: (&**id).into(), partitions: partitions.iter().copied().collect() })
     };
     tasks.by_subtopology().map(convert).collect()
 }
@@ -75,11 +68,7 @@ pub(super) fn described_tasks(tasks: &TaskSet) -> Vec<describe::TaskIds> {
 /// Converts task offsets for a describe response.
 pub(super) fn described_offsets(offsets: &TaskOffsets) -> Vec<describe::TaskOffset> {
     let convert = |((id, partition), offset): (&(SubtopologyId, i32), &i64)| {
-        message!(describe::TaskOffset { subtopology_id: to_str_bytes(id), partition: *partition, offset: *offset })
+        message!(describe::TaskOffset { subtopology_id: (&**id).into(), partition: *partition, offset: *offset })
     };
     offsets.iter().map(convert).collect()
-}
-
-fn to_str_bytes(id: &Arc<str>) -> StrBytes {
-    (&**id).into()
 }

@@ -183,11 +183,10 @@ impl<'a> GroupIndex<'a> {
         for (position, spec) in input.members.values().enumerate() {
             by_process.entry(&spec.process_id).or_default().push(MemberIdx::new(position));
         }
-        let process_indexes: BTreeMap<&ProcessId, ProcessIdx> =
-            by_process.keys().enumerate().map(|(position, id)| (*id, ProcessIdx::new(position))).collect();
+        let process_ids: Vec<&ProcessId> = by_process.keys().copied().collect();
         let to_member = |(id, spec): (&'a MemberId, &'a MemberSpec)| {
-            let process = *process_indexes.get(&spec.process_id).expect("the process of every member has an index");
-            Member { id, spec, process }
+            let position = process_ids.binary_search(&&spec.process_id).expect("every member's process is listed");
+            Member { id, spec, process: ProcessIdx::new(position) }
         };
         let members = IndexVec::new(input.members.iter().map(to_member).collect());
 

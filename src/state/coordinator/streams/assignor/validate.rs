@@ -16,7 +16,6 @@ pub(in crate::state::coordinator::streams) fn validate(
     mut assignment: Assignment,
 ) -> Result<Assignment, AssignorError> {
     let mut processes_by_task: BTreeMap<(&SubtopologyId, i32), BTreeSet<&ProcessId>> = BTreeMap::new();
-    let mut active_count = 0;
     for (member_id, tasks) in &assignment {
         let Some(member) = group.members.get(member_id) else {
             return reject(format!("tasks were assigned to unknown member {member_id}"));
@@ -32,9 +31,8 @@ pub(in crate::state::coordinator::streams) fn validate(
                 }
             }
         }
-        active_count += tasks.active.len();
     }
-    check_active_tasks(group, &assignment, active_count)?;
+    check_active_tasks(group, &assignment)?;
     for member_id in group.members.keys() {
         if !assignment.contains_key(member_id) {
             assignment.insert(member_id.clone(), Tasks::default());
@@ -62,7 +60,7 @@ fn check_task(
 }
 
 /// Checks that every task is active on exactly one member. The caller has checked that all assigned tasks exist.
-fn check_active_tasks(group: &GroupSpec, assignment: &Assignment, active_count: usize) -> Result<(), AssignorError> {
+fn check_active_tasks(group: &GroupSpec, assignment: &Assignment) -> Result<(), AssignorError> {
     let mut seen = TaskSet::default();
     for (subtopology, partition) in assignment.values().flat_map(|tasks| tasks.active.iter()) {
         let is_first_owner = seen.insert(subtopology, partition);
@@ -71,7 +69,7 @@ fn check_active_tasks(group: &GroupSpec, assignment: &Assignment, active_count: 
         }
     }
     // The active tasks exist and are distinct, so a matching count means that every task is assigned.
-    if active_count == group.task_count() {
+    if seen.len() == group.task_count() {
         return Ok(());
     }
     let mut all_tasks =

@@ -11,21 +11,8 @@ use crate::state::coordinator::streams::status::Status;
 use crate::state::coordinator::streams::tasks::SubtopologyId;
 use crate::types::{CollectMap, MetadataImage, TopicName};
 
-/// Builds every configured subtopology from the computed partition counts.
-pub(super) fn configure_all(
-    subtopologies: &[&Subtopology],
-    counts: &PartitionCounts<'_>,
-) -> Result<BTreeMap<SubtopologyId, ConfiguredSubtopology>, ConfigureError> {
-    let mut configured = BTreeMap::new();
-    for subtopology in subtopologies {
-        let id = SubtopologyId::clone(&subtopology.subtopology_id);
-        let configured_subtopology = configure_one(subtopology, counts)?;
-        configured.insert(id, configured_subtopology);
-    }
-    Ok(configured)
-}
-
-fn configure_one(
+/// Builds a configured subtopology from the computed partition counts.
+pub(super) fn configure_one(
     subtopology: &Subtopology,
     counts: &PartitionCounts<'_>,
 ) -> Result<ConfiguredSubtopology, ConfigureError> {

@@ -155,7 +155,10 @@ fn configure_subtopologies(
     let mut counts = PartitionCounts::new(image);
     repartition::compute_counts(&by_id, &mut counts)?;
     copartition::enforce(&by_id, &mut counts)?;
-    let configured = internal::configure_all(&by_id, &counts)?;
+    let mut configured = ConfiguredSubtopologies::new();
+    for subtopology in &by_id {
+        configured.insert(subtopology.subtopology_id.clone(), internal::configure_one(subtopology, &counts)?);
+    }
 
     let task_count: i64 = configured.values().map(|subtopology| i64::from(subtopology.task_count)).sum();
     if task_count > TASKS_MAX {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
+use crate::protocol::messages::streams_group_heartbeat_request::Topology;
 use crate::state::Limits;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::validation::{
@@ -77,13 +77,13 @@ fn check_join(request: &StreamsGroupHeartbeatRequest, has_topology_id: bool) -> 
     if request.rebalance_timeout_ms == NO_REBALANCE_TIMEOUT {
         return invalid("RebalanceTimeoutMs must be provided in first request.");
     }
-    if !is_present_and_empty(request.active_tasks.as_deref()) {
+    if !request.active_tasks.as_ref().is_some_and(Vec::is_empty) {
         return invalid("ActiveTasks must be empty when (re-)joining.");
     }
-    if !is_present_and_empty(request.standby_tasks.as_deref()) {
+    if !request.standby_tasks.as_ref().is_some_and(Vec::is_empty) {
         return invalid("StandbyTasks must be empty when (re-)joining.");
     }
-    if !is_present_and_empty(request.warmup_tasks.as_deref()) {
+    if !request.warmup_tasks.as_ref().is_some_and(Vec::is_empty) {
         return invalid("WarmupTasks must be empty when (re-)joining.");
     }
     match &request.topology {
@@ -132,10 +132,6 @@ fn check_tags(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> 
         }
     }
     Ok(())
-}
-
-fn is_present_and_empty(tasks: Option<&[TaskIds]>) -> bool {
-    tasks.is_some_and(<[_]>::is_empty)
 }
 
 fn bad_topology(text: String) -> Result<(), GroupError> {

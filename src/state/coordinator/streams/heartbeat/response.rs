@@ -13,7 +13,6 @@ use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::SoftGroup;
 use crate::state::coordinator::streams::status::Status;
 use crate::state::coordinator::streams::target::Delay;
-use crate::state::coordinator::streams::tasks::Tasks;
 use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
 use crate::state::{Env, RequestContext};
 
@@ -121,12 +120,7 @@ fn includes_assignment(plan: &HeartbeatPlan<'_>) -> bool {
     plan.is_join
         || plan.assigned_tasks_change()
         || plan.member.lost_response
-        || plan.owned.as_ref().is_some_and(|owned| differs_from_assigned(plan, owned))
-}
-
-fn differs_from_assigned(plan: &HeartbeatPlan<'_>, owned: &Tasks) -> bool {
-    let assigned = &plan.current().assigned;
-    owned.standby != assigned.standby || owned.warmup != assigned.warmup || owned.active != assigned.active.to_set()
+        || plan.owned.as_ref().is_some_and(|owned| *owned != plan.current().assigned.to_tasks())
 }
 
 /// Returns the statuses that apply to the member, in Kafka's order.

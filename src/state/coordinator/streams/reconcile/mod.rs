@@ -208,7 +208,7 @@ impl AssignmentDiff {
     }
 }
 
-fn pending_revocation(current: &StreamsGroupCurrentMemberAssignmentValue) -> AssignedTasks {
+pub(super) fn pending_revocation(current: &StreamsGroupCurrentMemberAssignmentValue) -> AssignedTasks {
     AssignedTasks {
         active: current.active_pending_revocation.clone(),
         standby: current.standby_pending_revocation.clone(),

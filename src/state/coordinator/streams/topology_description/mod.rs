@@ -66,28 +66,19 @@ pub(in crate::state::coordinator) fn update(
     let request = &context.request;
     let mut records = Vec::new();
     let mut response = StreamsGroupTopologyDescriptionUpdateResponse::default();
-    if let Err(error) = handle(coordinator, soft, env, request, &mut records) {
+    let outcome = validate(coordinator, env, request).and_then(|(group, description)| {
+        let result = store(coordinator, env, group, request, description, &mut records);
+        match result {
+            Ok(()) => soft.meters.descriptions_stored += 1,
+            Err(_) => soft.meters.descriptions_rejected += 1,
+        }
+        result
+    });
+    if let Err(error) = outcome {
         response.error_code = error.code.code();
         response.error_message = error.message.map(Into::into);
     }
     Decision { records, ..Decision::respond(context, response, coordinator.lsn_of(&request.group_id)) }
-}
-
-/// Adds the request's records to `records`. An oversized description returns an error and still adds a record.
-fn handle(
-    coordinator: &Coordinator,
-    soft: &mut Soft,
-    env: &Env,
-    request: &StreamsGroupTopologyDescriptionUpdateRequest,
-    records: &mut Vec<Record>,
-) -> Result<(), GroupError> {
-    let (group, description) = validate(coordinator, env, request)?;
-    let result = store(coordinator, env, group, request, description, records);
-    match result {
-        Ok(()) => soft.meters.descriptions_stored += 1,
-        Err(_) => soft.meters.descriptions_rejected += 1,
-    }
-    result
 }
 
 /// Checks that the request comes from a member and has the group's topology epoch. Returns the group and the parsed
@@ -107,12 +98,9 @@ fn validate<'a>(
     let member_id = &*request.member_id;
     check_not_blank("MemberId", member_id)?;
     check_not_blank("GroupId", group_id)?;
-    let group = match coordinator.groups.get(group_id).map(|group| &group.kind) {
-        Some(GroupKind::Streams(group)) => group,
-        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_)) => {
-            return Err(GroupError::wrong_group_type(group_id, GroupType::Streams.name()));
-        }
-        None => return Err(GroupError::group_not_found(group_id)),
+    let group = coordinator.groups.get(group_id).ok_or_else(|| GroupError::group_not_found(group_id))?;
+    let GroupKind::Streams(group) = &group.kind else {
+        return Err(GroupError::wrong_group_type(group_id, GroupType::Streams.name()));
     };
     if !group.members.contains_key(member_id) {
         return Err(unknown_member(member_id, group_id));

@@ -153,14 +153,14 @@ impl<'a> AssignmentBuilder<'a> {
         for placed in 0..num_standby_replicas {
             let Some(member) = self.sticky_standby_member(task, previous) else { return placed };
             self.add_standby(task, member);
-            self.member_queues.invalidate(self.index.members[member].process);
+            self.member_queues.invalidate(self.index.process_of(member));
         }
         num_standby_replicas
     }
 
     /// A member that has the task's state, is below its quota, and whose process has no replica of the task yet.
     fn sticky_standby_member(&self, task: TaskIdx, previous: &PreviousAssignment) -> Option<MemberIdx> {
-        let has_no_replica = |member: MemberIdx| !self.replicas.is_hosting(self.index.members[member].process, task);
+        let has_no_replica = |member: MemberIdx| !self.replicas.is_hosting(self.index.process_of(member), task);
         // If the active task has moved, its previous owner still has the state.
         if let Some(owner) = previous.active(task)
             && has_no_replica(owner)
@@ -212,7 +212,7 @@ impl<'a> AssignmentBuilder<'a> {
     /// Returns the least loaded member of `ranking`, which is ordered best first. A later member wins only if both its
     /// process load and its own task count are lower.
     fn least_loaded_of(&self, ranking: impl Iterator<Item = MemberIdx>) -> Option<MemberIdx> {
-        let load = |member: MemberIdx| self.loads[self.index.members[member].process];
+        let load = |member: MemberIdx| self.loads[self.index.process_of(member)];
         ranking.reduce(|best, other| {
             let is_less = load(other) < load(best) && self.member_tasks[other] < self.member_tasks[best];
             if is_less { other } else { best }
@@ -234,7 +234,7 @@ impl<'a> AssignmentBuilder<'a> {
 
     /// Counts one more task for the member and its process. Returns the member's new task count.
     fn count_task(&mut self, member: MemberIdx) -> usize {
-        self.loads[self.index.members[member].process].add_task();
+        self.loads[self.index.process_of(member)].add_task();
         self.member_tasks[member] += 1;
         self.member_tasks[member]
     }
