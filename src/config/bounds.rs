@@ -85,7 +85,7 @@ impl Config {
         Some(Adjustment { name, from, to, bound })
     }
 
-    fn number(&self, name: &str) -> Option<i64> {
+    pub(super) fn number(&self, name: &str) -> Option<i64> {
         self.text(name).flatten()?.parse().ok()
     }
 }

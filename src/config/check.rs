@@ -6,43 +6,6 @@ use super::{Config, ConfigError, list_elements};
 /// Maximum length of `cluster.id`. The ids that Kafka generates have 22 characters.
 const CLUSTER_ID_CHARS_MAX: usize = 64;
 
-/// A setting's name and value.
-type NamedValue = (&'static str, i64);
-
-fn at_least((name, value): NamedValue, (low_name, low): NamedValue) -> Result<(), ConfigError> {
-    if value < low {
-        return Err(ConfigError::new(name, format!("{name} must be greater than or equal to {low_name}")));
-    }
-    Ok(())
-}
-
-fn at_most((name, value): NamedValue, (high_name, high): NamedValue) -> Result<(), ConfigError> {
-    if value > high {
-        return Err(ConfigError::new(name, format!("{name} must be less than or equal to {high_name}")));
-    }
-    Ok(())
-}
-
-fn below((name, value): NamedValue, (high_name, high): NamedValue) -> Result<(), ConfigError> {
-    if value >= high {
-        return Err(ConfigError::new(name, format!("{name} must be less than {high_name}")));
-    }
-    Ok(())
-}
-
-/// Checks `low <= high`, then `low <= value <= high`.
-fn within(value: NamedValue, low: NamedValue, high: NamedValue) -> Result<(), ConfigError> {
-    at_least(high, low)?;
-    at_least(value, low)?;
-    at_most(value, high)
-}
-
-macro_rules! named {
-    ($config:ident.$field:ident, $name:literal) => {
-        ($name, i64::from($config.$field))
-    };
-}
-
 impl Config {
     /// Checks that the settings are consistent with each other. A default that is outside a bound is no conflict,
     /// because the broker moves it to the bound.
@@ -58,7 +21,7 @@ impl Config {
     /// Like [`Config::check`], for settings whose defaults have been fitted, such as those of a running broker.
     pub(crate) fn check_fitted(&self) -> Result<(), ConfigError> {
         self.check_streams_groups()?;
-        self.check_consumer_groups()?;
+        self.check_group_timing("group.consumer")?;
         self.check_share_groups()?;
         self.check_classic_groups()?;
         self.new_topics()?;
@@ -83,36 +46,10 @@ impl Config {
     }
 
     fn check_streams_groups(&self) -> Result<(), ConfigError> {
-        let session = named!(self.group_streams_session_timeout_ms, "group.streams.session.timeout.ms");
-        let heartbeat = named!(self.group_streams_heartbeat_interval_ms, "group.streams.heartbeat.interval.ms");
-        within(
-            session,
-            named!(self.group_streams_min_session_timeout_ms, "group.streams.min.session.timeout.ms"),
-            named!(self.group_streams_max_session_timeout_ms, "group.streams.max.session.timeout.ms"),
-        )?;
-        within(
-            heartbeat,
-            named!(self.group_streams_min_heartbeat_interval_ms, "group.streams.min.heartbeat.interval.ms"),
-            named!(self.group_streams_max_heartbeat_interval_ms, "group.streams.max.heartbeat.interval.ms"),
-        )?;
-        below(heartbeat, session)?;
-        within(
-            named!(self.group_streams_assignment_interval_ms, "group.streams.assignment.interval.ms"),
-            named!(self.group_streams_min_assignment_interval_ms, "group.streams.min.assignment.interval.ms"),
-            named!(self.group_streams_max_assignment_interval_ms, "group.streams.max.assignment.interval.ms"),
-        )?;
-        at_most(
-            named!(self.group_streams_num_standby_replicas, "group.streams.num.standby.replicas"),
-            named!(self.group_streams_max_standby_replicas, "group.streams.max.standby.replicas"),
-        )?;
-        at_most(
-            named!(self.group_streams_num_warmup_replicas, "group.streams.num.warmup.replicas"),
-            named!(self.group_streams_max_warmup_replicas, "group.streams.max.warmup.replicas"),
-        )?;
-        at_least(
-            named!(self.group_streams_task_offset_interval_ms, "group.streams.task.offset.interval.ms"),
-            named!(self.group_streams_min_task_offset_interval_ms, "group.streams.min.task.offset.interval.ms"),
-        )?;
+        self.check_group_timing("group.streams")?;
+        self.check_at_most("group.streams.num.standby.replicas", "group.streams.max.standby.replicas")?;
+        self.check_at_most("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas")?;
+        self.check_at_least("group.streams.task.offset.interval.ms", "group.streams.min.task.offset.interval.ms")?;
         let tags = "group.streams.rack.aware.assignment.tags";
         // Parsing removes duplicates from the field, so count the elements of the original value.
         let explicit_count = self.explicit_text(tags).map_or(0, |text| list_elements(text).count());
@@ -122,83 +59,31 @@ impl Config {
         Ok(())
     }
 
-    fn check_consumer_groups(&self) -> Result<(), ConfigError> {
-        let session = named!(self.group_consumer_session_timeout_ms, "group.consumer.session.timeout.ms");
-        let heartbeat = named!(self.group_consumer_heartbeat_interval_ms, "group.consumer.heartbeat.interval.ms");
-        within(
-            session,
-            named!(self.group_consumer_min_session_timeout_ms, "group.consumer.min.session.timeout.ms"),
-            named!(self.group_consumer_max_session_timeout_ms, "group.consumer.max.session.timeout.ms"),
-        )?;
-        within(
-            heartbeat,
-            named!(self.group_consumer_min_heartbeat_interval_ms, "group.consumer.min.heartbeat.interval.ms"),
-            named!(self.group_consumer_max_heartbeat_interval_ms, "group.consumer.max.heartbeat.interval.ms"),
-        )?;
-        below(heartbeat, session)?;
-        within(
-            named!(self.group_consumer_assignment_interval_ms, "group.consumer.assignment.interval.ms"),
-            named!(self.group_consumer_min_assignment_interval_ms, "group.consumer.min.assignment.interval.ms"),
-            named!(self.group_consumer_max_assignment_interval_ms, "group.consumer.max.assignment.interval.ms"),
-        )
+    fn check_share_groups(&self) -> Result<(), ConfigError> {
+        self.check_group_timing("group.share")?;
+        for suffix in ["record.lock.duration.ms", "delivery.count.limit", "partition.max.record.locks"] {
+            let [low, name, high] = range_names("group.share", suffix);
+            self.check_at_least(&name, &low)?;
+            self.check_at_least(&high, &name)?;
+        }
+        self.check_at_least("group.share.max.share.sessions", "group.share.max.size")
     }
 
-    fn check_share_groups(&self) -> Result<(), ConfigError> {
-        let session = named!(self.group_share_session_timeout_ms, "group.share.session.timeout.ms");
-        let heartbeat = named!(self.group_share_heartbeat_interval_ms, "group.share.heartbeat.interval.ms");
-        within(
-            session,
-            named!(self.group_share_min_session_timeout_ms, "group.share.min.session.timeout.ms"),
-            named!(self.group_share_max_session_timeout_ms, "group.share.max.session.timeout.ms"),
-        )?;
-        within(
-            heartbeat,
-            named!(self.group_share_min_heartbeat_interval_ms, "group.share.min.heartbeat.interval.ms"),
-            named!(self.group_share_max_heartbeat_interval_ms, "group.share.max.heartbeat.interval.ms"),
-        )?;
-        below(heartbeat, session)?;
-        within(
-            named!(self.group_share_assignment_interval_ms, "group.share.assignment.interval.ms"),
-            named!(self.group_share_min_assignment_interval_ms, "group.share.min.assignment.interval.ms"),
-            named!(self.group_share_max_assignment_interval_ms, "group.share.max.assignment.interval.ms"),
-        )?;
-        let lock_duration = named!(self.group_share_record_lock_duration_ms, "group.share.record.lock.duration.ms");
-        at_least(
-            lock_duration,
-            named!(self.group_share_min_record_lock_duration_ms, "group.share.min.record.lock.duration.ms"),
-        )?;
-        at_least(
-            named!(self.group_share_max_record_lock_duration_ms, "group.share.max.record.lock.duration.ms"),
-            lock_duration,
-        )?;
-        let delivery_count = named!(self.group_share_delivery_count_limit, "group.share.delivery.count.limit");
-        at_least(
-            delivery_count,
-            named!(self.group_share_min_delivery_count_limit, "group.share.min.delivery.count.limit"),
-        )?;
-        at_least(
-            named!(self.group_share_max_delivery_count_limit, "group.share.max.delivery.count.limit"),
-            delivery_count,
-        )?;
-        let record_locks =
-            named!(self.group_share_partition_max_record_locks, "group.share.partition.max.record.locks");
-        let low = named!(self.group_share_min_partition_max_record_locks, "group.share.min.partition.max.record.locks");
-        let high =
-            named!(self.group_share_max_partition_max_record_locks, "group.share.max.partition.max.record.locks");
-        at_least(record_locks, low)?;
-        at_least(high, record_locks)?;
-        at_least(
-            named!(self.group_share_max_share_sessions, "group.share.max.share.sessions"),
-            named!(self.group_share_max_size, "group.share.max.size"),
-        )
+    /// Checks the settings that consumer, share and streams groups each have under their own `prefix`.
+    fn check_group_timing(&self, prefix: &str) -> Result<(), ConfigError> {
+        self.check_range(prefix, "session.timeout.ms")?;
+        self.check_range(prefix, "heartbeat.interval.ms")?;
+        let heartbeat = format!("{prefix}.heartbeat.interval.ms");
+        let session = format!("{prefix}.session.timeout.ms");
+        if self.integer(&heartbeat) >= self.integer(&session) {
+            return Err(ConfigError::new(&heartbeat, format!("{heartbeat} must be less than {session}")));
+        }
+        self.check_range(prefix, "assignment.interval.ms")
     }
 
     fn check_classic_groups(&self) -> Result<(), ConfigError> {
         // Kafka does not check this, but no member could join if the minimum exceeded the maximum.
-        at_least(
-            named!(self.group_max_session_timeout_ms, "group.max.session.timeout.ms"),
-            named!(self.group_min_session_timeout_ms, "group.min.session.timeout.ms"),
-        )?;
+        self.check_at_least("group.max.session.timeout.ms", "group.min.session.timeout.ms")?;
         let protocols = &self.group_coordinator_rebalance_protocols;
         if !protocols.iter().any(|protocol| protocol == "classic") {
             let text = "Disabling the 'classic' protocol is not supported.";
@@ -220,6 +105,37 @@ impl Config {
         }
         Ok(())
     }
+
+    /// Checks `low <= high`, then `low <= value <= high`.
+    fn check_range(&self, prefix: &str, suffix: &str) -> Result<(), ConfigError> {
+        let [low, name, high] = range_names(prefix, suffix);
+        self.check_at_least(&high, &low)?;
+        self.check_at_least(&name, &low)?;
+        self.check_at_most(&name, &high)
+    }
+
+    fn check_at_least(&self, name: &str, low: &str) -> Result<(), ConfigError> {
+        if self.integer(name) < self.integer(low) {
+            return Err(ConfigError::new(name, format!("{name} must be greater than or equal to {low}")));
+        }
+        Ok(())
+    }
+
+    fn check_at_most(&self, name: &str, high: &str) -> Result<(), ConfigError> {
+        if self.integer(name) > self.integer(high) {
+            return Err(ConfigError::new(name, format!("{name} must be less than or equal to {high}")));
+        }
+        Ok(())
+    }
+
+    fn integer(&self, name: &str) -> i64 {
+        self.number(name).expect("only integer settings with a default are compared")
+    }
+}
+
+/// The names of a setting's minimum, of the setting itself, and of its maximum.
+fn range_names(prefix: &str, suffix: &str) -> [String; 3] {
+    [format!("{prefix}.min.{suffix}"), format!("{prefix}.{suffix}"), format!("{prefix}.max.{suffix}")]
 }
 
 #[cfg(test)]

@@ -137,6 +137,11 @@ pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
 /// The candidate that a user who wrote `name` may have meant: one that differs by a typing error, or else the shortest
 /// one that contains `name`. Case is ignored. Returns `None` if no candidate is that close.
 pub(crate) fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    most_similar(name, &mut candidates.into_iter())
+}
+
+/// Not generic, so that it is compiled once for all callers.
+fn most_similar<'a>(name: &str, candidates: &mut dyn Iterator<Item = &'a str>) -> Option<&'a str> {
     const NAME_BYTES_MAX: usize = 256;
     const EDITS_MAX: usize = 4;
     const PART_CHARS_MIN: usize = 4;
@@ -146,7 +151,7 @@ pub(crate) fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a s
     let name = name.to_lowercase();
     let char_count = name.chars().count();
     let edits_max = EDITS_MAX.min(char_count / 3);
-    let close = candidates.into_iter().filter_map(|candidate| {
+    let close = candidates.filter_map(|candidate| {
         let lowercase = candidate.to_lowercase();
         let edits = strsim::osa_distance(&name, &lowercase);
         let is_part = char_count >= PART_CHARS_MIN && lowercase.contains(&name);

@@ -279,31 +279,20 @@ impl GroupConfig {
     /// The session timeout must exceed the heartbeat interval. If a group sets only one of them, the broker's default
     /// is used for the other.
     fn check_timeouts(&self, overrides: &BTreeMap<String, String>) -> Result<(), String> {
-        let check = |session_key: &str, session_ms: i32, heartbeat_key: &str, heartbeat_ms: i32| {
-            let is_set = overrides.contains_key(session_key) || overrides.contains_key(heartbeat_key);
+        let timeouts = [
+            ("consumer", self.consumer_session_timeout_ms, self.consumer_heartbeat_interval_ms),
+            ("share", self.share_session_timeout_ms, self.share_heartbeat_interval_ms),
+            ("streams", self.streams_session_timeout_ms, self.streams_heartbeat_interval_ms),
+        ];
+        for (prefix, session_ms, heartbeat_ms) in timeouts {
+            let session_key = format!("{prefix}.session.timeout.ms");
+            let heartbeat_key = format!("{prefix}.heartbeat.interval.ms");
+            let is_set = overrides.contains_key(&session_key) || overrides.contains_key(&heartbeat_key);
             if is_set && session_ms <= heartbeat_ms {
                 return Err(format!("{session_key} must be greater than {heartbeat_key}"));
             }
-            Ok(())
-        };
-        check(
-            "consumer.session.timeout.ms",
-            self.consumer_session_timeout_ms,
-            "consumer.heartbeat.interval.ms",
-            self.consumer_heartbeat_interval_ms,
-        )?;
-        check(
-            "share.session.timeout.ms",
-            self.share_session_timeout_ms,
-            "share.heartbeat.interval.ms",
-            self.share_heartbeat_interval_ms,
-        )?;
-        check(
-            "streams.session.timeout.ms",
-            self.streams_session_timeout_ms,
-            "streams.heartbeat.interval.ms",
-            self.streams_heartbeat_interval_ms,
-        )
+        }
+        Ok(())
     }
 
     /// Checks that the assignor is available and that the dead-letter topic's name is allowed.
