@@ -3,11 +3,7 @@
 //! Kafka's counterparts are `ConfigAdminManager` and `ConfigurationControlManager`. This module handles topic and group
 //! configs, and [`super::alter_broker`] handles broker configs.
 
-use std::collections::BTreeSet;
-
-use super::configs::{
-    APPEND, Configs, DELETE, SET, SUBTRACT, appended, check_lengths, resource, subtracted, unknown_resource_type,
-};
+use super::configs::{Configs, DELETE, apply_changes, check_lengths, resource, unknown_resource_type};
 use super::{
     ClusterMetadata, ConfigValue, ITEMS_PER_REQUEST_MAX, MetadataError, Record, STRING_BYTES_MAX, TopicValue, names,
 };
@@ -49,7 +45,8 @@ impl ClusterMetadata {
         env: &Env,
     ) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
         if resources.len() > ITEMS_PER_REQUEST_MAX {
-            return reject_all(resources.len());
+            let outcomes = (0..resources.len()).map(|index| Err(MetadataError::too_many_items(index)));
+            return (outcomes.collect(), Vec::new());
         }
 
         let keys = resources.iter().map(|resource| (resource.resource_type, &*resource.resource_name));
@@ -107,10 +104,11 @@ impl ClusterMetadata {
             let pairs = current.iter().map(|(name, value)| (name.as_str(), value.as_str()));
             TopicConfig::effective(config, &self.image.broker_configs, pairs).text(key)?
         };
-        let altered = apply_changes(current, &resource.configs, effective_list)?;
+        let current_list = |key: &str, operation: &str| effective_list(key).ok_or_else(|| not_a_list(key, operation));
+        let altered = apply_changes(current, &resource.configs, ErrorCode::UnknownServerError, &current_list)?;
 
         names::check(name)?;
-        let invalid = |message: String| MetadataError::new(ErrorCode::InvalidConfig, message);
+        let invalid = MetadataError::invalid_config;
         TopicConfig::check_names(keys_being_set(&resource.configs)).map_err(|error| invalid(error.message))?;
         check_lengths(&altered)?;
         TopicConfig::validate(config, &self.image.broker_configs, &altered).map_err(|error| invalid(error.message))?;
@@ -140,10 +138,11 @@ impl ClusterMetadata {
         let empty = Configs::new();
         let current = self.image.group_configs.get(name).map_or(&empty, |configs| configs.as_ref());
         // Like Kafka, do not allow `APPEND` or `SUBTRACT` on any group config, even the one of type `LIST`.
-        let mut altered = apply_changes(current, &resource.configs, |_| None)?;
+        let no_list = |key: &str, operation: &str| Err(not_a_list(key, operation));
+        let mut altered = apply_changes(current, &resource.configs, ErrorCode::UnknownServerError, &no_list)?;
         drop_other_names(&resource.configs, &mut altered)?;
 
-        let invalid = |message: String| MetadataError::new(ErrorCode::InvalidConfig, message);
+        let invalid = MetadataError::invalid_config;
         GroupConfig::check_names(keys_being_set(&resource.configs)).map_err(|error| invalid(error.message))?;
         check_lengths(&altered)?;
         GroupConfig::validate(&config.with_dynamic(&self.image.broker_configs), &altered).map_err(invalid)?;
@@ -156,21 +155,11 @@ impl ClusterMetadata {
     }
 }
 
-/// Rejects every resource, because the request has too many resources.
-fn reject_all(resource_count: usize) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
-    let outcomes = (0..resource_count).map(|index| Err(MetadataError::too_many_items(index))).collect();
-    (outcomes, Vec::new())
-}
-
 /// Rejects duplicate keys and null values. Applies to all resource types.
 fn check_keys(configs: &[AlterableConfig]) -> Result<(), MetadataError> {
-    let mut seen = BTreeSet::new();
-    for config in configs {
-        if !seen.insert(&*config.name) {
-            return Err(MetadataError::invalid_request("Error due to duplicate config keys"));
-        }
+    if !names::duplicates(configs.iter().map(|config| &*config.name)).is_empty() {
+        return Err(MetadataError::invalid_request("Error due to duplicate config keys"));
     }
-
     let null_valued = configs.iter().filter(|config| config.config_operation != DELETE && config.value.is_none());
     let null_keys: Vec<&str> = null_valued.map(|config| &*config.name).collect();
     if !null_keys.is_empty() {
@@ -209,44 +198,8 @@ fn keys_being_set(configs: &[AlterableConfig]) -> impl Iterator<Item = &str> {
     configs.iter().filter(|config| config.config_operation != DELETE).map(|config| &*config.name)
 }
 
-/// Applies `changes` to `current`. `effective_list` returns the effective value of a list-typed key, or `None` for any
-/// other key.
-fn apply_changes(
-    current: &Configs,
-    changes: &[AlterableConfig],
-    effective_list: impl Fn(&str) -> Option<String>,
-) -> Result<Configs, MetadataError> {
-    let mut altered = current.clone();
-    for change in changes {
-        let name = &*change.name;
-        // Only a deletion has no value.
-        let value = change.value.as_deref().unwrap_or_default();
-        let not_a_list = |operation: &str| {
-            let message = format!("Can't {operation} to key {name} because its type is not LIST.");
-            MetadataError::new(ErrorCode::InvalidConfig, message)
-        };
-        match change.config_operation {
-            SET => {
-                altered.insert(name.to_owned(), value.to_owned());
-            }
-            DELETE => {
-                altered.remove(name);
-            }
-            APPEND => {
-                let current_list = effective_list(name).ok_or_else(|| not_a_list("APPEND"))?;
-                altered.insert(name.to_owned(), appended(&current_list, value));
-            }
-            SUBTRACT => {
-                let current_list = effective_list(name).ok_or_else(|| not_a_list("SUBTRACT"))?;
-                altered.insert(name.to_owned(), subtracted(&current_list, value));
-            }
-            other => {
-                let message = format!("Unknown operations type {other}");
-                return Err(MetadataError::new(ErrorCode::UnknownServerError, message));
-            }
-        }
-    }
-    Ok(altered)
+fn not_a_list(key: &str, operation: &str) -> MetadataError {
+    MetadataError::invalid_config(format!("Can't {operation} to key {key} because its type is not LIST."))
 }
 
 /// The broker collects no client telemetry, so creating a subscription is an error.

@@ -4,7 +4,7 @@
 //! returns `INVALID_REQUEST`, whereas for topics it returns `INVALID_CONFIG`. Unknown keys are stored, as Kafka does
 //! for plugins, but their values are never returned.
 
-use super::configs::{APPEND, Configs, DELETE, SET, SUBTRACT, appended, check_lengths, subtracted};
+use super::configs::{APPEND, Configs, DELETE, SET, SUBTRACT, apply_changes, check_lengths, merged_broker_configs};
 use super::{ClusterMetadata, ConfigValue, MetadataError, Record, describe};
 use crate::config::{Config, Key, Kind};
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -29,7 +29,8 @@ impl ClusterMetadata {
         }
 
         let current = if is_default { &self.image.cluster_configs } else { &self.image.node_configs };
-        let altered = self.apply_broker_changes(current, &resource.configs, config)?;
+        let current_list = |name: &str, operation: &str| self.current_broker_list(current, name, operation, config);
+        let altered = apply_changes(current, &resource.configs, ErrorCode::InvalidRequest, &current_list)?;
         check_updates(&resource.configs, is_default)?;
         check_lengths(&altered)?;
         self.check_values(&resource.configs, &altered, is_default, config)?;
@@ -42,38 +43,6 @@ impl ClusterMetadata {
         Ok(Some(Record::BrokerConfig { default: is_default, value }))
     }
 
-    fn apply_broker_changes(
-        &self,
-        current: &Configs,
-        changes: &[AlterableConfig],
-        config: &Config,
-    ) -> Result<Configs, MetadataError> {
-        let mut altered = current.clone();
-        for change in changes {
-            let name = &*change.name;
-            // Only a deletion has no value.
-            let value = change.value.as_deref().unwrap_or_default();
-            match change.config_operation {
-                SET => {
-                    altered.insert(name.to_owned(), value.to_owned());
-                }
-                DELETE => {
-                    altered.remove(name);
-                }
-                APPEND => {
-                    let list = self.current_broker_list(current, name, "append", config)?;
-                    altered.insert(name.to_owned(), appended(&list, value));
-                }
-                SUBTRACT => {
-                    let list = self.current_broker_list(current, name, "subtract", config)?;
-                    altered.insert(name.to_owned(), subtracted(&list, value));
-                }
-                other => return Err(MetadataError::invalid_request(format!("Unknown operations type {other}"))),
-            }
-        }
-        Ok(altered)
-    }
-
     /// The list that `operation` starts from: the stored value, or else the effective one.
     fn current_broker_list(
         &self,
@@ -83,11 +52,11 @@ impl ClusterMetadata {
         config: &Config,
     ) -> Result<String, MetadataError> {
         let Some(key) = describe::broker_key(name) else {
-            return Err(MetadataError::new(ErrorCode::InvalidConfig, format!("Unknown config name: {name}")));
+            return Err(MetadataError::invalid_config(format!("Unknown config name: {name}")));
         };
         if key.kind != Kind::List {
-            let message = format!("Config value {operation} is not allowed for config key: {name}");
-            return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+            let message = format!("Config value {} is not allowed for config key: {name}", operation.to_lowercase());
+            return Err(MetadataError::invalid_config(message));
         }
 
         match current.get(name) {
@@ -110,9 +79,11 @@ impl ClusterMetadata {
             }
         }
 
-        let mut merged_configs = if is_default { altered.clone() } else { Configs::clone(&self.image.cluster_configs) };
-        let node_configs = if is_default { &self.image.node_configs } else { altered };
-        merged_configs.extend(node_configs.iter().map(|(name, value)| (name.clone(), value.clone())));
+        let merged_configs = if is_default {
+            merged_broker_configs(altered, &self.image.node_configs)
+        } else {
+            merged_broker_configs(&self.image.cluster_configs, altered)
+        };
         config.unclamped(&merged_configs).check_fitted().map_err(|error| MetadataError::invalid_request(error.message))
     }
 
@@ -126,10 +97,7 @@ impl ClusterMetadata {
 
         let Some(first) = resource.configs.first() else { return Ok(()) };
         let error = match first.config_operation {
-            SET | DELETE => {
-                let message = format!("Logger {} does not exist!", &*first.name);
-                MetadataError::new(ErrorCode::InvalidConfig, message)
-            }
+            SET | DELETE => MetadataError::invalid_config(format!("Logger {} does not exist!", &*first.name)),
             APPEND => MetadataError::invalid_request("APPEND operation is not allowed for the BROKER_LOGGER resource"),
             SUBTRACT => {
                 MetadataError::invalid_request("SUBTRACT operation is not allowed for the BROKER_LOGGER resource")
@@ -194,11 +162,11 @@ fn check_min_isr(changes: &[AlterableConfig], is_default: bool) -> Result<(), Me
     };
     if !is_default {
         let message = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
-        return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+        return Err(MetadataError::invalid_config(message));
     }
     if change.config_operation == DELETE {
         let message = "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.";
-        return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+        return Err(MetadataError::invalid_config(message));
     }
     Ok(())
 }

@@ -299,13 +299,13 @@ fn requested_configs(topic: &CreatableTopic) -> Result<Configs, MetadataError> {
     }
     let null_keys: Vec<&str> = null_valued.into_iter().collect();
     let message = format!("Null value not supported for topic configs: {}", null_keys.join(","));
-    Err(MetadataError::new(ErrorCode::InvalidConfig, message))
+    Err(MetadataError::invalid_config(message))
 }
 
 fn check_configs(image: &MetadataImage, config: &Config, configs: &Configs) -> Result<(), MetadataError> {
     check_lengths(configs)?;
     TopicConfig::validate(config, &image.broker_configs, configs)
-        .map_err(|error| MetadataError::new(ErrorCode::InvalidConfig, error.message))
+        .map_err(|error| MetadataError::invalid_config(error.message))
 }
 
 fn check_replication_factor(replication_factor: i16) -> Result<(), MetadataError> {
@@ -375,14 +375,14 @@ pub(super) fn check_assigned_brokers(node_id: i32, broker_ids: &[i32]) -> Result
         return invalid("The manual partition assignment includes an empty replica list.".to_owned());
     }
 
-    let mut seen = BTreeSet::new();
-    for id in broker_ids {
+    for (index, id) in broker_ids.iter().enumerate() {
         if *id != node_id {
             let message =
                 format!("The manual partition assignment includes broker {id}, but no such broker is registered.");
             return invalid(message);
         }
-        if !seen.insert(id) {
+        // Every earlier entry is this broker too.
+        if index > 0 {
             return invalid(format!("The manual partition assignment includes the broker {id} more than once."));
         }
     }

@@ -475,17 +475,18 @@ pub(crate) fn list_config_resources(
     version: i16,
 ) -> ListConfigResourcesResponse {
     // Version 0 has no resource types field and lists only client metrics.
-    let requested: BTreeSet<i8> = match (version, request.resource_types.as_slice()) {
-        (0, _) => BTreeSet::from([resource::CLIENT_METRICS]),
-        (_, []) => RESOURCE_TYPES.into(),
-        (_, types) => types.iter().copied().collect(),
+    let requested: &[i8] = match (version, request.resource_types.as_slice()) {
+        (0, _) => &[resource::CLIENT_METRICS],
+        (_, []) => &RESOURCE_TYPES,
+        (_, types) => types,
     };
     if requested.iter().any(|kind| !RESOURCE_TYPES.contains(kind)) {
         return message!(ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion.code() });
     }
 
     let node_id = image.node_id.to_string();
-    let resources = requested.into_iter().flat_map(|kind| {
+    let kinds = RESOURCE_TYPES.into_iter().filter(|kind| requested.contains(kind));
+    let resources = kinds.flat_map(|kind| {
         let names: Box<dyn Iterator<Item = &str>> = match kind {
             resource::TOPIC => Box::new(image.topics.keys().map(|name| &**name)),
             resource::BROKER | resource::BROKER_LOGGER => Box::new(std::iter::once(node_id.as_str())),

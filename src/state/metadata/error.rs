@@ -27,15 +27,15 @@ impl MetadataError {
         Self::new(ErrorCode::InvalidRequest, message)
     }
 
-    /// The error for a request with too many items.
-    pub(crate) fn too_large() -> Self {
-        Self::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")
+    pub(super) fn invalid_config(message: impl Into<String>) -> Self {
+        Self::new(ErrorCode::InvalidConfig, message)
     }
 
     /// The error for item `index` of a request with too many items. Only the first item gets a message, so that the
     /// response is not much larger than the request.
     pub(crate) fn too_many_items(index: usize) -> Self {
-        if index == 0 { Self::too_large() } else { Self::from_code(ErrorCode::PolicyViolation) }
+        let message = (index == 0).then(|| "Unable to perform excessively large batch operation.".to_owned());
+        Self { code: ErrorCode::PolicyViolation, message }
     }
 
     /// The message as a protocol string.

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::configs::merged_broker_configs;
 use super::memory::topic_bytes;
 use super::{ClusterMetadata, ConfigValue, Record, TopicValue, names};
-use crate::types::{Lsn, MetadataImage, TopicId, TopicImage, TopicName};
+use crate::types::{Lsn, TopicId, TopicImage, TopicName};
 
 impl ClusterMetadata {
     pub(super) fn apply(&mut self, lsn: Lsn, record: &Record) {
@@ -80,15 +81,8 @@ impl ClusterMetadata {
         let image = Arc::make_mut(&mut self.image);
         let target = if is_default { &mut image.cluster_configs } else { &mut image.node_configs };
         *target = configs;
-        image.broker_configs = Arc::new(merged_broker_configs(image));
+        image.broker_configs = Arc::new(merged_broker_configs(&image.cluster_configs, &image.node_configs));
     }
-}
-
-/// The cluster-wide configs, overridden by this broker's.
-fn merged_broker_configs(image: &MetadataImage) -> BTreeMap<String, String> {
-    let mut merged = BTreeMap::clone(&image.cluster_configs);
-    merged.extend(image.node_configs.iter().map(|(name, value)| (name.clone(), value.clone())));
-    merged
 }
 
 /// Topic names indexed by collision key, like Kafka's `topicsWithCollisionChars`.

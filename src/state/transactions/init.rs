@@ -33,7 +33,8 @@ impl TransactionCoordinator {
         context: &RequestContext<InitProducerIdRequest>,
     ) -> Decision<Self> {
         let request = &context.request;
-        let reject = |error| Decision::respond(context, error_response(error), self.producer_ids.lsn.max(self.lsn));
+        let required_lsn = self.producer_ids.lsn.max(self.lsn);
+        let reject = |error| Decision::respond(context, build_response(error, Producer::NONE), required_lsn);
         let sent = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
         let has_id = sent.id != Producer::NONE.id;
         let has_epoch = sent.epoch != Producer::NONE.epoch;
@@ -46,7 +47,7 @@ impl TransactionCoordinator {
             let mut records = Vec::new();
             return match self.new_producer(soft, &mut records) {
                 Ok(producer) => {
-                    let response = success_response(producer);
+                    let response = build_response(ErrorCode::None, producer);
                     Decision { records, ..Decision::respond(context, response, self.producer_ids.lsn) }
                 }
                 Err(error) => reject(error),
@@ -61,7 +62,7 @@ impl TransactionCoordinator {
 
         let id = TransactionalId::from(id);
         let request_producer = if has_id { Some(sent) } else { None };
-        let mut decision = Decision { required_lsn: self.producer_ids.lsn.max(self.lsn), ..Decision::empty() };
+        let mut decision = Decision { required_lsn, ..Decision::empty() };
         match self.init_transactional(soft, env, &id, request_producer, &mut decision) {
             Ok(Assignment { producer, previous }) => {
                 let value = TransactionalIdValue {
@@ -73,7 +74,7 @@ impl TransactionCoordinator {
                     updated: env.wall(),
                 };
                 decision.records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
-                decision.replies.push(context.reply(success_response(producer)));
+                decision.replies.push(context.reply(build_response(ErrorCode::None, producer)));
                 soft.timers.cancel(&TimerKey::TransactionTimeout(id));
                 decision
             }
@@ -150,7 +151,10 @@ impl TransactionCoordinator {
         self.ids_after(after).take_while(|(_, txn)| is_fenced(txn)).last().map(|(id, _)| id)
     }
 
-    fn ids_after(&self, after: Option<&TransactionalId>) -> Range<'_, TransactionalId, TransactionalIdValue> {
+    pub(super) fn ids_after(
+        &self,
+        after: Option<&TransactionalId>,
+    ) -> Range<'_, TransactionalId, TransactionalIdValue> {
         self.transactions
             .range::<TransactionalId, _>((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
     }
@@ -182,14 +186,6 @@ fn is_fenced(txn: &TransactionalIdValue) -> bool {
 /// already used the new epoch, so the request is not a retry.
 fn is_retry(txn: &TransactionalIdValue, request_producer: Producer) -> bool {
     txn.previous == Some(request_producer) && txn.state != State::Ongoing
-}
-
-fn success_response(producer: Producer) -> InitProducerIdResponse {
-    build_response(ErrorCode::None, producer)
-}
-
-fn error_response(error: ErrorCode) -> InitProducerIdResponse {
-    build_response(error, Producer::NONE)
 }
 
 fn build_response(error: ErrorCode, producer: Producer) -> InitProducerIdResponse {

@@ -1,7 +1,5 @@
 //! Timers for transaction timeouts and transactional id expiration.
 
-use std::ops::Bound;
-
 use super::records::{Record, State};
 use super::{Soft, TransactionCoordinator};
 use crate::state::{Decision, Env, StoredSize};
@@ -38,8 +36,8 @@ impl TransactionCoordinator {
         arm_expiration(soft, env);
 
         let expiration_ms = i64::from(env.config.transactional_id_expiration_ms);
-        let from = soft.expiry_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut rest = self.transactions.range((from, Bound::Unbounded));
+        let cursor = soft.expiry_cursor.take();
+        let mut rest = self.ids_after(cursor.as_ref());
         let mut decision = Decision::empty();
         let mut allowance = env.limits.step();
         let mut last = None;
