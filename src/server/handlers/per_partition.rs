@@ -10,22 +10,22 @@ use crate::types::ErrorCode;
 type ByTopic<T> = Vec<(StrBytes, Vec<(i32, T)>)>;
 
 /// The inputs to submit, and the errors of the partitions that were rejected before submission.
-pub(super) struct PartitionInputs<F> {
+pub(super) struct PartitionInputs<I> {
     /// A partition without an error has an entry in `inputs`, in the same order.
     topics: ByTopic<Option<ErrorCode>>,
-    inputs: Vec<F>,
+    inputs: Vec<I>,
 }
 
 /// The result of each partition.
 pub(super) type PartitionResults<R> = ByTopic<Result<R, ErrorCode>>;
 
-impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> PartitionInputs<F> {
+impl<I> PartitionInputs<I> {
     pub(super) fn new() -> Self {
         Self { topics: Vec::new(), inputs: Vec::new() }
     }
 
     /// Adds a topic with its partitions.
-    pub(super) fn add_topic(&mut self, name: StrBytes, partitions: impl Iterator<Item = (i32, Result<F, ErrorCode>)>) {
+    pub(super) fn add_topic(&mut self, name: StrBytes, partitions: impl Iterator<Item = (i32, Result<I, ErrorCode>)>) {
         let mut rejections = Vec::with_capacity(partitions.size_hint().0);
         for (index, input) in partitions {
             match input {
@@ -39,14 +39,16 @@ impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> Partit
         self.topics.push((name, rejections));
     }
 
-    /// Submits all inputs in order, and builds the response once all have replies.
-    pub(super) fn submit<T: Into<Response> + 'static>(
+    /// Submits a `call` for each input, in order, and builds the response once all have replies.
+    pub(super) fn submit<R: Send + 'static, T: Into<Response> + 'static>(
         self,
         slot: Slot,
+        call: fn(ReplyTo, I) -> Call<Result<R, ErrorCode>>,
         build_response: impl FnOnce(PartitionResults<R>) -> T + Send + 'static,
     ) -> Work<T> {
         let topics = self.topics;
-        let pending = if self.inputs.is_empty() { Vec::new() } else { slot.call_all(self.inputs) };
+        let calls = self.inputs.into_iter().map(|input| move |to| call(to, input));
+        let pending = if calls.len() == 0 { Vec::new() } else { slot.call_all(calls) };
         Work::running(async move {
             let mut outcomes = Pending::all(pending).await.into_iter();
             let mut by_topic = Vec::with_capacity(topics.len());

@@ -16,9 +16,9 @@ use crate::protocol::{ResponseMeter, TooLarge, message};
 use crate::runtime::work::Work;
 use crate::runtime::{Call, Slot};
 use crate::server::context::Context;
+use crate::state::metadata;
 use crate::state::partitions::{self, TxnMarker};
-use crate::state::{ReplyTo, metadata};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
+use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
 
 const NO_SUCH_PARTITION: &str = "This server does not host this topic-partition.";
 
@@ -34,18 +34,12 @@ pub(in crate::server) fn describe_producers(
             topics::find(&image, TopicRef::Name(&topic.name)).map_err(|_| metadata::missing_topic_error(&topic.name));
         let partitions = topic.partition_indexes.iter().map(|index| {
             let partition = topic_lookup.and_then(|topic| topics::partition_of(topic, *index));
-            (*index, partition.map(describe_input))
+            (*index, partition)
         });
         inputs.add_topic(topic.name, partitions);
     }
     let meter = ResponseMeter::new(context.handle().config().response_bytes_max());
-    inputs.submit(slot, |results| describe_response(results, meter))
-}
-
-fn describe_input(
-    partition: TopicPartition,
-) -> impl FnOnce(ReplyTo) -> Call<Result<Vec<partitions::ProducerDescription>, ErrorCode>> {
-    move |to| Call::describe_producers(to, partition)
+    inputs.submit(slot, Call::describe_producers, |results| describe_response(results, meter))
 }
 
 fn describe_response(
@@ -117,19 +111,13 @@ pub(in crate::server) fn write_markers(
             let topic_lookup = topics::find(&image, TopicRef::Name(&topic.name));
             let partitions = topic.partition_indexes.iter().map(|index| {
                 let partition = topic_lookup.and_then(|topic| topics::partition_of(topic, *index));
-                (*index, partition.map(|partition| write_marker_input(partition, marker)))
+                (*index, partition.map(|partition| (partition, marker)))
             });
             inputs.add_topic(topic.name, partitions);
         }
     }
-    inputs.submit(slot, move |results| markers_response(&markers, results))
-}
-
-fn write_marker_input(
-    partition: TopicPartition,
-    marker: TxnMarker,
-) -> impl FnOnce(ReplyTo) -> Call<Result<(), ErrorCode>> {
-    move |to| Call::write_marker(to, partition, marker)
+    let write_marker = |to, (partition, marker)| Call::write_marker(to, partition, marker);
+    inputs.submit(slot, write_marker, move |results| markers_response(&markers, results))
 }
 
 /// Builds the `WriteTxnMarkers` response. `markers` holds each marker's producer id and number of topics.

@@ -10,7 +10,6 @@ use crate::protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use crate::runtime::work::Work;
 use crate::runtime::{Call, Slot};
 use crate::server::context::Context;
-use crate::state::ReplyTo;
 use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, MetadataImage, Offset, TopicImage, TopicPartition};
 
@@ -29,18 +28,11 @@ pub(in crate::server) fn submit(
         let topic_lookup = topics::find(&image, TopicRef::Name(&name));
         let partitions = partitions.into_iter().map(|(index, offset)| {
             let validation = topic_lookup.and_then(|topic| validate_partition(context, &image, topic, index));
-            (index, validation.map(|partition| advance_log_start(partition, offset)))
+            (index, validation.map(|partition| (partition, offset)))
         });
         inputs.add_topic(name, partitions);
     }
-    inputs.submit(slot, build_response)
-}
-
-fn advance_log_start(
-    partition: TopicPartition,
-    offset: Offset,
-) -> impl FnOnce(ReplyTo) -> Call<Result<Offset, ErrorCode>> {
-    move |to| Call::advance_log_start(to, partition, offset)
+    inputs.submit(slot, |to, (partition, offset)| Call::advance_log_start(to, partition, offset), build_response)
 }
 
 fn validate_partition(

@@ -21,57 +21,34 @@ pub(in crate::server) fn handle(context: &Context, request: &FindCoordinatorRequ
     if !matches!(request.key_type, GROUP | TRANSACTION | SHARE) {
         return errors::find_coordinator_error(request, context.version, ErrorCode::InvalidRequest);
     }
-    let find = |key: &str| find_node(context, request.key_type, key);
+    let error_of = |key: &str| key_error(context, request.key_type, key);
     if context.version >= FIND_COORDINATOR_BATCHED_SINCE {
-        let coordinators = request.coordinator_keys.iter().map(|key| coordinator(key, find(key)));
+        let coordinators = request.coordinator_keys.iter().map(|key| coordinator(context, key, error_of(key)));
         return message!(FindCoordinatorResponse { coordinators: coordinators.collect() });
     }
-    let (node, error) = node_and_error(find(&request.key));
+    let error = error_of(&request.key);
+    let node = coordinator(context, &request.key, error);
     message!(FindCoordinatorResponse {
         error_code: error.code(),
         error_message: Some(error.name().into()),
-        node_id: node.id,
+        node_id: node.node_id,
         host: node.host,
         port: node.port,
     })
 }
 
-struct Node {
-    id: i32,
-    host: StrBytes,
-    port: i32,
+fn key_error(context: &Context, key_type: i8, key: &str) -> ErrorCode {
+    let is_invalid = key_type == SHARE && (context.version < SHARE_KEY_TYPE_SINCE || !is_share_key(key));
+    if is_invalid { ErrorCode::InvalidRequest } else { ErrorCode::None }
 }
 
-impl Node {
-    fn of(context: &Context) -> Self {
-        let endpoint = &context.endpoint;
-        Self { id: context.handle().image().node_id, host: endpoint.host.clone(), port: i32::from(endpoint.port) }
-    }
-}
-
-fn find_node(context: &Context, key_type: i8, key: &str) -> Result<Node, ErrorCode> {
-    if key_type == SHARE && (context.version < SHARE_KEY_TYPE_SINCE || !is_share_key(key)) {
-        return Err(ErrorCode::InvalidRequest);
-    }
-    Ok(Node::of(context))
-}
-
-fn node_and_error(lookup: Result<Node, ErrorCode>) -> (Node, ErrorCode) {
-    match lookup {
-        Ok(node) => (node, ErrorCode::None),
-        Err(error) => (Node { id: -1, host: StrBytes::default(), port: -1 }, error),
-    }
-}
-
-fn coordinator(key: &StrBytes, lookup: Result<Node, ErrorCode>) -> Coordinator {
-    let (node, error) = node_and_error(lookup);
-    message!(Coordinator {
-        key: key.clone(),
-        node_id: node.id,
-        host: node.host,
-        port: node.port,
-        error_code: error.code(),
-    })
+fn coordinator(context: &Context, key: &StrBytes, error: ErrorCode) -> Coordinator {
+    let (node_id, host, port) = if error == ErrorCode::None {
+        (context.handle().image().node_id, context.endpoint.host.clone(), i32::from(context.endpoint.port))
+    } else {
+        (-1, StrBytes::default(), -1)
+    };
+    message!(Coordinator { key: key.clone(), node_id: node_id, host: host, port: port, error_code: error.code() })
 }
 
 /// Whether `key` has the form `group:topic_id:partition`. The group id may contain colons but must not be empty.

@@ -16,14 +16,8 @@ type Configs = Arc<BTreeMap<String, String>>;
 pub(crate) struct TopicRules {
     topic_id: TopicId,
     name: TopicName,
-    max_message_bytes: i32,
-    max_decompressed_message_bytes: i32,
-    segment_bytes: i32,
-    is_compacted: bool,
-    timestamp_type: TimestampType,
-    before_max_ms: i64,
-    after_max_ms: i64,
-    compression_type: Option<Compression>,
+    /// [`TopicRules::of_partition`] fills in the fields that do not come from configs.
+    template: Rules<'static>,
 }
 
 impl TopicRules {
@@ -33,9 +27,9 @@ impl TopicRules {
             "LogAppendTime" => TimestampType::LogAppendTime,
             _ => TimestampType::CreateTime,
         };
-        Self {
-            topic_id: topic.id,
-            name: topic.name.clone(),
+        let template = Rules {
+            topic: "",
+            partition: 0,
             max_message_bytes: config.max_message_bytes,
             max_decompressed_message_bytes: config.max_decompressed_message_bytes,
             segment_bytes: config.segment_bytes,
@@ -44,7 +38,10 @@ impl TopicRules {
             before_max_ms: config.message_timestamp_before_max_ms,
             after_max_ms: config.message_timestamp_after_max_ms,
             compression_type: Compression::of_topic(&config.compression_type),
-        }
+            now: TimestampMs(0),
+            produce_version: 0,
+        };
+        Self { topic_id: topic.id, name: topic.name.clone(), template }
     }
 
     pub(super) fn topic_id(&self) -> TopicId {
@@ -52,24 +49,11 @@ impl TopicRules {
     }
 
     pub(super) fn has_compression_type(&self) -> bool {
-        self.compression_type.is_some()
+        self.template.compression_type.is_some()
     }
 
     pub(crate) fn of_partition(&self, partition: i32, now: TimestampMs, produce_version: i16) -> Rules<'_> {
-        Rules {
-            topic: &self.name,
-            partition,
-            max_message_bytes: self.max_message_bytes,
-            max_decompressed_message_bytes: self.max_decompressed_message_bytes,
-            segment_bytes: self.segment_bytes,
-            is_compacted: self.is_compacted,
-            timestamp_type: self.timestamp_type,
-            before_max_ms: self.before_max_ms,
-            after_max_ms: self.after_max_ms,
-            compression_type: self.compression_type,
-            now,
-            produce_version,
-        }
+        Rules { topic: &self.name, partition, now, produce_version, ..self.template }
     }
 }
 

@@ -235,10 +235,14 @@ fn error_fields(outcome: Result<(), AcknowledgeError>, error_messages: &mut Erro
     (code.code(), reason.and_then(|reason| error_messages.add(|| reason.to_owned())))
 }
 
+/// Groups partitions, which must be sorted, by topic.
 fn by_topic<T>(partitions: impl IntoIterator<Item = (TopicPartition, T)>) -> impl Iterator<Item = (TopicId, Vec<T>)> {
-    let mut topics: BTreeMap<TopicId, Vec<T>> = BTreeMap::new();
+    let mut topics: Vec<(TopicId, Vec<T>)> = Vec::new();
     for (partition, data) in partitions {
-        topics.entry(partition.topic_id).or_default().push(data);
+        match topics.last_mut() {
+            Some((topic, entries)) if *topic == partition.topic_id => entries.push(data),
+            _ => topics.push((partition.topic_id, vec![data])),
+        }
     }
     topics.into_iter()
 }
