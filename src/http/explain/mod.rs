@@ -17,6 +17,7 @@ pub(super) use self::commands::Commands;
 use self::diagnoses::Diagnosis;
 use super::call::Call;
 use super::requests::submit;
+use super::responses::HttpError;
 use super::sampler::query_stats;
 use crate::config::similar;
 use crate::protocol::messages::ListGroupsRequest;
@@ -24,7 +25,7 @@ use crate::protocol::{Response, StrBytes, message};
 use crate::runtime::blocking::in_place;
 use crate::runtime::{self, Handle, Input, Unavailable};
 use crate::server::{Running, lookups};
-use crate::state::coordinator::stats::StatsQuery;
+use crate::state::coordinator::stats::{GroupDetails, GroupStats, StatsQuery};
 use crate::state::coordinator::{self, GroupExplanation, GroupType};
 use crate::types::{GroupId, MetadataImage, TopicName};
 pub(crate) use messages::format_span;
@@ -170,6 +171,16 @@ pub(super) enum ExplainError {
 pub(super) async fn query_group(handle: &Handle, group: &str) -> Result<GroupExplanation, Unavailable> {
     let group = GroupId::from(group);
     handle.call(|to| runtime::Call::explain(to, group)).await
+}
+
+/// Queries a group's statistics and details, and suggests a similar id if the group does not exist.
+pub(super) async fn find_group(handle: &Handle, group: &str) -> Result<(GroupStats, GroupDetails), HttpError> {
+    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
+    if let (Some(stats), Some(details)) = (page.groups.pop(), page.details) {
+        return Ok((stats, details));
+    }
+    let nearest = nearest_group(handle, group).await?;
+    Err(HttpError::not_found(with_suggestion(format!("group {group} does not exist"), nearest.as_deref())))
 }
 
 /// Builds the explanation, without warnings and diagnoses. Returns `None` if the group does not exist.

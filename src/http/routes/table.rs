@@ -157,15 +157,15 @@ pub(super) static ROUTES: &[Route] = &[
         .body("EndTransactionRequest")
         .responses(&[DONE, error(404, "The transactional id has no open transaction.")]),
     // Test control: topics and groups.
-    Route::post("/test/v1/topics", FIXTURE, Async(|call| fixtures::create_topic(call).boxed()))
+    Route::post("/test/v1/topics", FIXTURE, Async(|call| fixtures::topics::create(call).boxed()))
         .summary("createTopic", "Creates a topic.")
         .body("CreateTopicRequest")
         .responses(&[json(200, "CreatedTopic", "The topic exists."), error(400, "The topic exists already.")]),
-    Route::delete("/test/v1/topics/{topic}", FIXTURE, Async(|call| fixtures::delete_topic(call).boxed()))
+    Route::delete("/test/v1/topics/{topic}", FIXTURE, Async(|call| fixtures::topics::delete(call).boxed()))
         .summary("deleteTopic", "Deletes a topic if it exists.")
         .parameters(&[&TOPIC])
         .responses(&[DONE]),
-    Route::post("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::produce(call).boxed()))
+    Route::post("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::produce::all(call).boxed()))
         .summary("produce", "Appends all of the records, or none.")
         .description("The body may have 4 MiB. A missing topic is created if `auto.create.topics.enable` is set.")
         .parameters(&[&TOPIC, &fixtures::ENCODING])
@@ -177,7 +177,7 @@ pub(super) static ROUTES: &[Route] = &[
             error(400, "A batch exceeds `max.message.bytes`."),
             NO_TOPIC,
         ]),
-    Route::get("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::records(call).boxed()))
+    Route::get("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::read::all(call).boxed()))
         .summary("readRecords", "Returns the records that a `read_committed` consumer would receive.")
         .parameters(&[&TOPIC, &fixtures::ENCODING, &fixtures::DECODE])
         .responses(&[
@@ -193,7 +193,7 @@ pub(super) static ROUTES: &[Route] = &[
             error(403, "Records are hidden, by the same rules as in the web UI."),
             NO_TOPIC,
         ]),
-    Route::post("/test/v1/topics/{topic}/compact", FIXTURE, Async(|call| fixtures::compact(call).boxed()))
+    Route::post("/test/v1/topics/{topic}/compact", FIXTURE, Async(|call| fixtures::topics::compact(call).boxed()))
         .summary("compactTopic", "Compacts a topic now.")
         .description("To remove tombstones, advance the clock by `delete.retention.ms` and compact again.")
         .parameters(&[&TOPIC])
@@ -207,7 +207,7 @@ pub(super) static ROUTES: &[Route] = &[
     Route::post(
         "/test/v1/subjects/{subject}/versions",
         FIXTURE_RECORDS,
-        Async(|call| fixtures::register_schema(call).boxed()),
+        Async(|call| fixtures::schemas::register(call).boxed()),
     )
     .summary("registerSchema", "Registers a schema, unless the subject has it already.")
     .description("The body may have 4 MiB. The rules are those of the schema registry's own API.")
@@ -217,15 +217,15 @@ pub(super) static ROUTES: &[Route] = &[
         json(200, "RegisteredSchema", "The subject has the schema."),
         error(400, "The schema registry is off, or the schema is invalid or incompatible."),
     ]),
-    Route::get("/test/v1/groups/{group}/members", FIXTURE, Async(|call| fixtures::members(call).boxed()))
+    Route::get("/test/v1/groups/{group}/members", FIXTURE, Async(|call| fixtures::groups::members(call).boxed()))
         .summary("listMembers", "Lists a group's members with their partitions.")
         .parameters(&[&GROUP])
         .responses(&[json(200, "Members", "The members."), NO_GROUP]),
-    Route::get("/test/v1/groups/{group}/offsets", FIXTURE, Async(|call| fixtures::offsets(call).boxed()))
+    Route::get("/test/v1/groups/{group}/offsets", FIXTURE, Async(|call| fixtures::groups::lag(call).boxed()))
         .summary("listOffsets", "Lists a group's committed offsets and lag.")
         .parameters(&[&GROUP])
         .responses(&[json(200, "Offsets", "The offsets."), NO_GROUP]),
-    Route::post("/test/v1/groups/{group}/offsets", FIXTURE, Async(|call| fixtures::commit(call).boxed()))
+    Route::post("/test/v1/groups/{group}/offsets", FIXTURE, Async(|call| fixtures::groups::commit(call).boxed()))
         .summary("commitOffset", "Commits an offset for a group without members.")
         .parameters(&[&GROUP])
         .body("CommitRequest")
@@ -235,7 +235,7 @@ pub(super) static ROUTES: &[Route] = &[
             NO_TOPIC,
             error(409, "The group has members."),
         ]),
-    Route::post("/test/v1/report", FIXTURE, Async(|call| fixtures::report(call).boxed()))
+    Route::post("/test/v1/report", FIXTURE, Async(|call| fixtures::report::text(call).boxed()))
         .summary("getReport", "Returns the text that a fixture prints when a test fails.")
         .description("The report has up to 20 of the first 1,000 groups, 20 topics and 60 faults.")
         .body("ReportRequest")
@@ -474,6 +474,6 @@ pub(super) static ROUTES: &[Route] = &[
     Route::get("/api/schema", UI_BROKER, Plain(subjects::schema)).parameters(&[&subjects::SCHEMA_ID]),
     Route::get("/api/topic-subjects", UI_BROKER, Plain(subjects::of_topic)).parameters(&[&TOPIC]),
     Route::post("/api/actions/produce", Access::Action, Async(|call| actions::produce::one(call).boxed())),
-    Route::post("/api/actions/create-topic", Access::Action, Async(|call| fixtures::create_topic(call).boxed())),
+    Route::post("/api/actions/create-topic", Access::Action, Async(|call| fixtures::topics::create(call).boxed())),
     Route::post("/api/actions/reset-offsets", Access::Action, Async(|call| actions::reset::offsets(call).boxed())),
 ];

@@ -11,16 +11,14 @@ use super::listing::{ListQuery, Listing};
 pub(crate) use super::streams::StreamsView;
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{
-    Commands, Explanation, diagnoses, nearest_group, to_explanation, warnings, with_suggestion,
-};
+use crate::http::explain::{Commands, Explanation, diagnoses, find_group, to_explanation, warnings};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
-use crate::http::sampler::{GroupSample, TopicSample, query_stats};
+use crate::http::sampler::{GroupSample, TopicSample};
 use crate::runtime::Unavailable;
 use crate::server::lookups;
 use crate::state::coordinator::GroupExplanation;
-use crate::state::coordinator::stats::{GroupDetails, StatsQuery};
+use crate::state::coordinator::stats::GroupDetails;
 use crate::types::{CollectMap, TopicName};
 
 pub(in crate::http) const ID: Parameter<String> =
@@ -82,11 +80,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let running = call.running()?;
     let handle = &running.handle;
-    let mut page = query_stats(handle, StatsQuery::Group(id.as_str().into())).await?;
-    let (Some(mut stats), Some(GroupDetails { explained, streams })) = (page.groups.pop(), page.details) else {
-        let nearest = nearest_group(handle, &id).await?;
-        return Err(HttpError::not_found(with_suggestion(format!("group {id} does not exist"), nearest.as_deref())));
-    };
+    let (mut stats, GroupDetails { explained, streams }) = find_group(handle, &id).await?;
     ui.sampler.mark_viewed(&stats.id);
     let mut explanation = to_explanation(handle, &id, &explained).ok_or(Unavailable::Panicked)?;
     let owners = partition_owners(&explained, &explanation);

@@ -5,8 +5,9 @@ use serde_json::json;
 
 use crate::http::ControlError;
 use crate::http::call::Call;
-use crate::http::control::fixtures::groups::{commit_all, find_group};
+use crate::http::control::fixtures::groups::commit_all;
 use crate::http::control::fixtures::{check_partition, find_topic};
+use crate::http::explain::find_group;
 use crate::http::responses::{HttpError, HttpResult, ok};
 use crate::storage::log::{PartitionLog, ReadError};
 use crate::types::{TimestampMs, TopicPartition};
