@@ -202,5 +202,5 @@ fn crc_of(view: &BackupView, file: usize, range: Range<u64>) -> Result<u32, Http
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, HttpError> {
     let result = run_blocking(work).await;
-    result.map_err(|error| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
+    result.map_err(|error| HttpError::internal(error.to_string()))
 }

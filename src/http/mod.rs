@@ -120,7 +120,7 @@ impl HttpContext {
 
     /// Runs the sampler that feeds the lag metrics and the web UI, until the server stops.
     pub(crate) async fn run_sampler(&self) {
-        self.stop.run_until_cancelled(self.ui.sampler.run(self.state.clone())).await;
+        self.stop.run_until_cancelled(self.ui.sampler.run(self.state.clone(), &self.ui.connections)).await;
     }
 
     /// Sets the TLS and authentication configuration.
@@ -132,11 +132,6 @@ impl HttpContext {
     #[cfg(feature = "registry")]
     pub(crate) fn with_registry(self, registry: Option<Arc<RegistryApi>>) -> Self {
         Self { registry, ..self }
-    }
-
-    /// Whether requests must present a token or a client certificate.
-    fn requires_auth(&self) -> bool {
-        self.auth.requires_auth()
     }
 }
 

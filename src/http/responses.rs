@@ -104,17 +104,18 @@ impl HttpError {
         Self::new(StatusCode::NOT_FOUND, message)
     }
 
+    /// Creates a 500 error.
+    pub(super) fn internal(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, message)
+    }
+
     /// Creates a 503 error.
     pub(super) fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
 
     pub(super) fn into_response(self) -> HttpResponse {
-        #[derive(Serialize)]
-        struct Body {
-            error: String,
-        }
-        json(self.status, &Body { error: self.message })
+        json(self.status, &serde_json::json!({ "error": self.message }))
     }
 }
 

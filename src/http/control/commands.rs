@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::json;
 use tokio::sync::oneshot;
 
 use super::enabled;
@@ -11,7 +12,6 @@ use crate::http::body::NoFields;
 use crate::http::call::Call;
 use crate::http::parameters::Parameter;
 use crate::http::responses::{HttpError, HttpResult, bounded_duration, done, ok};
-use crate::types::TimestampMs;
 
 /// Maximum downtime of a restart.
 const DOWNTIME_MAX: Duration = Duration::from_mins(10);
@@ -57,16 +57,11 @@ struct RestartBody {
     down_ms: u64,
 }
 
-#[derive(Serialize)]
-struct ClockResponse {
-    time_ms: TimestampMs,
-}
-
 pub(in crate::http) async fn advance_clock(call: &Call<'_>) -> HttpResult {
     let ClockBody { advance_ms } = call.body.parse()?;
     let by = bounded_duration("advance_ms", advance_ms, ADVANCE_MAX)?;
     execute(call, Command::Advance(by)).await?;
-    Ok(ok(&ClockResponse { time_ms: call.running()?.handle.wall() }))
+    Ok(ok(&json!({ "time_ms": call.running()?.handle.wall() })))
 }
 
 pub(in crate::http) async fn restart(call: &Call<'_>) -> HttpResult {

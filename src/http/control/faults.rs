@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::enabled;
 use crate::config::similar;
@@ -83,11 +84,6 @@ struct ActiveFault {
 }
 
 #[derive(Serialize)]
-struct FaultIdResponse {
-    id: u64,
-}
-
-#[derive(Serialize)]
 struct HitResponse {
     reached: bool,
     hits: u32,
@@ -110,7 +106,7 @@ pub(in crate::http) fn add(call: &Call<'_>) -> HttpResult {
     let control = enabled(call.context)?;
     let fault = request.into_fault()?;
     let id = control.faults.try_add(fault)?;
-    Ok(ok(&FaultIdResponse { id }))
+    Ok(ok(&json!({ "id": id })))
 }
 
 /// Waits until a fault has been hit.
@@ -162,16 +158,14 @@ fn active_faults(faults: &Faults) -> Vec<ActiveFault> {
 
 impl ActiveFault {
     fn of(id: u64, fault: Fault) -> Self {
+        let (api, coordinator) = match fault.target {
+            FaultTarget::Api(api) => (Some(api.name()), None),
+            FaultTarget::Coordinator(state) => (None, Some(state)),
+        };
         Self {
             id,
-            api: match fault.target {
-                FaultTarget::Api(api) => Some(api.name()),
-                FaultTarget::Coordinator(_) => None,
-            },
-            coordinator: match fault.target {
-                FaultTarget::Api(_) => None,
-                FaultTarget::Coordinator(state) => Some(state),
-            },
+            api,
+            coordinator,
             selector: fault.selector,
             processed: fault.is_processed,
             left: fault.times,

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use hyper::body::Incoming;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tokio::sync::{RwLock, mpsc};
 
 use super::HttpContext;
@@ -88,15 +89,10 @@ struct DisconnectBody {
     client_id: Option<String>,
 }
 
-#[derive(Serialize)]
-struct DisconnectResponse {
-    connections: usize,
-}
-
 /// Checks a test control request, receives its body and runs its handler.
 pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule, handler: Handler) -> HttpResult {
     let control = enabled(call.context)?;
-    origin::check(&call.head.headers, call.context.requires_auth())?;
+    origin::check(&call.head.headers, call.context.auth.requires_auth())?;
     if rule.is_exclusive() {
         shared::reject_prefix(call.head.uri.path())?;
     }
@@ -133,7 +129,7 @@ pub(super) fn info(call: &Call<'_>) -> HttpResult {
 pub(super) fn disconnect(call: &Call<'_>) -> HttpResult {
     let DisconnectBody { client_id } = call.body.parse()?;
     let connections = enabled(call.context)?.connections.disconnect(client_id.as_deref());
-    Ok(ok(&DisconnectResponse { connections }))
+    Ok(ok(&json!({ "connections": connections })))
 }
 
 fn enabled(context: &HttpContext) -> Result<&Control, HttpError> {

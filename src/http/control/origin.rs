@@ -16,7 +16,7 @@ use crate::http::responses::HttpError;
 /// token or a client certificate, any `Host` is accepted.
 pub(super) fn check(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError> {
     if headers.contains_key(ORIGIN) {
-        return Err(HttpError::new(StatusCode::FORBIDDEN, "test control does not accept requests from web pages"));
+        return Err(HttpError::forbidden("test control does not accept requests from web pages"));
     }
     check_host(headers, requires_auth)
 }
@@ -33,7 +33,7 @@ pub(super) fn check_same_origin(headers: &HeaderMap, requires_auth: bool) -> Res
         (None, None) => true,
     };
     if !is_same_origin {
-        return Err(HttpError::new(StatusCode::FORBIDDEN, "actions do not accept requests from other sites"));
+        return Err(HttpError::forbidden("actions do not accept requests from other sites"));
     }
     // Require `application/json`. Another site can send that content type only after a CORS preflight request, which
     // this server never approves.
@@ -50,7 +50,7 @@ fn check_host(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError>
         return Ok(());
     }
     let message = format!("host {host:?} is not a loopback address; use 127.0.0.1 or localhost");
-    Err(HttpError::new(StatusCode::FORBIDDEN, message))
+    Err(HttpError::forbidden(message))
 }
 
 /// Whether a `Host` header is `localhost` or a loopback address.

@@ -191,9 +191,9 @@ pub(super) fn to_explanation(handle: &Handle, group: &str, explained: &GroupExpl
 /// Explains a group, including warnings and diagnoses.
 pub(super) async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<Explanation, ExplainError> {
     let handle = &running.handle;
-    let sampler = &call.context.ui.sampler;
+    let ui = &call.context.ui;
     let image = handle.image();
-    let lookups = sampler.lookups();
+    let lookups = ui.connections.lookups.all();
     let explained = query_group(handle, group).await?;
     let Some(mut explanation) = to_explanation(handle, group, &explained) else {
         let similar_group = nearest_group(handle, group).await?;
@@ -204,7 +204,7 @@ pub(super) async fn explain(call: &Call<'_>, running: &Running, group: &str) -> 
     let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
     if let Some(mut stats) = page.groups.pop() {
         lookups::attribute_missing_topics(&mut stats.findings, &lookups, &image);
-        let rise = sampler.history().lag_rise(group);
+        let rise = ui.sampler.history().lag_rise(group);
         let streams = page.details.and_then(|details| details.streams);
         explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, &image);
     }

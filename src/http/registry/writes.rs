@@ -32,27 +32,18 @@ pub(super) async fn store(
     call: &Call,
     subject: &Subject,
 ) -> Result<StoredVersion, RegistryError> {
-    match find_existing(registry, call, subject).await? {
-        Some(stored) => Ok(stored),
-        None => add_version(registry, call, subject).await,
+    // Look for the schema without taking the writer lock. Serializers register their schemas again at every startup, and
+    // should not have to wait while other, new schemas are checked.
+    if registry.image().mode(subject) != Mode::Import {
+        let (image, existing) = with_candidate(registry, call, subject, |candidate| candidate.existing()).await?;
+        if let Some(version) = existing {
+            return Ok((image, version));
+        }
     }
+    add_version(registry, call, subject).await
 }
 
-/// Looks for the schema without taking the writer lock. Serializers register their schemas again at every startup, and
-/// should not have to wait while other, new schemas are checked.
-async fn find_existing(
-    registry: &Registry<'_>,
-    call: &Call,
-    subject: &Subject,
-) -> Result<Option<StoredVersion>, RegistryError> {
-    if registry.image().mode(subject) == Mode::Import {
-        return Ok(None);
-    }
-    let (image, version) = with_candidate(registry, call, subject, |candidate| candidate.existing()).await?;
-    Ok(version.map(|version| (image, version)))
-}
-
-/// Checks and stores a new schema under the writer lock. The schema that `find_existing` parsed is not reused, because
+/// Checks and stores a new schema under the writer lock. The schema that `store` parsed is not reused, because
 /// a request may hold the memory of a parsed schema only while it occupies a worker.
 async fn add_version(registry: &Registry<'_>, call: &Call, subject: &Subject) -> Result<StoredVersion, RegistryError> {
     let _writer = registry.api.writer.lock().await;

@@ -17,7 +17,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::runtime::blocking::in_place;
-use crate::server::lookups::Lookup;
 use crate::server::{ConnectionRegistry, Running, ServerState};
 use crate::types::GroupId;
 pub(super) use history::{LagRise, STEP, SampleHistory};
@@ -39,20 +38,9 @@ pub(super) struct Sampler {
     /// Set in a gateway, which has no data on topics, records or lag.
     pub(super) is_without_logs: bool,
     recently_viewed: Mutex<VecDeque<GroupId>>,
-    connections: Arc<ConnectionRegistry>,
 }
 
 impl Sampler {
-    /// Creates the sampler of a broker.
-    pub(super) fn new(connections: Arc<ConnectionRegistry>) -> Self {
-        Self { connections, ..Self::default() }
-    }
-
-    /// Returns the connected clients' requests for missing topics.
-    pub(super) fn lookups(&self) -> Vec<Arc<Lookup>> {
-        self.connections.lookups.all()
-    }
-
     /// Creates the sampler of a gateway, which samples only groups.
     pub(super) fn for_gateway() -> Self {
         Self { is_without_logs: true, ..Self::default() }
@@ -60,13 +48,13 @@ impl Sampler {
 
     /// Samples the current runtime until the server shuts down. The history is cleared whenever the runtime is
     /// replaced.
-    pub(super) async fn run(&self, mut state: watch::Receiver<ServerState>) {
+    pub(super) async fn run(&self, mut state: watch::Receiver<ServerState>, connections: &ConnectionRegistry) {
         loop {
             let running = state.borrow_and_update().running().cloned();
             tokio::select! {
                 biased;
                 changed = state.changed() => if changed.is_err() { return },
-                () = self.sample_loop(running) => {}
+                () = self.sample_loop(running, connections) => {}
             }
             self.latest.send_replace(None);
             *self.history() = SampleHistory::default();
@@ -99,7 +87,7 @@ impl Sampler {
     }
 
     /// Samples one runtime periodically. Never returns.
-    async fn sample_loop(&self, running: Option<Running>) {
+    async fn sample_loop(&self, running: Option<Running>, connections: &ConnectionRegistry) {
         let Some(running) = running else { return std::future::pending().await };
         let started = Instant::now();
         loop {
@@ -107,9 +95,14 @@ impl Sampler {
             let mut pause = PAUSE_MIN;
             let image = if self.is_without_logs { Arc::default() } else { running.handle.image() };
             // If sampling fails, the previous sample remains and its reported age grows.
-            let result =
-                Sample::take(&running.handle, &image, self.latest().as_deref(), &recently_viewed, &self.lookups())
-                    .await;
+            let result = Sample::take(
+                &running.handle,
+                &image,
+                self.latest().as_deref(),
+                &recently_viewed,
+                &connections.lookups.all(),
+            )
+            .await;
             if let Ok(sample) = result {
                 let weight = u32::try_from(sample.weight).unwrap_or(u32::MAX);
                 pause = pause.max(PAUSE_PER_WEIGHT.saturating_mul(weight));

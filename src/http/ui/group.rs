@@ -87,7 +87,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     explanation.tasks.clear();
 
     let image = handle.image();
-    lookups::attribute_missing_topics(&mut stats.findings, &ui.sampler.lookups(), &image);
+    lookups::attribute_missing_topics(&mut stats.findings, &ui.connections.lookups.all(), &image);
     let rise = ui.sampler.history().lag_rise(&id);
     explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, &image);
     explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, &running, &id), handle.now());

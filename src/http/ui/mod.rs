@@ -19,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::StatusCode;
 use serde::Serialize;
 
 use super::call::{Call, Handler};
@@ -62,7 +61,7 @@ pub(crate) struct WebUi {
 impl WebUi {
     pub(crate) fn new(access: UiAccess, connections: Arc<ConnectionRegistry>) -> Self {
         Self {
-            sampler: Sampler::new(Arc::clone(&connections)),
+            sampler: Sampler::default(),
             access,
             connections,
             cache: ViewCache::default(),
@@ -109,12 +108,13 @@ pub(super) async fn serve(mut call: Call<'_>, rule: UiRule, handler: Handler) ->
     if rule != UiRule::Groups && ui.sampler.is_without_logs {
         return Err(HttpError::not_found(GATEWAY_HAS_NO_RECORDS));
     }
-    if rule != UiRule::Records {
-        return run_within(VIEW_TIMEOUT, handler, &call).await;
+    if rule == UiRule::Records {
+        ui.check_records_access()?;
     }
 
-    ui.check_records_access()?;
-    run_within(RECORDS_TIMEOUT, handler, &call).await
+    let timeout = if rule == UiRule::Records { RECORDS_TIMEOUT } else { VIEW_TIMEOUT };
+    let response = tokio::time::timeout(timeout, handler.run(&call)).await;
+    response.map_err(|_| HttpError::unavailable("timed out: the server is overloaded or waiting for its disk"))?
 }
 
 fn running(state: ServerState) -> Result<Running, HttpError> {
@@ -130,13 +130,6 @@ fn running(state: ServerState) -> Result<Running, HttpError> {
     }
 }
 
-async fn run_within(timeout: Duration, handler: Handler, call: &Call<'_>) -> HttpResult {
-    match tokio::time::timeout(timeout, handler.run(call)).await {
-        Ok(result) => result,
-        Err(_) => Err(HttpError::unavailable("timed out: the server is overloaded or waiting for its disk")),
-    }
-}
-
 /// Responds with the cached view for the request's URL, or else with the JSON that `build` returns.
 pub(super) async fn cached(
     call: &Call<'_>,
@@ -147,6 +140,5 @@ pub(super) async fn cached(
 }
 
 fn to_json(view: &impl Serialize) -> Result<Bytes, HttpError> {
-    let failed = |error: serde_json::Error| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string());
-    serde_json::to_vec(view).map(Bytes::from).map_err(failed)
+    serde_json::to_vec(view).map(Bytes::from).map_err(|error| HttpError::internal(error.to_string()))
 }

@@ -189,9 +189,7 @@ pub(super) async fn lagging(
             continue;
         }
         let offset = committed.get(&key).copied().flatten();
-        // An unreadable log, such as that of a topic being deleted, counts as not caught up.
-        let has_records_left = has_records_from(&log, offset.unwrap_or(Offset(0))).await.unwrap_or(true);
-        if has_records_left {
+        if has_records_from(&log, offset.unwrap_or(Offset(0))).await {
             lagging.push(Lagging { key, log, committed: offset });
         }
     }

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocol::batch::{self, BatchError};
+use crate::protocol::batch;
 use crate::runtime::blocking::in_place;
-use crate::storage::log::{Bounds, Logs, PartitionLog, ReadError, ReadLimit};
+use crate::storage::log::{Bounds, Logs, PartitionLog, ReadLimit};
 use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
 
 /// How much of a log is read at a time.
@@ -13,15 +13,6 @@ const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 1024 * 1024, at_least_one: 
 /// Counting continues up to this many records even if the wait requires fewer, so that tests get an exact total for a
 /// small topic.
 pub(in crate::http) const COUNT_LIMIT_MIN: u64 = 100_000;
-
-/// The reason why the records of a log cannot be counted.
-#[derive(Debug, thiserror::Error)]
-pub(in crate::http) enum CountError {
-    #[error(transparent)]
-    Read(#[from] ReadError),
-    #[error(transparent)]
-    Batch(#[from] BatchError),
-}
 
 /// An incremental count of a topic's committed records.
 #[derive(Debug, Default)]
@@ -76,7 +67,7 @@ impl PartitionCount {
         }
         let counted = count(log, self.next, last_stable_offset, target).await;
         // After a read error, the next check tries again.
-        if let Ok((records, next)) = counted {
+        if let Some((records, next)) = counted {
             self.records = self.records.saturating_add(records);
             self.next = next;
         }
@@ -84,28 +75,29 @@ impl PartitionCount {
 }
 
 /// Whether there are records to consume at or after `from`, including those of open transactions.
-pub(in crate::http) async fn has_records_from(log: &PartitionLog, from: Offset) -> Result<bool, CountError> {
+/// An unreadable log, such as that of a topic being deleted, is assumed to have some.
+pub(in crate::http) async fn has_records_from(log: &PartitionLog, from: Offset) -> bool {
     let Bounds { log_start, high_watermark, .. } = log.bounds();
-    let (records, _) = count(log, from.max(log_start), high_watermark, 1).await?;
-    Ok(records > 0)
+    let counted = count(log, from.max(log_start), high_watermark, 1).await;
+    counted.is_none_or(|(records, _)| records > 0)
 }
 
 /// Counts the records of whole batches in `from..to`, stopping once `target` is reached. Returns the count and the next
-/// offset.
-async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Result<(u64, Offset), CountError> {
+/// offset, or `None` if the log cannot be read.
+async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Option<(u64, Offset)> {
     let mut records = 0u64;
     let mut next = from;
     while next < to && records < target {
-        let read = match log.read_from_memory(next, READ_LIMIT, to)? {
+        let read = match log.read_from_memory(next, READ_LIMIT, to).ok()? {
             Some(read) => read,
-            None => in_place(true, || log.read(next, READ_LIMIT, to))?,
+            None => in_place(true, || log.read(next, READ_LIMIT, to)).ok()?,
         };
         if read.next_offset <= next {
             break;
         }
         let aborted = log.aborted_txns(next, read.next_offset);
         for batch in batch::split(&read.bytes) {
-            let (header, _) = batch?;
+            let (header, _) = batch.ok()?;
             let is_aborted = aborted.iter().any(|aborted| aborted.contains(&header));
             if !header.attributes.is_control() && !is_aborted {
                 records = records.saturating_add(u64::try_from(header.record_count).unwrap_or(0));
@@ -114,5 +106,5 @@ async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Res
         next = read.next_offset;
         tokio::task::yield_now().await;
     }
-    Ok((records, next))
+    Some((records, next))
 }

@@ -73,12 +73,6 @@ struct ReachedResponse {
     found: waits::WaitOutcome,
 }
 
-#[derive(Serialize)]
-struct NotReachedResponse {
-    reached: bool,
-    reason: String,
-}
-
 /// Waits until a group reaches the requested goal.
 pub(in crate::http) async fn for_group(call: &Call<'_>) -> HttpResult {
     let mut group_wait = call.get(&GOAL)?;
@@ -132,5 +126,5 @@ pub(in crate::http) fn not_reached(error: &WaitError) -> HttpResponse {
         WaitError::Invalid(message) => return HttpError::bad_request(message).into_response(),
         WaitError::Stopping => StatusCode::SERVICE_UNAVAILABLE,
     };
-    responses::json(status, &NotReachedResponse { reached: false, reason: error.to_string() })
+    responses::json(status, &json!({ "reached": false, "reason": error.to_string() }))
 }

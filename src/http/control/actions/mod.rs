@@ -18,7 +18,7 @@ pub(in crate::http) async fn serve(mut call: Call<'_>, body: Incoming, handler: 
     if call.head.method != Method::POST {
         return Err(HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "method not allowed; use POST"));
     }
-    origin::check_same_origin(&call.head.headers, call.context.requires_auth())?;
+    origin::check_same_origin(&call.head.headers, call.context.auth.requires_auth())?;
     call.context.ui.check_records_access()?;
     if call.head.uri.query().is_some() && !call.arguments.takes_query {
         return Err(HttpError::bad_request(NO_QUERY));

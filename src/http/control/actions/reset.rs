@@ -3,7 +3,6 @@
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::http::ControlError;
 use crate::http::call::Call;
 use crate::http::control::fixtures::groups::commit_all;
 use crate::http::control::fixtures::{check_partition, find_topic};
@@ -47,7 +46,7 @@ pub(in crate::http) async fn offsets(call: &Call<'_>) -> HttpResult {
         None => 0..topic.partition_count,
     };
 
-    let unreadable = |error: ReadError| ControlError::Failed(format!("cannot read the log: {error}"));
+    let unreadable = |error: ReadError| HttpError::internal(format!("cannot read the log: {error}"));
     let mut offsets = Vec::new();
     for partition in partitions {
         let offset = match handle.logs().get(TopicPartition { topic_id: topic.id, partition }) {

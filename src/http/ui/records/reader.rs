@@ -2,8 +2,6 @@
 
 use std::ops::{ControlFlow, Range};
 
-use hyper::StatusCode;
-
 use super::limits::Limits;
 use crate::http::responses::HttpError;
 use crate::protocol::batch::{self, BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
@@ -183,5 +181,5 @@ impl Reader {
 
 pub(super) fn unreadable(log: &PartitionLog, error: impl std::fmt::Display) -> HttpError {
     let partition = log.partition().partition;
-    HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot read the log of partition {partition}: {error}"))
+    HttpError::internal(format!("cannot read the log of partition {partition}: {error}"))
 }
