@@ -405,8 +405,7 @@ impl Host {
             assignors: self.options.assignors.clone(),
             predecessor: predecessor.as_ref().map(|predecessor| predecessor.state.clone()),
         };
-        let opened = run_blocking(move || Runtime::load(&options)).await;
-        let mut opened = opened.map_err(|error| StartError::Internal(error.to_string()))??;
+        let mut opened = blocking(move || Ok(Runtime::load(&options)?)).await?;
         LocalAccess::publish(self.options.backup_access.as_ref(), &data_dir);
         opened.reuse_topic_ids(predecessor.map(|predecessor| predecessor.topic_ids).unwrap_or_default());
         let instance = Instance { runtime: opened.start(), dir };

@@ -554,7 +554,7 @@ impl Server {
     /// Returns the path of the data directory. The path of a temporary directory may change after [`Server::reset`].
     #[must_use]
     pub fn data_dir(&self) -> PathBuf {
-        self.host.state().borrow().running().map(|running| running.data_dir.clone()).unwrap_or_default()
+        self.host.running().map(|running| running.data_dir).unwrap_or_default()
     }
 
     /// Returns the server's clock, which tests can advance.
@@ -566,13 +566,13 @@ impl Server {
     /// Returns statistics about the state that was loaded at startup.
     #[must_use]
     pub fn loaded(&self) -> Loaded {
-        self.host.state().borrow().running().map(|running| running.loaded).unwrap_or_default()
+        self.host.running().map(|running| running.loaded).unwrap_or_default()
     }
 
     /// Returns how long the server took to start.
     #[must_use]
     pub fn ready_after(&self) -> Duration {
-        self.host.state().borrow().running().map(|running| running.ready_after).unwrap_or_default()
+        self.host.running().map(|running| running.ready_after).unwrap_or_default()
     }
 
     /// Waits until the server stops working because a write has failed. Never completes on a healthy server.
