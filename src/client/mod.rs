@@ -114,11 +114,7 @@ impl Client {
     /// # Errors
     /// Returns [`ClientError::Io`] if the connection fails, or [`ClientError::TimedOut`] after 30 seconds.
     pub async fn connect(address: impl ToSocketAddrs) -> Result<Self, ClientError> {
-        let connecting = crate::platform::net::connect(address);
-        let Ok(connected) = tokio::time::timeout(DEFAULT_TIMEOUT, connecting).await else {
-            return Err(ClientError::TimedOut(DEFAULT_TIMEOUT));
-        };
-        let stream = connected?;
+        let stream = with_timeout(DEFAULT_TIMEOUT, crate::platform::net::connect(address)).await?;
         stream.set_nodelay(true)?;
         Ok(Self::over(stream))
     }

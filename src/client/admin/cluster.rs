@@ -147,7 +147,7 @@ impl Cluster {
 
     /// Sends a `Metadata` request and updates the cached brokers.
     pub(super) async fn metadata(&mut self, request: MetadataRequest) -> Result<MetadataResponse, AdminError> {
-        let response = self.send_to_any(i16::MAX, |_| request.clone()).await?;
+        let response = self.send(None, i16::MAX, |_| request.clone()).await?;
         if response.error_code == ErrorCode::RebootstrapRequired.code() {
             // The known brokers no longer belong to the cluster. Start over from the bootstrap addresses.
             self.nodes.clear();
@@ -171,23 +171,23 @@ impl Cluster {
         Ok(())
     }
 
-    /// Sends a request to one broker in the newest common version.
+    /// Sends a request in the newest common version to the broker `node_id` or, for `None`, to any broker.
     pub(super) async fn send<R: AdminRequest>(
         &mut self,
-        node_id: i32,
+        node_id: Option<i32>,
         max_version: i16,
         build: impl Fn(i16) -> R + Sync,
     ) -> Result<R::Answer, AdminError> {
         let build = |version: i16| AnyRequest::new(build(version));
-        Ok(self.send_erased(node_id, Api::of::<R>(max_version), &build).await?.downcast::<R>())
+        let api = Api::of::<R>(max_version);
+        let response = match node_id {
+            Some(node_id) => self.send_to(node_id, api, &build).await,
+            None => self.send_to_any(api, &build).await,
+        };
+        Ok(response?.downcast::<R>())
     }
 
-    async fn send_erased(
-        &mut self,
-        node_id: i32,
-        api: Api,
-        build: BuildRequest<'_>,
-    ) -> Result<AnyResponse, AdminError> {
+    async fn send_to(&mut self, node_id: i32, api: Api, build: BuildRequest<'_>) -> Result<AnyResponse, AdminError> {
         let timeout = self.request_timeout();
         // Take the connection out of the map, so that it is closed if this future is cancelled mid-request.
         let mut connection = match self.connections.remove(&node_id) {
@@ -290,16 +290,7 @@ impl Cluster {
 
     /// Sends a request to the first broker that responds. Tries connected brokers first, then the other known brokers,
     /// then the bootstrap addresses.
-    pub(super) async fn send_to_any<R: AdminRequest>(
-        &mut self,
-        max_version: i16,
-        build: impl Fn(i16) -> R + Sync,
-    ) -> Result<R::Answer, AdminError> {
-        let build = |version: i16| AnyRequest::new(build(version));
-        Ok(self.send_erased_to_any(Api::of::<R>(max_version), &build).await?.downcast::<R>())
-    }
-
-    async fn send_erased_to_any(&mut self, api: Api, build: BuildRequest<'_>) -> Result<AnyResponse, AdminError> {
+    async fn send_to_any(&mut self, api: Api, build: BuildRequest<'_>) -> Result<AnyResponse, AdminError> {
         let mut last_error = AdminError::NoAddress;
         let others = self.nodes.keys().filter(|id| !self.connections.contains_key(id));
         let mut ids: Vec<i32> = self.connections.keys().chain(others).copied().collect();
@@ -307,7 +298,7 @@ impl Cluster {
         ids.sort_by_key(|id| Some(*id) == self.last_failed);
         for id in ids {
             self.last_chosen = Some(id);
-            match self.send_erased(id, api, build).await {
+            match self.send_to(id, api, build).await {
                 Err(error @ AdminError::Connection { .. }) if !self.request_timeout().is_zero() => last_error = error,
                 result => return result,
             }
@@ -342,7 +333,9 @@ impl Cluster {
         let mut done = ByGroup::new();
         let mut retries = self.begin_call();
         while !pending.is_empty() {
-            let mut last_error = self.find_coordinators(&pending, &mut done).await?;
+            let mut rejected = Vec::new();
+            let mut last_error = self.find_coordinators(&pending, &mut rejected).await?;
+            done.extend(rejected.into_iter().map(|(id, error)| (id, Err(error))));
             pending.retain(|id| !done.contains_key(id));
 
             let requests = |ids: Vec<String>, version: i16| -> Result<Vec<_>, AdminError> {
@@ -407,19 +400,19 @@ impl Cluster {
         by_node
     }
 
-    /// Looks up the coordinators that are not cached. Stores non-retriable errors in `done`, and returns the last
+    /// Looks up the coordinators that are not cached. Stores non-retriable errors in `rejected`, and returns the last
     /// retriable error.
-    async fn find_coordinators<T>(
+    async fn find_coordinators(
         &mut self,
         group_ids: &BTreeSet<String>,
-        done: &mut ByGroup<T>,
+        rejected: &mut Vec<(String, AdminError)>,
     ) -> Result<Option<AdminError>, AdminError> {
         let uncached = group_ids.iter().filter(|id| !self.coordinators.contains_key(*id));
         let mut unresolved: BTreeSet<&str> = uncached.map(String::as_str).collect();
         let mut last_error = None;
         while !unresolved.is_empty() {
             // Whether the lookup can be batched depends on the version that the chosen broker supports.
-            let lookup = self.send_to_any(i16::MAX, |version| find_coordinator_request(&unresolved, version)).await;
+            let lookup = self.send(None, i16::MAX, |version| find_coordinator_request(&unresolved, version)).await;
             let coordinators = match lookup {
                 Ok(response) if !response.coordinators.is_empty() => response.coordinators,
                 // An unbatched response describes the coordinator of the first group in its top-level fields.
@@ -442,9 +435,7 @@ impl Cluster {
                 match self.cache_coordinator(&coordinator) {
                     Ok(()) => {}
                     Err(error) if error.is_retriable() => last_error = Some(error),
-                    Err(error) => {
-                        done.insert(coordinator.key.to_string(), Err(error));
-                    }
+                    Err(error) => rejected.push((coordinator.key.to_string(), error)),
                 }
             }
             let has_progressed = unresolved.len() < count_before;

@@ -34,7 +34,6 @@ pub(super) struct BrokerConnection {
     may_need_sasl: bool,
     /// The oldest and newest supported version, by API key.
     versions: BTreeMap<i16, (i16, i16)>,
-    options: AdminOptions,
 }
 
 impl BrokerConnection {
@@ -63,14 +62,13 @@ impl BrokerConnection {
             authenticate_at: Some(Instant::now()),
             may_need_sasl: security.credentials.is_none(),
             versions: versions.collect_map(),
-            options: options.clone(),
         })
     }
 
     /// The newest version that both sides support.
     pub(super) fn version(&self, api: Api) -> Result<i16, AdminError> {
         let (min, max) = api.versions;
-        let broker_range = self.options.numbering.number(api.key).and_then(|key| self.versions.get(&key));
+        let broker_range = self.client.numbering.number(api.key).and_then(|key| self.versions.get(&key));
         if let Some(&(broker_min, broker_max)) = broker_range {
             let newest = broker_max.min(max);
             if newest >= broker_min.max(min) {
@@ -113,9 +111,9 @@ impl BrokerConnection {
 
     /// Like [`Client::call`], for a request of any type.
     async fn call(&mut self, api: Api, request: &AnyRequest, version: i16) -> Result<AnyResponse, ClientError> {
-        let api_key = self.options.numbering.number(api.key).ok_or(ClientError::NotNumbered(api.name))?;
+        let api_key = self.client.numbering.number(api.key).ok_or(ClientError::NotNumbered(api.name))?;
         let correlation_id = self.client.take_correlation_id();
-        let frame = (request.encode)(api_key, version, correlation_id, Some(self.options.client_id.as_str()))?;
+        let frame = (request.encode)(api_key, version, correlation_id, self.client.id.as_deref())?;
         let (got, response) = (api.decode)(version, self.client.round_trip(&frame).await?)?;
         check_correlation(correlation_id, got)?;
         Ok(response)

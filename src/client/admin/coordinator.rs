@@ -81,7 +81,7 @@ impl Admin {
         code_of: fn(&R::Answer) -> i16,
     ) -> Result<R::Answer, AdminError> {
         let node_id = self.resolve_coordinator(route).await?;
-        let result = self.cluster.send(node_id, max_version, |_| request.clone()).await;
+        let result = self.cluster.send(Some(node_id), max_version, |_| request.clone()).await;
         route.has_stray_requests |= result.is_err();
         let response = result?;
         check(code_of(&response), None, || route.subject(R::NAME))?;
@@ -106,7 +106,7 @@ impl Admin {
             node
         } else {
             let request = message!(FindCoordinatorRequest { key: route.key.clone(), key_type: route.key_type });
-            let response = self.cluster.send_to_any(SINGLE_KEY_VERSION, |_| request.clone()).await?;
+            let response = self.cluster.send(None, SINGLE_KEY_VERSION, |_| request.clone()).await?;
             check(response.error_code, None, || route.subject(FindCoordinatorRequest::NAME))?;
             Node { id: response.node_id, host: response.host.to_string(), port: response.port, rack: None }
         };

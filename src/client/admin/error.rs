@@ -115,6 +115,10 @@ impl AdminError {
         self.code() == Some(ErrorCode::GroupIdNotFound)
     }
 
+    pub(crate) fn is_unknown_topic(&self) -> bool {
+        self.code() == Some(ErrorCode::UnknownTopicOrPartition)
+    }
+
     /// Whether the broker seems to require TLS or SASL, which the client does not use.
     #[cfg(feature = "cli")]
     pub(crate) fn needs_security_protocol(&self) -> bool {
@@ -171,13 +175,14 @@ const fn is_retriable(code: ErrorCode) -> bool {
 
 /// Converts an error code and message from a response into a `Result`.
 pub(super) fn check(code: i16, message: Option<&str>, subject: impl FnOnce() -> Subject) -> Result<(), AdminError> {
-    if code == ErrorCode::None.code() {
-        return Ok(());
-    }
+    if code == ErrorCode::None.code() { Ok(()) } else { Err(rejection(code, message, subject())) }
+}
+
+fn rejection(code: i16, message: Option<&str>, subject: Subject) -> AdminError {
     let known_code = ErrorCode::from_code(code);
     let message = match (known_code, message) {
         (None, None) => Some(format!("error code {code}")),
         (_, message) => message.map(str::to_owned),
     };
-    Err(AdminError::Refused { subject: subject(), code: known_code.unwrap_or(ErrorCode::UnknownServerError), message })
+    AdminError::Refused { subject, code: known_code.unwrap_or(ErrorCode::UnknownServerError), message }
 }

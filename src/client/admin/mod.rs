@@ -199,9 +199,18 @@ impl Admin {
 
     /// Sends a request to any broker in the newest common version, and retries until one responds.
     pub(crate) async fn send_to_any<R: AdminRequest + Clone>(&mut self, request: &R) -> Result<R::Answer, AdminError> {
+        self.send_to_node(None, request).await
+    }
+
+    /// Sends a request to the broker `node_id`, with retries. If `node_id` is `None`, sends it to any broker.
+    async fn send_to_node<R: AdminRequest + Clone>(
+        &mut self,
+        node_id: Option<i32>,
+        request: &R,
+    ) -> Result<R::Answer, AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
-            match self.cluster.send_to_any(i16::MAX, |_| request.clone()).await {
+            match self.cluster.send(node_id, i16::MAX, |_| request.clone()).await {
                 Err(error) if error.is_retriable() => retries.wait(Some(error)).await?,
                 result => return result,
             }
@@ -211,7 +220,7 @@ impl Admin {
     /// Requests the API versions that one broker supports.
     pub(crate) async fn api_versions(&mut self, node_id: i32) -> Result<ApiVersionsResponse, AdminError> {
         self.cluster.begin_call();
-        let response = self.cluster.send(node_id, API_VERSIONS_VERSION, api_versions_request).await?;
+        let response = self.cluster.send(Some(node_id), API_VERSIONS_VERSION, api_versions_request).await?;
         error::check(response.error_code, None, || Subject::Request("ApiVersions")).map(|()| response)
     }
 

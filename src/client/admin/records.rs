@@ -53,7 +53,7 @@ impl Admin {
                 None => Err(AdminError::NotAnswered(Subject::Topic(name.to_owned()))),
             });
             match description {
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) && retries_left > 0 => {
+                Err(error) if error.is_unknown_topic() && retries_left > 0 => {
                     retries_left -= 1;
                     retries.wait(Some(error)).await?;
                 }
@@ -68,7 +68,7 @@ impl Admin {
         let request = message!(InitProducerIdRequest { transactional_id: None, producer_id: -1, producer_epoch: -1 });
         let mut retries = self.cluster.begin_call();
         loop {
-            let result = self.cluster.send_to_any(i16::MAX, |_| request.clone()).await;
+            let result = self.cluster.send(None, i16::MAX, |_| request.clone()).await;
             let checked = result.and_then(|response| {
                 check(response.error_code, None, || Subject::Request("InitProducerId"))?;
                 Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)))

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::configs::alterable_config;
-use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::{Admin, AdminError};
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -49,22 +48,6 @@ impl ConfigResourceType {
 type ConfigsByResource = BTreeMap<String, Result<Vec<DescribeConfigsResourceResult>, AdminError>>;
 
 impl Admin {
-    /// Sends a request to the broker `node_id`, with retries. If `node_id` is `None`, sends it to any broker.
-    pub(super) async fn send_to_node<R: AdminRequest + Clone>(
-        &mut self,
-        node_id: Option<i32>,
-        request: &R,
-    ) -> Result<R::Answer, AdminError> {
-        let Some(node_id) = node_id else { return self.send_to_any(request).await };
-        let mut retries = self.cluster.begin_call();
-        loop {
-            match self.cluster.send(node_id, i16::MAX, |_| request.clone()).await {
-                Err(error) if error.is_retriable() => retries.wait(Some(error)).await?,
-                result => return result,
-            }
-        }
-    }
-
     /// Returns the names of the client metrics subscriptions, or of the groups that have configs (KIP-1142).
     pub(crate) async fn list_config_resources(
         &mut self,

@@ -197,10 +197,7 @@ impl Admin {
     ) -> Result<ByTopic<()>, AdminError> {
         let timeout_ms = self.cluster.request_timeout_ms();
         let build = |version| build(version, timeout_ms);
-        let response = match self.cluster.controller() {
-            Some(node_id) => self.cluster.send(node_id, i16::MAX, build).await?,
-            None => self.cluster.send_to_any(i16::MAX, build).await?,
-        };
+        let response = self.cluster.send(self.cluster.controller(), i16::MAX, build).await?;
         let mut changed = ByTopic::new();
         for TopicResult { name, result } in read(&response) {
             match result {

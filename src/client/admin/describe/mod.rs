@@ -26,7 +26,7 @@ mod consumer;
 mod share;
 mod streams;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::cluster::Versions;
 use super::{
@@ -93,19 +93,20 @@ impl Admin {
         options: &DescribeGroupsOptions,
     ) -> Result<ByGroup<GroupDetails>, AdminError> {
         let mut details = ByGroup::new();
-        let mut by_type: BTreeMap<GroupType, Vec<String>> = BTreeMap::new();
+        let mut found: Vec<(GroupType, String)> = Vec::new();
         let mut forbidden = Vec::new();
         for (group_id, described) in described {
             match described {
-                Ok(group) => by_type.entry(group.group_type).or_default().push(group_id),
+                Ok(group) => found.push((group.group_type, group_id)),
                 Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => forbidden.push(group_id),
                 Err(error) => {
                     details.insert(group_id, Err(error));
                 }
             }
         }
-        for (group_type, group_ids) in by_type {
-            let group_ids: Vec<&str> = group_ids.iter().map(String::as_str).collect();
+        for &group_type in GroupType::ALL {
+            let group_ids: Vec<&str> =
+                found.iter().filter(|(kind, _)| *kind == group_type).map(|(_, id)| id.as_str()).collect();
             details.extend(self.describe_type(group_type, &group_ids, options).await?);
         }
         // Try the rejected groups again with the API of each group type. Those APIs require only the DESCRIBE
