@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::ToolError;
 use super::command::{Invocation, Runner, Session, no_positional};
+use super::output::Output;
 use crate::protocol::ApiKey;
 use crate::types::CollectMap;
 
@@ -18,11 +19,8 @@ const TELEMETRY_APIS: [(i16, &str); 2] = [(71, "GetTelemetrySubscriptions"), (72
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     let runner = Runner::new(invocation, "kafka-broker-api-versions", no_positional);
     runner.run(|options, output| {
-        let (mut output, result) = runner.with_admin((), options, output, async |session| show(session).await)?;
-        if let Err(error) = result {
-            output.stderr_error("", error);
-        }
-        Ok(output)
+        let report = |output: &mut Output, message: String| output.stderr_error("", message);
+        runner.with_admin((), options, output, &report, async |session| show(session).await)
     })
 }
 

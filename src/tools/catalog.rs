@@ -7,8 +7,8 @@ use super::options::Options;
 use super::spec::CommandSpec;
 use super::style::Style;
 use super::{
-    acls, api_versions, application_reset, cluster, configs, consume, delete_records, get_offsets, group_command,
-    produce, registry, specs, topics, users,
+    GroupTool, acls, api_versions, application_reset, cluster, configs, consume, delete_records, get_offsets,
+    group_command, produce, registry, specs, topics, users,
 };
 
 /// A tool, which is a native command, a replacement for one of Kafka's scripts, or both.
@@ -77,22 +77,22 @@ static TOOLS: &[Tool] = &[
     Tool {
         native: Some(NativeCommand { name: "groups", place: Place::Top, spec: &specs::groups::NATIVE }),
         kafka: Some(&specs::groups::KAFKA_GROUPS),
-        handler: group_command::any_type,
+        handler: |invocation| group_command::run_tool(invocation, GroupTool::Groups),
     },
     Tool {
         native: Some(NativeCommand { name: "consumer", place: Place::After("groups"), spec: &specs::groups::CONSUMER }),
         kafka: Some(&specs::groups::CONSUMER),
-        handler: group_command::consumer,
+        handler: |invocation| group_command::run_tool(invocation, GroupTool::Consumer),
     },
     Tool {
         native: Some(NativeCommand { name: "share", place: Place::After("groups"), spec: &specs::groups::SHARE }),
         kafka: Some(&specs::groups::SHARE),
-        handler: group_command::share,
+        handler: |invocation| group_command::run_tool(invocation, GroupTool::Share),
     },
     Tool {
         native: Some(NativeCommand { name: "streams", place: Place::After("groups"), spec: &specs::groups::STREAMS }),
         kafka: Some(&specs::groups::STREAMS),
-        handler: group_command::streams,
+        handler: |invocation| group_command::run_tool(invocation, GroupTool::Streams),
     },
     Tool {
         native: Some(NativeCommand {

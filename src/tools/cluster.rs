@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use super::command::{Invocation, Runner, Session};
 use super::options::Options;
+use super::output::Output;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
 use super::specs::COMMAND_CONFIG;
 use super::{ToolError, api_versions};
@@ -48,15 +49,12 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     let runner = Runner::new(Invocation { arguments: &arguments, ..invocation }, SPEC.command, |_| Ok(()));
     runner.run(|options, output| {
         let action = check_action(&options)?;
-        let (mut output, result) = runner.with_admin((), options, output, async |session| match action {
+        let report = |output: &mut Output, message: String| output.stderr_error("", message);
+        runner.with_admin((), options, output, &report, async |session| match action {
             Action::ClusterId => print_id(session).await,
             Action::ListEndpoints => print_endpoints(session).await,
             Action::ApiVersions => api_versions::show(session).await,
-        })?;
-        if let Err(error) = result {
-            output.stderr_error("", error);
-        }
-        Ok(output)
+        })
     })
 }
 

@@ -6,12 +6,11 @@ use futures_util::FutureExt;
 use tokio::runtime::{Builder, Runtime};
 
 use super::client_properties::ClientKind;
-use super::connection::ConnectionConfig;
 use super::options::Options;
 use super::output::{Format, Output};
 use super::spec::CommandSpec;
 use super::style::Style;
-use super::{GroupTool, ToolError, rules};
+use super::{GroupTool, ToolError, connection, rules};
 use crate::client::admin::Admin;
 use crate::runtime::Clock;
 
@@ -41,6 +40,9 @@ pub(super) type Positional = fn(&mut Options) -> Result<(), ToolError>;
 
 /// The body of a command. It is boxed so that the steps around it are compiled only once.
 type Execute<'a> = Box<dyn FnOnce(Options, Output) -> Result<Output, ToolError> + 'a>;
+
+/// Prints the message of a failed command. Each of Kafka's tools has its own prefix and stream for it.
+type Report<'a> = &'a dyn Fn(&mut Output, String);
 
 /// Runs a command: parses its arguments, connects to the cluster and prints its output.
 #[derive(Clone, Copy)]
@@ -87,21 +89,14 @@ impl<'a> Runner<'a> {
     /// Parses the options, checks the spec's rules, calls `execute` and prints its output. `execute` returns an error
     /// for invalid usage.
     pub(super) fn run(self, execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>) -> ExitCode {
-        self.run_without_rules(|options, output| {
+        self.run_without_rules(Box::new(|options, output| {
             rules::check(self.invocation.spec.rules, &options)?;
             execute(options, output)
-        })
+        }))
     }
 
     /// Parses the options, calls `execute` and prints its output. `execute` must check the spec's rules itself.
-    pub(super) fn run_without_rules(
-        self,
-        execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>,
-    ) -> ExitCode {
-        self.run_boxed(Box::new(execute))
-    }
-
-    fn run_boxed(self, execute: Execute<'_>) -> ExitCode {
+    pub(super) fn run_without_rules(self, execute: Execute<'_>) -> ExitCode {
         let style = self.invocation.style;
         match self.dispatch(execute) {
             Ok(output) => output.finish(),
@@ -142,54 +137,58 @@ impl<'a> Runner<'a> {
         execute(options, output)
     }
 
-    /// Connects to the cluster and calls `execute`. Returns the buffered output together with any connection or
-    /// execution failure.
+    /// Connects to the cluster and calls `execute`. Passes any connection or execution failure to `report`.
     ///
     /// # Errors
-    /// Only [`ToolError::Usage`] is returned as the outer error.
+    /// Returns only [`ToolError::Usage`].
     pub(super) fn with_admin<T>(
         self,
         tool: T,
         options: Options,
         output: Output,
+        report: Report<'_>,
         execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
-    ) -> Result<(Output, Result<(), String>), ToolError> {
-        self.with_client(ClientKind::Admin, tool, options, output, execute)
+    ) -> Result<Output, ToolError> {
+        self.with_client(ClientKind::Admin, tool, options, output, report, execute)
     }
 
-    /// Connects with the properties of the given kind of client, and calls `execute`. The result has the same form as
-    /// that of [`Runner::with_admin`].
+    /// Like [`Runner::with_admin`], but connects with the properties of the given kind of client.
     pub(super) fn with_client<T>(
         self,
         kind: ClientKind,
         tool: T,
         options: Options,
-        output: Output,
+        mut output: Output,
+        report: Report<'_>,
         execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
-    ) -> Result<(Output, Result<(), String>), ToolError> {
+    ) -> Result<Output, ToolError> {
         let (runtime, admin) = match self.connect(kind, &options) {
             Ok(connected) => connected,
-            Err(ToolError::Failed(failure)) => return Ok((output, Err(failure.text(options.style)))),
+            Err(ToolError::Failed(failure)) => {
+                report(&mut output, failure.text(options.style));
+                return Ok(output);
+            }
             Err(usage) => return Err(usage),
         };
         let mut session = Session { tool, options, admin, output, clock: Clock::system() };
         // With boxed futures, all commands share one copy of `block_on`.
         let result = runtime.block_on(execute(&mut session).boxed_local());
         match result {
-            Ok(()) => Ok((session.output, Ok(()))),
+            Ok(()) => Ok(session.output),
             Err(ToolError::Failed(failure)) => {
                 let message = runtime.block_on(session.explain(failure).boxed_local());
-                Ok((session.output, Err(message)))
+                report(&mut session.output, message);
+                Ok(session.output)
             }
             Err(usage) => Err(usage),
         }
     }
 
     fn connect(self, kind: ClientKind, options: &Options) -> Result<(Runtime, Admin), ToolError> {
-        let config = ConnectionConfig::read(kind, self.client_id, options)?;
+        let connecting = connection::prepare(kind, self.client_id, options)?;
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| ToolError::failed(error.to_string()))?;
-        let admin = runtime.block_on(config.connect())?;
+        let admin = runtime.block_on(connecting)?;
         Ok((runtime, admin))
     }
 }

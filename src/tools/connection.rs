@@ -7,7 +7,6 @@ use super::client_properties::ClientKind;
 use super::options::Options;
 use super::output;
 use super::style::Style;
-use crate::client::Security;
 use crate::client::admin::{Admin, AdminError, AdminOptions, bootstrap_addresses};
 
 /// The default address for native commands, which is the broker's default listener. Kafka's tools have no default.
@@ -19,47 +18,40 @@ const CONSUMER_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 /// The port for an address that has none, as in kcat and rpk.
 const DEFAULT_PORT: u16 = 9092;
 
-/// The settings for connecting to the cluster.
-pub(super) struct ConnectionConfig {
-    bootstrap: Vec<String>,
-    options: AdminOptions,
-    security: Security,
-}
+/// Reads the settings, and warns about properties that have no effect. Returns the future that connects to the cluster.
+/// `client_id` is the default `client.id`.
+pub(super) fn prepare(
+    kind: ClientKind,
+    client_id: &str,
+    options: &Options,
+) -> Result<impl Future<Output = Result<Admin, AdminError>>, ToolError> {
+    let client = options.client()?;
+    let bootstrap = addresses(options)?;
 
-impl ConnectionConfig {
-    /// Reads the settings, and warns about properties that have no effect. `client_id` is the default `client.id`.
-    pub(super) fn read(kind: ClientKind, client_id: &str, options: &Options) -> Result<Self, ToolError> {
-        let client = options.client()?;
-        let bootstrap = addresses(options)?;
+    let defaults = AdminOptions::default();
+    let admin = AdminOptions {
+        client_id: client.text("client.id").unwrap_or(client_id).to_owned(),
+        timeout: timeout(kind, options)?,
+        request_timeout: millis(options, "request-timeout-ms", "request.timeout.ms")?
+            .unwrap_or(defaults.request_timeout),
+        retry_backoff: millis(options, "retry-backoff-ms", "retry.backoff.ms")?.unwrap_or(defaults.retry_backoff),
+        retry_backoff_max: client.millis("retry.backoff.max.ms")?.unwrap_or(defaults.retry_backoff_max),
+        ..defaults
+    };
 
-        let defaults = AdminOptions::default();
-        let admin = AdminOptions {
-            client_id: client.text("client.id").unwrap_or(client_id).to_owned(),
-            timeout: timeout(kind, options)?,
-            request_timeout: millis(options, "request-timeout-ms", "request.timeout.ms")?
-                .unwrap_or(defaults.request_timeout),
-            retry_backoff: millis(options, "retry-backoff-ms", "retry.backoff.ms")?.unwrap_or(defaults.retry_backoff),
-            retry_backoff_max: client.millis("retry.backoff.max.ms")?.unwrap_or(defaults.retry_backoff_max),
-            ..defaults
-        };
-
-        for warning in client.check(kind)? {
-            output::eprint_now(warning);
-        }
-        Ok(Self { bootstrap, options: admin, security: client.security()? })
+    for warning in client.check(kind)? {
+        output::eprint_now(warning);
     }
-
-    pub(super) async fn connect(self) -> Result<Admin, AdminError> {
-        let timeout = self.options.timeout;
-        let on_retry = |error: &AdminError| output::eprint_now(format_args!("{error}; retrying for {timeout:?}"));
-        Admin::connect_reporting(&self.bootstrap, self.options, self.security, on_retry).await
-    }
+    let security = client.security()?;
+    let timeout = admin.timeout;
+    let on_retry = move |error: &AdminError| output::eprint_now(format_args!("{error}; retrying for {timeout:?}"));
+    Ok(async move { Admin::connect_reporting(&bootstrap, admin, security, on_retry).await })
 }
 
 /// Connects an admin client as the native commands do.
 pub(super) async fn connect(client_id: &str, options: &Options) -> Result<Admin, ToolError> {
-    let config = ConnectionConfig::read(ClientKind::Admin, client_id, options)?;
-    Ok(config.connect().await?)
+    let connecting = prepare(ClientKind::Admin, client_id, options)?;
+    Ok(connecting.await?)
 }
 
 /// Returns the timeout of each operation.

@@ -35,6 +35,10 @@ impl ToolError {
     }
 }
 
+pub(super) fn usage_error(text: &str) -> ToolError {
+    ToolError::Usage(text.to_owned())
+}
+
 impl From<Failure> for ToolError {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)

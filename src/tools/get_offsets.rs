@@ -60,12 +60,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let usage = |message| ToolError::Usage(format!("{}{message}", style.pick("Error occurred: ", "")));
         let filters = filters(&options).map_err(usage)?;
         let time = parse_time(options.value("time").unwrap_or("latest")).map_err(usage)?;
-        let (mut output, result) =
-            runner.with_admin((), options, output, async |session| print(session, &filters, time).await)?;
-        if let Err(message) = result {
-            output.stderr_error("Error occurred: ", message);
-        }
-        Ok(output)
+        let report = |output: &mut Output, message: String| output.stderr_error("Error occurred: ", message);
+        runner.with_admin((), options, output, &report, async |session| print(session, &filters, time).await)
     })
 }
 

@@ -11,48 +11,28 @@ use super::usage::{self, Action};
 use super::{GroupTool, ToolError, delete, delete_offsets, describe, list, mirror, native_tools, reset, transfer};
 use crate::protocol::re2;
 
-/// Runs `kafka-groups` or `streamkeeper groups`.
-pub(super) fn any_type(invocation: Invocation<'_>) -> ExitCode {
-    run_tool(invocation, GroupTool::Groups)
-}
-
-/// Runs `kafka-consumer-groups` or `streamkeeper groups consumer`.
-pub(super) fn consumer(invocation: Invocation<'_>) -> ExitCode {
-    run_tool(invocation, GroupTool::Consumer)
-}
-
-/// Runs `kafka-share-groups` or `streamkeeper groups share`.
-pub(super) fn share(invocation: Invocation<'_>) -> ExitCode {
-    run_tool(invocation, GroupTool::Share)
-}
-
-/// Runs `kafka-streams-groups` or `streamkeeper groups streams`.
-pub(super) fn streams(invocation: Invocation<'_>) -> ExitCode {
-    run_tool(invocation, GroupTool::Streams)
-}
-
 /// Runs `streamkeeper groups reset-offsets`.
 pub(super) fn reset_offsets(invocation: Invocation<'_>) -> ExitCode {
     let group_argument = |options: &mut Options| {
         options.add("reset-offsets", []);
         single_positional(options, "group")
     };
-    run(invocation, GroupTool::Groups, group_argument, |options| usage::check(GroupTool::Groups, options))
+    run(invocation, GroupTool::Groups, group_argument, usage::check)
 }
 
 /// Runs `streamkeeper groups copy-offsets`.
 pub(super) fn copy_offsets(invocation: Invocation<'_>) -> ExitCode {
-    run(invocation, GroupTool::Groups, no_positional, |_| Ok(Action::CopyOffsets))
+    run(invocation, GroupTool::Groups, no_positional, |_, _| Ok(Action::CopyOffsets))
 }
 
 /// Runs `streamkeeper groups import-offsets`.
 pub(super) fn import_offsets(invocation: Invocation<'_>) -> ExitCode {
     let file_argument = |options: &mut Options| single_positional(options, "file");
-    run(invocation, GroupTool::Groups, file_argument, |_| Ok(Action::ImportOffsets))
+    run(invocation, GroupTool::Groups, file_argument, |_, _| Ok(Action::ImportOffsets))
 }
 
 /// Runs a command whose options select the action.
-fn run_tool(invocation: Invocation<'_>, tool: GroupTool) -> ExitCode {
+pub(super) fn run_tool(invocation: Invocation<'_>, tool: GroupTool) -> ExitCode {
     let positional: Positional = match invocation.style {
         Style::Kafka => no_positional,
         Style::Native if tool == GroupTool::Groups => |options| {
@@ -65,18 +45,18 @@ fn run_tool(invocation: Invocation<'_>, tool: GroupTool) -> ExitCode {
             usage::action_and_groups(options, &names)
         },
     };
-    run(invocation, tool, positional, |options| usage::check(tool, options))
+    run(invocation, tool, positional, usage::check)
 }
 
 fn run(
     invocation: Invocation<'_>,
     tool: GroupTool,
     positional: Positional,
-    select_action: impl FnOnce(&Options) -> Result<Action, ToolError>,
+    select_action: fn(GroupTool, &Options) -> Result<Action, ToolError>,
 ) -> ExitCode {
     let runner = Runner::new(invocation, tool.name(), positional);
     runner.run(|options, mut output| {
-        let action = select_action(&options)?;
+        let action = select_action(tool, &options)?;
         for warning in usage::unused_option_warnings(action, &options) {
             output.warning(warning);
         }
@@ -85,15 +65,13 @@ fn run(
             return Ok(output);
         }
 
-        let (mut output, result) =
-            runner.with_admin(tool, options, output, async |session| execute(session, action).await)?;
-        if let Err(message) = result {
+        let report = |output: &mut Output, message: String| {
             let subject =
                 if tool == GroupTool::Groups { "groups".to_owned() } else { format!("{} group", tool.kind()) };
             // Keep the output that was produced before the failure.
             output.error(&format!("\nError: Executing {subject} command failed due to "), message);
-        }
-        Ok(output)
+        };
+        runner.with_admin(tool, options, output, &report, async |session| execute(session, action).await)
     })
 }
 

@@ -11,7 +11,6 @@ use super::command::Session;
 use super::exceptions::message;
 use super::reset_scope::input_topics;
 use crate::client::admin::{DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDetails};
-use crate::types::ErrorCode;
 
 /// The endings of the names of changelog, repartition and foreign-key join topics.
 static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
@@ -168,7 +167,7 @@ pub(super) async fn delete(session: &mut Session, topics: &[String]) -> Result<R
     let mut failed = Vec::new();
     for (topic, result) in deleted {
         if let Err(error) = result
-            && error.code() != Some(ErrorCode::UnknownTopicOrPartition)
+            && !error.is_unknown_topic()
         {
             failed.push(format!("{topic}: {}", message(&error)));
         }

@@ -7,6 +7,7 @@
 //! With a schema registry, a decoded key or value is written as JSON, followed by its schema (`"value_schema_id"`) and
 //! its Protobuf message (`"value_message"`). A schema id of `null` marks data without a schema.
 
+use ::base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use serde::ser::{Error as _, SerializeMap, Serializer};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -103,10 +104,7 @@ fn write_part<M: SerializeMap>(
         Part::Value => ["value", "value_schema_id", "value_message"],
     };
     let Some(Decoded { json, key: schema_key, message }) = decoded.and_then(|parts| parts.get(part).as_ref()) else {
-        match part {
-            Part::Key => write_key(map, bytes)?,
-            Part::Value => write_value(map, bytes)?,
-        }
+        write_bytes(map, part, bytes)?;
         // With a registry, a schema id of `null` marks data without a schema.
         if decoded.is_some() && bytes.is_some() {
             map.serialize_entry(id_name, &())?;
@@ -134,26 +132,21 @@ struct HeaderOutput<'a> {
 impl Serialize for HeaderOutput<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
-        write_key(&mut map, Some(self.name))?;
-        write_value(&mut map, self.value)?;
+        write_bytes(&mut map, Part::Key, Some(self.name))?;
+        write_bytes(&mut map, Part::Value, self.value)?;
         map.end()
     }
 }
 
-fn write_key<M: SerializeMap>(map: &mut M, bytes: Option<&[u8]>) -> Result<(), M::Error> {
-    write_bytes(map, ["key", "key_base64"], bytes)
-}
-
-fn write_value<M: SerializeMap>(map: &mut M, bytes: Option<&[u8]>) -> Result<(), M::Error> {
-    write_bytes(map, ["value", "value_base64"], bytes)
-}
-
-fn write_bytes<M: SerializeMap>(map: &mut M, names: [&str; 2], bytes: Option<&[u8]>) -> Result<(), M::Error> {
-    let [text_field, base64_field] = names;
+fn write_bytes<M: SerializeMap>(map: &mut M, part: Part, bytes: Option<&[u8]>) -> Result<(), M::Error> {
+    let [text_field, base64_field] = match part {
+        Part::Key => ["key", "key_base64"],
+        Part::Value => ["value", "value_base64"],
+    };
     let Some(bytes) = bytes else { return map.serialize_entry(text_field, &()) };
     match str::from_utf8(bytes) {
         Ok(text) => map.serialize_entry(text_field, text),
-        Err(_) => map.serialize_entry(base64_field, &to_base64(bytes)),
+        Err(_) => map.serialize_entry(base64_field, &BASE64_STANDARD.encode(bytes)),
     }
 }
 
@@ -278,13 +271,6 @@ fn read_bytes(name: &str, text: Option<&RawValue>, encoded: Option<String>) -> R
         },
         (Some(_), Some(_)) => Err(format!("{name} and {name}_base64 are mutually exclusive")),
     }
-}
-
-/// Encodes standard base64, with `+`, `/` and padding.
-fn to_base64(bytes: &[u8]) -> String {
-    let text = base64::encode(bytes).replace('-', "+").replace('_', "/");
-    let padding = (4 - text.len() % 4) % 4;
-    text + &"=".repeat(padding)
 }
 
 fn from_base64(text: &str) -> Option<Vec<u8>> {

@@ -253,17 +253,12 @@ fn plan_offset(
             return Ok(None);
         }
     };
-    Ok(Some(report_notice(session, planned)))
-}
-
-/// Prints the notice of a planned offset, if any, and returns the offset.
-fn report_notice(session: &mut Session, planned: PlannedOffset) -> i64 {
     match planned.notice {
         Some(Notice::Adjusted(message)) => session.output.warning(format_args!("WARN {message}")),
         Some(Notice::NoRecordAtTime(message)) => session.output.notice(format_args!("\n{message}")),
         None => {}
     }
-    planned.offset
+    Ok(Some(planned.offset))
 }
 
 /// Alters the offsets of a group that has no members.
@@ -275,11 +270,6 @@ pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> 
         let committed = offsets.iter().map(|(partition, offset)| (partition.clone(), CommittedOffset::new(*offset)));
         session.admin.alter_offsets(group_id, &committed.collect_map()).await?
     };
-    check_altered(&results)
-}
-
-/// Fails if any offset could not be altered.
-pub(super) fn check_altered(results: &ByPartition<()>) -> Result<(), ToolError> {
     let Some(error) = results.values().find_map(|result| result.as_ref().err()) else { return Ok(()) };
     let failed = results.iter().filter(|(_, result)| result.is_err());
     let partitions: Vec<String> = failed.map(|(partition, _)| partition.to_string()).collect();

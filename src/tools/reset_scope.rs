@@ -10,7 +10,7 @@ use crate::client::admin::{
     AdminError, ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, OffsetSpec, ShareOffset,
     TopicPartition, TopologyDetails, all,
 };
-use crate::types::{CollectMap, ErrorCode};
+use crate::types::CollectMap;
 
 /// The log offsets of each partition.
 pub(super) type OffsetsByPartition = BTreeMap<TopicPartition, PartitionOffsets>;
@@ -117,7 +117,7 @@ impl Session {
     ) -> Result<BTreeMap<TopicPartition, i64>, ToolError> {
         let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect_map();
         let mut listed: ByPartition<ListedOffset> = self.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?;
-        listed.retain(|_, result| !result.as_ref().is_err_and(is_missing));
+        listed.retain(|_, result| !result.as_ref().is_err_and(AdminError::is_unknown_topic));
         let mut offsets = BTreeMap::new();
         for (partition, listed_offset) in all(listed)? {
             if let Some(offset) = listed_offset.found() {
@@ -140,8 +140,4 @@ fn from_committed_offsets(offsets: BTreeMap<TopicPartition, CommittedOffset>) ->
 
 fn from_share_offsets(offsets: BTreeMap<TopicPartition, ShareOffset>) -> CurrentOffsets {
     offsets.into_iter().map(|(partition, offset)| (partition, offset.start_offset)).collect_map()
-}
-
-fn is_missing(error: &AdminError) -> bool {
-    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
 }

@@ -12,6 +12,7 @@ use super::ToolError;
 use super::admin_command::prints_table;
 use super::command::{self, Invocation, Runner, no_positional};
 use super::options::Options;
+use super::output::Output;
 use super::rules::reject_if;
 use super::style::Style;
 use super::suggestions::unknown_action;
@@ -37,18 +38,19 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     };
     // Kafka's tool reports a missing address before any other usage error, so `usage::check` applies the spec's rules
     // after it has found the address.
-    runner.run_without_rules(|options, mut output| {
-        let (mut output, result) = match usage::check(invocation, &options, &mut output) {
-            Ok(action) => runner.with_admin((), options, output, async |session| execute(session, &action).await)?,
-            // Report this below, with the same prefix as a failure of the command.
-            Err(ToolError::Failed(failure)) => (output, Err(failure.text(style))),
+    runner.run_without_rules(Box::new(|options, mut output| {
+        let report =
+            |output: &mut Output, message: String| output.error("Error while executing ACL command: ", message);
+        let action = match usage::check(invocation, &options, &mut output) {
+            Ok(action) => action,
+            Err(ToolError::Failed(failure)) => {
+                report(&mut output, failure.text(style));
+                return Ok(output);
+            }
             Err(usage) => return Err(usage),
         };
-        if let Err(error) = result {
-            output.error("Error while executing ACL command: ", error);
-        }
-        Ok(output)
-    })
+        runner.with_admin((), options, output, &report, async |session| execute(session, &action).await)
+    }))
 }
 
 /// Rejects positional arguments, except in `--cluster kafka-cluster` and `--cluster '*'`, which many scripts use

@@ -18,6 +18,7 @@ pub(super) use self::usage::TARGETS;
 use super::command::{Invocation, Runner, Session, no_positional, single_positional};
 use super::error::Failure;
 use super::exceptions::{ILLEGAL_STATE, TOPIC_AUTHORIZATION};
+use super::output::Output;
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
 use crate::client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
@@ -33,7 +34,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         }
     };
     runner.run(|mut options, mut output| {
-        let request = match usage::read(style, &mut options, &mut output, Clock::system().wall()) {
+        let request = match usage::read(&mut options, &mut output, Clock::system().wall()) {
             Ok(request) => request,
             Err(ToolError::Failed(failure)) => {
                 output.stderr_error("ERROR: ", failure.text(style));
@@ -41,12 +42,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             }
             Err(error) => return Err(error),
         };
-        let (mut output, result) =
-            runner.with_admin(GroupTool::Groups, options, output, async |session| reset(session, &request).await)?;
-        if let Err(message) = result {
-            output.stderr_error("ERROR: ", message);
-        }
-        Ok(output)
+        let report = |output: &mut Output, message: String| output.stderr_error("ERROR: ", message);
+        runner.with_admin(GroupTool::Groups, options, output, &report, async |session| reset(session, &request).await)
     })
 }
 

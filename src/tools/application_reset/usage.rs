@@ -35,12 +35,7 @@ pub(super) struct ResetRequest {
 }
 
 /// Validates the options, and completes the connection options.
-pub(super) fn read(
-    style: Style,
-    options: &mut Options,
-    output: &mut Output,
-    now: TimestampMs,
-) -> Result<ResetRequest, ToolError> {
+pub(super) fn read(options: &mut Options, output: &mut Output, now: TimestampMs) -> Result<ResetRequest, ToolError> {
     let application_id = options.value("application-id").expect("the rules require the id").to_owned();
     let input_topics = topic_list(options, "input-topics")?;
     let intermediate_topics = topic_list(options, "intermediate-topics")?;
@@ -59,7 +54,7 @@ pub(super) fn read(
         options.add("command-config", [path]);
     }
     let has_address = options.has("bootstrap-server") || options.client()?.text("bootstrap.servers").is_some();
-    if style == Style::Kafka && !has_address {
+    if options.style == Style::Kafka && !has_address {
         options.add("bootstrap-server", [KAFKA_DEFAULT_BOOTSTRAP.to_owned()]);
     }
 

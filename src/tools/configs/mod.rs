@@ -33,20 +33,17 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         let may_be_secret = changes.as_ref().is_some_and(Changes::may_be_secret);
         let secret = if may_be_secret { options.value("add-config") } else { None };
         let command_line = command_line(invocation.arguments, secret);
-        let (mut output, result) = runner.with_admin((), options, output, async |session| match &changes {
-            Some(changes) => alter(session, &entity, changes).await,
-            None => describe(session, &entity).await,
-        })?;
-        match (result, style) {
-            (Ok(()), _) => {}
-            (Err(error), Style::Native) => output.stderr_error("", error),
-            (Err(error), Style::Kafka) => {
+        let report = |output: &mut Output, message: String| {
+            if style == Style::Kafka {
                 output
                     .stderr_error("", format_args!("Error while executing config command with args '{command_line}'"));
-                output.stderr_error("", error);
             }
-        }
-        Ok(output)
+            output.stderr_error("", message);
+        };
+        runner.with_admin((), options, output, &report, async |session| match &changes {
+            Some(changes) => alter(session, &entity, changes).await,
+            None => describe(session, &entity).await,
+        })
     })
 }
 

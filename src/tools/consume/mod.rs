@@ -22,6 +22,7 @@ use super::advice::Missing;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::error::Failure;
+use super::output::Output;
 use super::style::Style;
 use super::{ToolError, output};
 use crate::client::admin::{Admin, AdminError};
@@ -48,11 +49,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             Style::Kafka => usage::console(&options, now)?,
             Style::Native => usage::native(&options, now)?,
         };
-        let (mut output, result) = runner.with_client(ClientKind::Consumer, plan, options, output, consume)?;
-        if let Err(message) = result {
-            output.stderr_error("Error: ", message);
-        }
-        Ok(output)
+        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
+        runner.with_client(ClientKind::Consumer, plan, options, output, &report, consume)
     })
 }
 
@@ -135,12 +133,8 @@ async fn read(
         let partitions = start::partitions(admin, plan).await?;
         if let StartPosition::Last(count) = plan.start {
             let records = last::read(admin, plan, &partitions, count, reader, &mut printer.formatter).await?;
-            // Stop as soon as the printer accepts no more records.
             for record in &records {
-                let flow = printer.print_formatted(record);
-                if flow.is_break() {
-                    break;
-                }
+                printer.print_formatted(record);
             }
         } else {
             start::assign(admin, plan, &partitions, &std::collections::BTreeMap::new(), reader).await?;
@@ -205,7 +199,7 @@ async fn poll(
         Ok(resets) => resets,
         // A regex subscription continues when a matching topic is deleted.
         Err(ReadError::Admin(error))
-            if start::is_unknown_topic(&error) && matches!(plan.subscription, Subscription::Pattern(_)) =>
+            if error.is_unknown_topic() && matches!(plan.subscription, Subscription::Pattern(_)) =>
         {
             tokio::time::sleep(wait).await;
             return start::drop_deleted(admin, plan, reader).await;

@@ -1,7 +1,6 @@
 //! Writes formatted records to stdout through a buffer.
 
 use std::io::{self, IsTerminal};
-use std::ops::ControlFlow;
 
 use super::format::{Formatted, RecordFormatter};
 use super::usage::ConsumePlan;
@@ -48,37 +47,30 @@ impl Printer {
 
     pub(super) fn print(&mut self, record: &FetchedRecord<'_>) -> Visit {
         match self.formatter.format(record, &mut self.buffer) {
-            Ok(Formatted::Written) => self.count_record().into(),
-            Ok(Formatted::Skipped) => Visit::Continue,
-            Ok(Formatted::Deferred) => Visit::Defer,
-            Err(error) => self.stop(StopReason::Failed(error)).into(),
+            Ok(Formatted::Written) => self.count_record(),
+            Ok(Formatted::Skipped) => return Visit::Continue,
+            Ok(Formatted::Deferred) => return Visit::Defer,
+            Err(error) => self.stopped = Some(StopReason::Failed(error)),
+        }
+        if self.stopped.is_some() { Visit::Stop } else { Visit::Continue }
+    }
+
+    /// Prints a record that is already formatted, unless the printer has stopped.
+    pub(super) fn print_formatted(&mut self, formatted: &[u8]) {
+        if self.stopped.is_none() {
+            self.buffer.extend_from_slice(formatted);
+            self.count_record();
         }
     }
 
-    /// Prints a record that is already formatted.
-    pub(super) fn print_formatted(&mut self, formatted: &[u8]) -> ControlFlow<()> {
-        if self.stopped.is_some() {
-            return ControlFlow::Break(());
-        }
-        self.buffer.extend_from_slice(formatted);
-        self.count_record()
-    }
-
-    fn count_record(&mut self) -> ControlFlow<()> {
+    fn count_record(&mut self) {
         self.count += 1;
         if self.buffer.len() >= BUFFER_BYTES {
             self.flush();
         }
-        match self.stopped {
-            Some(_) => ControlFlow::Break(()),
-            None if self.count_max == Some(self.count) => self.stop(StopReason::LimitReached),
-            None => ControlFlow::Continue(()),
+        if self.stopped.is_none() && self.count_max == Some(self.count) {
+            self.stopped = Some(StopReason::LimitReached);
         }
-    }
-
-    fn stop(&mut self, reason: StopReason) -> ControlFlow<()> {
-        self.stopped = Some(reason);
-        ControlFlow::Break(())
     }
 
     /// Writes the buffer to stdout. Returns `false` if the printer has stopped because of an error or a closed pipe.

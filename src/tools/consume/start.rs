@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 
 use super::admin_error;
 use super::usage::{ConsumePlan, StartPosition};
-use crate::client::admin::{
-    Admin, AdminError, Isolation, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all,
-};
+use crate::client::admin::{Admin, Isolation, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all};
 use crate::client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
 use crate::tools::scope::whole_name_regex;
 use crate::tools::{ToolError, output};
-use crate::types::{CollectMap, ErrorCode};
+use crate::types::CollectMap;
 
 /// Returns the partitions to read when not in a group.
 pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<TopicPartition>, ToolError> {
@@ -27,7 +25,7 @@ pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<
                 };
                 match described {
                     Ok(found) => topics.extend(found),
-                    Err(error) if is_unknown_topic(&error) && plan.follows && !plan.consumer.creates_topics => {
+                    Err(error) if error.is_unknown_topic() && plan.follows && !plan.consumer.creates_topics => {
                         output::eprint_now(format_args!("WARN Topic {name} does not exist; waiting for it"));
                     }
                     Err(error) => return Err(admin_error(error)),
@@ -74,10 +72,6 @@ pub(super) async fn drop_deleted(
     Ok(())
 }
 
-pub(super) fn is_unknown_topic(error: &AdminError) -> bool {
-    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
-}
-
 /// Returns the subscribed topics that currently exist.
 async fn existing_topics(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<TopicDescription>, ToolError> {
     match &plan.subscription {
@@ -87,7 +81,7 @@ async fn existing_topics(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<To
             for described in admin.describe_topics(&names).await.map_err(admin_error)?.into_values() {
                 match described {
                     Ok(topic) => topics.push(topic),
-                    Err(error) if is_unknown_topic(&error) => {}
+                    Err(error) if error.is_unknown_topic() => {}
                     Err(error) => return Err(admin_error(error)),
                 }
             }

@@ -10,6 +10,7 @@ use crate::client::records::Subscription;
 use crate::client::registry::RegistryConfig;
 use crate::config::OffsetReset;
 use crate::tools::client_properties::ClientProperties;
+use crate::tools::error::usage_error;
 use crate::tools::options::Options;
 use crate::tools::registry::{self, Part, Parts};
 use crate::tools::time::{parse_datetime, parse_duration};
@@ -399,10 +400,6 @@ fn isolation(level: Option<&str>) -> Result<Isolation, ToolError> {
             "Invalid value {other} for configuration isolation.level: String must be one of: read_committed, read_uncommitted"
         ))),
     }
-}
-
-fn usage_error(text: &str) -> ToolError {
-    ToolError::Usage(text.to_owned())
 }
 
 #[cfg(test)]

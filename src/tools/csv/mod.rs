@@ -73,10 +73,11 @@ fn quoted(id: &str) -> String {
 /// Parses the offsets for `group_ids`, or for any group if the list is empty. Rows have four columns, or three if there
 /// is exactly one group. The first invalid row is an error that gives its line and column.
 pub(super) fn read_offsets(file: &str, text: &str, group_ids: &[String]) -> Result<Rows, ToolError> {
-    let sheet = sheet::rows(text);
+    let mut sheet = sheet::rows(text);
     let (layout, header_rows) = layout::find(&sheet, group_ids.len() != 1);
+    sheet.drain(..header_rows);
     let mut rows = Rows::new();
-    for row in sheet.iter().skip(header_rows) {
+    for row in &sheet {
         let line = row.line;
         let ParsedRow { group_id, partition, offset } = read_row(row, layout, group_ids)
             .map_err(|error| ToolError::failed(format!("{file}, line {line}, {error}")))?;
@@ -87,20 +88,14 @@ pub(super) fn read_offsets(file: &str, text: &str, group_ids: &[String]) -> Resu
         }
         group_rows.insert(partition, Row { offset, line });
     }
-    check_spaces(file, &sheet, header_rows, layout, &rows)?;
+    check_spaces(file, &sheet, layout, &rows)?;
     Ok(rows)
 }
 
 /// Rejects a file that has the same group ID both with and without surrounding spaces, which is most likely a mistake.
-fn check_spaces(
-    file: &str,
-    sheet: &[SheetRow],
-    header_rows: usize,
-    layout: Layout,
-    rows: &Rows,
-) -> Result<(), ToolError> {
+fn check_spaces(file: &str, sheet: &[SheetRow], layout: Layout, rows: &Rows) -> Result<(), ToolError> {
     let Some(column) = layout.group else { return Ok(()) };
-    for row in sheet.iter().skip(header_rows) {
+    for row in sheet {
         let is_quoted = column == 0 && row.quoted_first_field.is_some();
         let raw = row.field(column);
         let has_both_forms = raw != raw.trim() && rows.contains_key(raw) && rows.contains_key(raw.trim());

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::ToolError;
 use super::command::{Invocation, Runner, Session, no_positional, single_positional};
+use super::output::Output;
 use super::style::Style;
 use crate::client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
 use crate::types::printable::printable;
@@ -42,12 +43,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
                 return Ok(output);
             }
         };
-        let (mut output, result) =
-            runner.with_admin((), options, output, async |session| delete(session, &offsets).await)?;
-        if let Err(message) = result {
-            output.stderr_error("", message);
-        }
-        Ok(output)
+        let report = |output: &mut Output, message: String| output.stderr_error("", message);
+        runner.with_admin((), options, output, &report, async |session| delete(session, &offsets).await)
     })
 }
 

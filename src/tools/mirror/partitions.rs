@@ -9,7 +9,6 @@ use super::{Clusters, on, scan};
 use crate::client::admin::{Admin, ConfigEntry, Isolation, TopicPartition, all};
 use crate::client::records::earliest_and_latest_offsets;
 use crate::tools::ToolError;
-use crate::types::ErrorCode;
 
 /// See [`Search::margin`].
 const MARGIN: u16 = 250;
@@ -37,10 +36,12 @@ impl Clusters<'_> {
         let targets: Vec<TopicPartition> = sources.iter().map(mirror).collect();
         let compacted = compacted_topics(&mut self.target.admin, &targets).await.map_err(on(Side::Target))?;
         // Fetch the target's offsets first, so that its range has no copy of a record beyond the source's range.
-        let target_logs = logs(&mut self.target.admin, &targets, Isolation::ReadCommitted).await;
-        let target_logs = target_logs.map_err(on(Side::Target))?;
-        let unstable_logs = logs(&mut self.source.admin, &sources, Isolation::ReadUncommitted).await?;
-        let source_logs = logs(&mut self.source.admin, &sources, Isolation::ReadCommitted).await?;
+        let target_logs = earliest_and_latest_offsets(&mut self.target.admin, &targets, Isolation::ReadCommitted).await;
+        let target_logs = target_logs.map_err(ToolError::from).map_err(on(Side::Target))?;
+        let unstable_logs =
+            earliest_and_latest_offsets(&mut self.source.admin, &sources, Isolation::ReadUncommitted).await?;
+        let source_logs =
+            earliest_and_latest_offsets(&mut self.source.admin, &sources, Isolation::ReadCommitted).await?;
 
         let mut pairs = Vec::new();
         for (source, target) in sources.into_iter().zip(targets) {
@@ -120,24 +121,14 @@ impl Clusters<'_> {
     }
 }
 
-/// Returns the log start offset and the end offset of each partition.
-async fn logs(
-    admin: &mut Admin,
-    partitions: &[TopicPartition],
-    isolation: Isolation,
-) -> Result<BTreeMap<TopicPartition, Range<i64>>, ToolError> {
-    let [starts, ends] = earliest_and_latest_offsets(admin, partitions, isolation).await?;
-    let mut logs = BTreeMap::new();
-    for (partition, start) in starts {
-        let Some(&end) = ends.get(&partition) else { continue };
-        let start = start.max(0);
-        logs.insert(partition, start..end.max(start));
-    }
-    Ok(logs)
-}
-
-fn log_of(logs: &BTreeMap<TopicPartition, Range<i64>>, partition: &TopicPartition) -> Result<Range<i64>, ToolError> {
-    logs.get(partition).cloned().ok_or_else(|| ToolError::failed(format!("{partition} has no offsets")))
+/// Returns a partition's range from the log start offsets and the end offsets.
+fn log_of(logs: &[BTreeMap<TopicPartition, i64>; 2], partition: &TopicPartition) -> Result<Range<i64>, ToolError> {
+    let [starts, ends] = logs;
+    let (Some(&start), Some(&end)) = (starts.get(partition), ends.get(partition)) else {
+        return Err(ToolError::failed(format!("{partition} has no offsets")));
+    };
+    let start = start.max(0);
+    Ok(start..end.max(start))
 }
 
 /// Checks that the target's partitions exist and keep the timestamps of their records. Returns the compacted topics.
@@ -149,7 +140,7 @@ async fn compacted_topics(admin: &mut Admin, partitions: &[TopicPartition]) -> R
         let reason = match described.get(&partition.topic) {
             Some(Ok(topic)) if topic.partitions.contains_key(&partition.partition) => continue,
             Some(Ok(_)) => format!("partition {partition} does not exist; wait until MirrorMaker has added it"),
-            Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => error.to_string(),
+            Some(Err(error)) if !error.is_unknown_topic() => error.to_string(),
             _ => format!(
                 "topic {} does not exist; check MirrorMaker's topics and --target-topic-prefix",
                 partition.topic

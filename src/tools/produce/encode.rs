@@ -51,20 +51,12 @@ pub(super) struct Encoder {
     client: RegistryClient,
     parts: Parts<PartPlan>,
     /// The schemas by topic. Each is looked up once, so `latest` does not change during a run.
-    by_topic: BTreeMap<String, Parts<Resolved>>,
-}
-
-#[derive(Clone, Default)]
-enum Resolved {
-    #[default]
-    NotYet,
-    Plain,
-    Schema(Arc<RegisteredSchema>),
+    by_topic: Parts<BTreeMap<String, Option<Arc<RegisteredSchema>>>>,
 }
 
 impl Encoder {
     pub(super) fn new(EncodePlan { registry, parts }: EncodePlan) -> Self {
-        Self { client: RegistryClient::new(registry), parts, by_topic: BTreeMap::new() }
+        Self { client: RegistryClient::new(registry), parts, by_topic: Parts::default() }
     }
 
     /// Replaces the JSON in a record's key and value with its encoded form.
@@ -129,10 +121,9 @@ impl Encoder {
 
     /// The schema that the command line selects for a topic, or `None` if the data is written unchanged.
     async fn resolve(&mut self, topic: &str, part: Part) -> Result<Option<Arc<RegisteredSchema>>, RegistryError> {
-        match self.by_topic.get(topic).map(|parts| parts.get(part)) {
-            Some(Resolved::Plain) => return Ok(None),
-            Some(Resolved::Schema(schema)) => return Ok(Some(Arc::clone(schema))),
-            Some(Resolved::NotYet) | None => {}
+        let by_topic = if part == Part::Key { &mut self.by_topic.key } else { &mut self.by_topic.value };
+        if let Some(schema) = by_topic.get(topic) {
+            return Ok(schema.clone());
         }
 
         let PartPlan { schema: choice, message } = self.parts.get(part);
@@ -149,9 +140,7 @@ impl Encoder {
             }
             SchemaChoice::New { schema_type, text } => Some(self.client.register(&default, *schema_type, text).await?),
         };
-        let parts = self.by_topic.entry(topic.to_owned()).or_default();
-        let slot = if part == Part::Key { &mut parts.key } else { &mut parts.value };
-        *slot = schema.clone().map_or(Resolved::Plain, Resolved::Schema);
+        by_topic.insert(topic.to_owned(), schema.clone());
         Ok(schema)
     }
 }

@@ -18,6 +18,7 @@ use self::usage::ProducePlan;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::json_record::{InputRecord, InputSchema};
+use super::output::Output;
 use super::style::Style;
 use super::{ToolError, advice, output};
 use crate::client::records::Producer;
@@ -40,11 +41,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             Style::Kafka => usage::console(&options)?,
             Style::Native => usage::native(&options)?,
         };
-        let (mut output, result) = runner.with_client(ClientKind::Producer, plan, options, output, produce)?;
-        if let Err(message) = result {
-            output.stderr_error("Error: ", message);
-        }
-        Ok(output)
+        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
+        runner.with_client(ClientKind::Producer, plan, options, output, &report, produce)
     })
 }
 
@@ -56,12 +54,6 @@ struct Progress {
     pending: u64,
 }
 
-/// How the writing of the records ended.
-enum Outcome {
-    Finished(Result<(), ToolError>),
-    Interrupted { exit_code: u8 },
-}
-
 async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     let failed = |error: std::io::Error| ToolError::failed(error.to_string());
     let mut signals = Signals::new().map_err(failed)?;
@@ -70,19 +62,18 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     }
     let mut progress = Progress::default();
     let outcome = tokio::select! {
-        result = write_all(session, &mut progress) => Outcome::Finished(result),
-        exit_code = signals.received() => Outcome::Interrupted { exit_code },
+        result = write_all(session, &mut progress) => result,
+        exit_code = signals.received() => {
+            session.output.set_signal(exit_code);
+            if progress.pending > 0 { Err(ToolError::failed("interrupted")) } else { Ok(()) }
+        }
     };
     let Progress { acknowledged, pending } = progress;
     let message =
         format!("{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written");
     match outcome {
-        Outcome::Finished(Err(error)) if pending > 0 => Err(ToolError::failed(format!("{error}; {message}"))),
-        Outcome::Finished(result) => result,
-        Outcome::Interrupted { exit_code } => {
-            session.output.set_signal(exit_code);
-            if pending > 0 { Err(ToolError::failed(format!("interrupted; {message}"))) } else { Ok(()) }
-        }
+        Err(error) if pending > 0 => Err(ToolError::failed(format!("{error}; {message}"))),
+        result => result,
     }
 }
 

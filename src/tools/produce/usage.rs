@@ -9,6 +9,7 @@ use super::encode::{EncodePlan, SchemaChoice};
 use super::format::{LineFormat, TextFormat};
 use super::schema_options;
 use crate::protocol::batch::Compression;
+use crate::tools::error::usage_error;
 use crate::tools::options::Options;
 use crate::tools::{ToolError, output};
 
@@ -193,8 +194,4 @@ fn check_separators(text: TextFormat) -> Result<TextFormat, ToolError> {
         return Err(usage_error("headers.delimiter, headers.separator and headers.key.separator must all differ"));
     }
     Ok(text)
-}
-
-fn usage_error(text: &str) -> ToolError {
-    ToolError::Usage(text.to_owned())
 }

@@ -38,12 +38,9 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     };
     runner.run(|options, output| {
         let action = usage::check(&options)?;
-        let (mut output, result) =
-            runner.with_admin((), options, output, async |session| execute(session, action).await)?;
-        if let Err(error) = result {
-            output.error("Error while executing topic command : ", error);
-        }
-        Ok(output)
+        let print_error =
+            |output: &mut Output, message: String| output.error("Error while executing topic command : ", message);
+        runner.with_admin((), options, output, &print_error, async |session| execute(session, action).await)
     })
 }
 

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use super::Action;
 use crate::config::NewTopic;
 use crate::tools::ToolError;
+use crate::tools::error::usage_error;
 use crate::tools::options::Options;
+use crate::tools::rules::reject_if;
 use crate::tools::style::Style;
 
 /// The option of each action.
@@ -51,11 +53,8 @@ pub(super) fn new_topics(options: &Options) -> Result<Vec<NewTopic>, ToolError> 
 /// Parses `--partitions`.
 pub(super) fn partitions(options: &Options) -> Result<Option<i32>, ToolError> {
     let count = options.number::<i32>("partitions")?;
-    if count.is_some_and(|count| count < 1) {
-        Err(usage_error("The partitions must be greater than 0"))
-    } else {
-        Ok(count)
-    }
+    reject_if(count.is_some_and(|count| count < 1), "The partitions must be greater than 0")?;
+    Ok(count)
 }
 
 /// Parses the `name=value` arguments of `--config`.
@@ -69,8 +68,4 @@ pub(super) fn configs(options: &Options) -> Result<BTreeMap<&str, String>, ToolE
         configs.insert(name.trim(), options.config_value(name.trim(), value.trim()));
     }
     Ok(configs)
-}
-
-fn usage_error(text: &str) -> ToolError {
-    ToolError::Usage(text.to_owned())
 }

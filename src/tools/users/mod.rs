@@ -11,6 +11,7 @@ use super::ToolError;
 use super::admin_command::fitted_table;
 use super::command::{self, Invocation, Runner};
 use super::options::Options;
+use super::output::Output;
 use super::rules::reject_if;
 use crate::client::admin::NewCredential;
 use crate::types::{ErrorCode, ScramMechanism};
@@ -31,7 +32,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     let runner = Runner::new(invocation, "streamkeeper-users", action_and_user);
     runner.run(|options, output| {
         let selection = check(&options)?;
-        let (mut output, result) = runner.with_admin((), options, output, async |session| {
+        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
+        runner.with_admin((), options, output, &report, async |session| {
             if session.options.has("list") {
                 list(session).await
             } else if session.options.has("delete") {
@@ -39,11 +41,7 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
             } else {
                 set_password(session, &selection).await
             }
-        })?;
-        if let Err(error) = result {
-            output.stderr_error("Error: ", error);
-        }
-        Ok(output)
+        })
     })
 }
 
