@@ -45,9 +45,7 @@ impl CrashableServer {
     pub async fn start(&mut self) -> Result<i32, TortureError> {
         let process = self.host.start(&Configuration::default()).await.map_err(|failure| match failure {
             RoundFailure::Harness(error) => error,
-            RoundFailure::Violations(violations) => {
-                TortureError::NotStarted(violations.into_iter().map(|violation| violation.detail).collect())
-            }
+            RoundFailure::Violations(violations) => TortureError::not_started(violations),
         })?;
         let process = self.process.insert(process);
         let group = process.process_group.as_ref();
@@ -58,7 +56,7 @@ impl CrashableServer {
     pub async fn unexpected_exit(&mut self) -> Option<String> {
         let process = self.process.as_mut()?;
         let status = process.wait_for_exit(Duration::ZERO).await?;
-        Some(format!("{}; last log line: {}", describe_exit(status), self.host.last_log_line()))
+        Some(self.host.with_last_log_line(&describe_exit(status)))
     }
 
     /// Sends `SIGKILL` to the server and waits for it to exit.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::RoundFailure;
-use super::configuration::MIN_FREE_BYTES;
+use super::configuration::{MIN_FREE_BYTES, Startup};
 use super::fault::{Fault, FaultKind};
 use super::host::{BrokerProcess, describe_exit};
 use super::report::Report;
@@ -131,8 +131,7 @@ impl Runner {
                 Some(status) => format!("the broker exited with {}", describe_exit(status)),
                 None => "a client lost its connection".to_owned(),
             };
-            let detail = format!("{ending}; last log line: {}", self.host.last_log_line());
-            return Err(Fault::new(FaultKind::End, PLACE, detail).into());
+            return Err(Fault::new(FaultKind::End, PLACE, self.host.with_last_log_line(&ending)).into());
         }
         let starved = self.workload.starved_clients(began + RECOVERY_TIMEOUT / 2);
         if !starved.is_empty() {
@@ -151,13 +150,12 @@ impl Runner {
         if status.code() == Some(ERROR_EXIT_CODE) || !self.host.command.is_own() {
             return Ok(());
         }
-        let detail = format!("{}; last log line: {}", describe_exit(status), self.host.last_log_line());
-        Err(Fault::new(FaultKind::End, "on a full disk", detail))
+        Err(self.host.exit_violation("on a full disk", status))
     }
 
     /// Checks that a broker started on a full disk either keeps running or exits with an error message.
     async fn start_while_full(&mut self) -> Result<(), RoundFailure> {
-        let configuration = self.draw_configuration();
+        let configuration = self.draw_configuration(Startup::Later);
         let mut server = self.host.launch(&configuration)?;
         if let Some(status) = server.wait_for_exit(2 * self.ready_after).await {
             return Ok(self.check_exit_status(status)?);

@@ -195,9 +195,11 @@ impl Host {
         }
     }
 
-    /// The last non-empty line of the broker's log.
-    pub(super) fn last_log_line(&self) -> String {
-        self.read_log().lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("(none)").trim().to_owned()
+    /// Appends the last non-empty line of the broker's log to `text`.
+    pub(super) fn with_last_log_line(&self, text: &str) -> String {
+        let log = self.read_log();
+        let line = log.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or("(none)");
+        format!("{text}; last log line: {line}")
     }
 
     /// The first error that our own broker has logged since its last startup.
@@ -216,8 +218,12 @@ impl Host {
         if lines.is_empty() { None } else { Some(lines.join(" ")) }
     }
 
+    pub(super) fn exit_violation(&self, place: &str, status: ExitStatus) -> Fault {
+        Fault::new(FaultKind::End, place, self.with_last_log_line(&describe_exit(status)))
+    }
+
     fn startup_violation(&self, reason: &str) -> Fault {
-        Fault::new(FaultKind::Start, "the data directory", format!("{reason}; last log line: {}", self.last_log_line()))
+        Fault::new(FaultKind::Start, "the data directory", self.with_last_log_line(reason))
     }
 }
 

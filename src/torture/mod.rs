@@ -159,6 +159,10 @@ pub enum TortureError {
 }
 
 impl TortureError {
+    fn not_started(violations: Vec<Fault>) -> Self {
+        Self::NotStarted(violations.into_iter().map(|violation| violation.detail).collect())
+    }
+
     fn io(verb: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Io { verb, path, source }
@@ -223,16 +227,14 @@ pub(crate) async fn run_with(
         let mut runner = Runner::new(plan, roles, &dir, seed, library.as_ref())?;
         let rounds = (plan.rounds - report.rounds).min(ROUNDS_PER_DIRECTORY);
         let outcome = runner.run_rounds(rounds, scenario, &mut report, &progress).await;
-        runner.add_counts(&mut report);
+        report.record_requests(runner.workload.answered(), runner.workload.refused());
         let logged_error = if outcome.is_err() { runner.host.logged_error() } else { None };
         drop(runner);
         match outcome {
             Ok(()) => remove(&dir)?,
             Err(RoundFailure::Harness(error)) => return Err(error),
             Err(RoundFailure::Violations(violations)) if report.starts == 0 => {
-                return Err(TortureError::NotStarted(
-                    violations.into_iter().map(|violation| violation.detail).collect(),
-                ));
+                return Err(TortureError::not_started(violations));
             }
             Err(RoundFailure::Violations(mut violations)) => {
                 // A broker that is failing rejects requests, and only its log says why.

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::clients::{WorkerError, fill_backlog, visit};
 use super::fault::{Fault, FaultKind};
-use super::host::{BrokerProcess, describe_exit};
+use super::host::BrokerProcess;
 use super::neighbors::{Neighbor, Neighborhood, Neighbors};
 use super::runner::{FATAL_ERROR_TIMEOUT, Runner};
 use super::workload::{connect, wait_or_fail};
@@ -66,7 +66,6 @@ impl Runner {
             let kind = if violation.kind == FaultKind::End { FaultKind::Answer } else { violation.kind };
             return Err(Fault::new(kind, place, violation.detail));
         };
-        let detail = format!("{}; last log line: {}", describe_exit(status), self.host.last_log_line());
-        Err(Fault::new(FaultKind::End, place, detail))
+        Err(self.host.exit_violation(place, status))
     }
 }

@@ -90,8 +90,8 @@ impl Report {
         *self.endings.entry(crash_point).or_default() += 1;
     }
 
-    pub(super) fn record_features(&mut self, features: impl Iterator<Item = &'static str>) {
-        for feature in features {
+    pub(super) fn record_features(&mut self, features: &[&'static str]) {
+        for &feature in features {
             *self.features.entry(feature).or_default() += 1;
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::backup::Backups;
 use super::configuration::{Configuration, Names, Startup, Variation};
 use super::fault::{Fault, FaultKind};
-use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};
+use super::host::{BrokerCommand, BrokerProcess, Host};
 use super::report::Report;
 use super::rng::{WorkloadRng, random_sleep};
 use super::shim::{Shim, ShimLibrary};
@@ -144,21 +144,24 @@ impl Runner {
         for _ in 0..rounds {
             report.rounds += 1;
             self.rng = self.round_seeds.split();
-            let mut server = match running.take() {
-                Some(server) => server,
-                None => self.start_first(report).await?,
+            let mut server = if let Some(server) = running.take() {
+                server
+            } else {
+                let configuration = self.draw_configuration(Startup::First);
+                self.start(configuration, report).await?
             };
-            let next_configuration = self.draw_configuration();
+            let next_configuration = self.draw_configuration(Startup::Later);
             if self.host.command.is_own() {
-                report.record_features(self.configuration.features().into_iter().chain(self.variation.features()));
+                report.record_features(&self.configuration.features());
+                report.record_features(&self.variation.features());
             }
             if self.variation.neighbor_names == Some(Names::Maximal) {
-                report.record_features(["maximal names"].into_iter());
+                report.record_features(&["maximal names"]);
             }
             // Under the open file limit, the neighbors would take all connections that the broker can accept.
             let has_capacity = self.configuration.open_files_max.is_none();
             if self.variation.neighbor_names.is_some() && has_capacity && self.rng.one_in(2) {
-                report.record_features(["bad neighbors"].into_iter());
+                report.record_features(&["bad neighbors"]);
                 self.add_neighbors(&mut server).await?;
             }
             match scenario {
@@ -192,25 +195,11 @@ impl Runner {
         Ok(())
     }
 
-    /// Adds the clients' request counts to the report.
-    pub(super) fn add_counts(&self, report: &mut Report) {
-        report.record_requests(self.workload.answered(), self.workload.refused());
-    }
-
-    pub(super) fn draw_configuration(&mut self) -> Configuration {
-        self.draw(Startup::Later)
-    }
-
-    fn draw(&mut self, startup: Startup) -> Configuration {
+    pub(super) fn draw_configuration(&mut self, startup: Startup) -> Configuration {
         if !self.host.command.is_own() {
             return Configuration::default();
         }
         Configuration::draw(&mut self.rng, self.mode, self.variation, startup)
-    }
-
-    async fn start_first(&mut self, report: &mut Report) -> Result<BrokerProcess, RoundFailure> {
-        let configuration = self.draw(Startup::First);
-        self.start(configuration, report).await
     }
 
     /// Starts the broker and verifies its state against the clients' acknowledged writes.
@@ -267,7 +256,7 @@ impl Runner {
         report.record_crash_point(crash_point.name());
 
         for _ in 0..startup_crashes {
-            let configuration = self.draw_configuration();
+            let configuration = self.draw_configuration(Startup::Later);
             self.host.set_free_bytes(configuration.free_bytes)?;
             let starting = self.host.launch(&configuration)?;
             random_sleep(&mut self.rng, self.ready_after.mul_f64(1.2)).await;
@@ -320,15 +309,11 @@ async fn kill_at(
     rng: &mut WorkloadRng,
     host: &Host,
 ) -> Result<(), RoundFailure> {
-    let exit_violation = |place: &str, status| {
-        let detail = format!("{}; last log line: {}", describe_exit(status), host.last_log_line());
-        Err(Fault::new(FaultKind::End, place, detail).into())
-    };
     let has_enough_operations = control.answered(40 + rng.below(120)).await;
     if !has_enough_operations {
         // All clients stopped early: either each found a violation, or the broker exited.
         return match server.wait_for_exit(EXIT_TIMEOUT).await {
-            Some(status) => exit_violation("under load", status),
+            Some(status) => Err(host.exit_violation("under load", status).into()),
             None => Ok(()),
         };
     }
@@ -349,7 +334,7 @@ async fn kill_at(
             server.terminate();
             match server.wait_for_exit(SHUTDOWN_TIMEOUT).await {
                 Some(status) if status.success() => {}
-                Some(status) => return exit_violation("at shutdown", status),
+                Some(status) => return Err(host.exit_violation("at shutdown", status).into()),
                 None => return Err(Fault::new(FaultKind::End, "at shutdown", "the broker is still running").into()),
             }
         }
@@ -365,7 +350,7 @@ async fn kill_at(
 
     let is_healthy = matches!(crash_point, CrashPoint::Working | CrashPoint::Starting | CrashPoint::Idle);
     if is_healthy && let Some(status) = server.wait_for_exit(Duration::ZERO).await {
-        return exit_violation("under load", status);
+        return Err(host.exit_violation("under load", status).into());
     }
     server.kill().await;
     Ok(())

@@ -114,12 +114,10 @@ impl WorkloadControl {
     /// Allows retriable errors from now on, for a broker that is stopping or out of disk space. A client that receives
     /// such an error stops. This has no effect on a [`patient`](Self::patient) control, whose clients keep retrying.
     pub fn allow_refusals(&self) {
-        self.settings.send_if_modified(|settings| {
-            let is_changed = settings.on_retriable == RetryPolicy::Fail;
-            if is_changed {
+        self.settings.send_modify(|settings| {
+            if settings.on_retriable == RetryPolicy::Fail {
                 settings.on_retriable = RetryPolicy::Stop;
             }
-            is_changed
         });
     }
 
@@ -275,8 +273,8 @@ impl Workload {
     /// [`Workload::work`].
     pub(super) async fn check_backup(&self, address: &str) -> Result<(), Vec<Fault>> {
         let checks = self.clients.iter().map(|client| async {
-            let violation = client.check_backup(address).await.err()?;
-            Some(Fault { place: format!("backup of {}", violation.place), ..violation })
+            let checked = client.check_backup(address).await;
+            checked.map_err(|violation| Fault { place: format!("backup of {}", violation.place), ..violation })
         });
         fail_if_any(join_all(checks).await)
     }
@@ -289,29 +287,27 @@ impl Workload {
         let client_count = self.served_clients().count();
         control.progress.send_modify(|progress| progress.clients_waiting = Some(client_count));
         let work = self.served_clients().map(|client| async move {
-            let violation = client.work(address, control).await;
+            let outcome = client.work(address, control).await;
             control.record_stop();
-            violation
+            outcome
         });
-        let violations = join_all(work).await;
+        let outcomes = join_all(work).await;
         control.progress.send_modify(|progress| progress.is_finished = true);
-        fail_if_any(violations)
+        fail_if_any(outcomes)
     }
 }
 
-fn fail_if_any(outcomes: Vec<Option<Fault>>) -> Result<(), Vec<Fault>> {
-    let violations: Vec<Fault> = outcomes.into_iter().flatten().collect();
+fn fail_if_any(outcomes: Vec<Result<(), Fault>>) -> Result<(), Vec<Fault>> {
+    let violations: Vec<Fault> = outcomes.into_iter().filter_map(Result::err).collect();
     if violations.is_empty() { Ok(()) } else { Err(violations) }
 }
 
 async fn prepare(address: &str, variation: Variation, deadline: Instant) -> Result<(), Fault> {
     let mut broker = connect(address).await?;
-    loop {
-        match clients::prepare(&mut broker, variation).await {
-            Ok(()) => return Ok(()),
-            Err(error) => wait_or_fail(error, "the topics", deadline).await?,
-        }
+    while let Err(error) = clients::prepare(&mut broker, variation).await {
+        wait_or_fail(error, "the topics", deadline).await?;
     }
+    Ok(())
 }
 
 pub(super) async fn connect(address: &str) -> Result<Client, Fault> {
@@ -339,11 +335,8 @@ fn rejection_violation(location: &str, code: ErrorCode) -> Fault {
 }
 
 impl WorkloadClient {
-    async fn check(&mut self, expected: Expected, address: &str, deadline: Instant) -> Option<Fault> {
-        let mut broker = match connect(address).await {
-            Ok(broker) => broker,
-            Err(violation) => return Some(violation),
-        };
+    async fn check(&mut self, expected: Expected, address: &str, deadline: Instant) -> Result<(), Fault> {
+        let mut broker = connect(address).await?;
         loop {
             let check = match expected {
                 Expected::Complete => self.worker.check(&mut broker),
@@ -357,13 +350,13 @@ impl WorkloadClient {
                 Ok(()) => {}
                 Err(violation) if is_topic_gone => {
                     let loss = Fault::new(FaultKind::Lost, violation.place, "the topic no longer exists");
-                    return Some(Fault { changes: self.completed, ..loss });
+                    return Err(Fault { changes: self.completed, ..loss });
                 }
-                Err(violation) => return Some(violation),
+                Err(violation) => return Err(violation),
             }
         }
         self.is_in_doubt = false;
-        None
+        Ok(())
     }
 
     async fn check_backup(&self, address: &str) -> Result<(), Fault> {
@@ -374,11 +367,11 @@ impl WorkloadClient {
         }
     }
 
-    async fn work(&mut self, address: &str, control: &WorkloadControl) -> Option<Fault> {
+    async fn work(&mut self, address: &str, control: &WorkloadControl) -> Result<(), Fault> {
         self.has_progressed = false;
         let Ok(mut broker) = Client::connect(address).await else {
             control.record_lost_connection();
-            return None;
+            return Ok(());
         };
         while control.settings().keep_running {
             if !control.settings().keeps_mark {
@@ -394,22 +387,22 @@ impl WorkloadClient {
                 Ok(()) => self.count_operation(control),
                 Err(WorkerError::Disconnected) => {
                     control.record_lost_connection();
-                    return None;
+                    return Ok(());
                 }
-                Err(WorkerError::Violation(violation)) => return Some(violation),
+                Err(WorkerError::Violation(violation)) => return Err(violation),
                 Err(WorkerError::Retriable(code)) => {
                     self.rejected += 1;
                     self.rejected_at = Some(Instant::now());
                     self.is_in_doubt = true;
                     match control.settings().on_retriable {
-                        RetryPolicy::Fail => return Some(rejection_violation(self.role.name(), code)),
-                        RetryPolicy::Stop => return None,
+                        RetryPolicy::Fail => return Err(rejection_violation(self.role.name(), code)),
+                        RetryPolicy::Stop => return Ok(()),
                         RetryPolicy::Retry => sleep(RETRY_BACKOFF).await,
                     }
                 }
             }
         }
-        None
+        Ok(())
     }
 
     fn count_operation(&mut self, control: &WorkloadControl) {
@@ -465,7 +458,7 @@ mod tests {
         let mut client = Workload::of_all(&mut WorkloadRng::new(1)).clients.remove(0);
         client.worker = Box::new(RejectedWorker { has_stepped: false });
         for _ in 0..2 {
-            client.work(&address, &WorkloadControl::new()).await;
+            client.work(&address, &WorkloadControl::new()).await.unwrap_err();
         }
         assert_eq!(client.rejected, 2);
     }

@@ -2,12 +2,10 @@
 
 use super::offsets::{Committer, Offsets};
 use super::reader::{Isolation, end_offset, read};
-use super::{WorkerError, check_error, single, topics};
+use super::{WorkerError, check_error, single, topics, writer};
 use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
-use crate::protocol::message;
 use crate::protocol::messages::ProduceRequest;
-use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use crate::runtime::Clock;
 use crate::torture::{Fault, FaultKind, Neighborhood, WorkloadRng};
 
@@ -20,10 +18,7 @@ pub(in crate::torture) fn produce_request(topic: &str, partition: i32, value: &[
     let mut batch = BatchBuilder::new();
     let record = NewRecord { timestamp: Clock::system().wall(), value: Some(value), ..NewRecord::default() };
     batch.push(&record).expect("the record is far below 2 GiB");
-    let records = batch.build().expect("the batch has a record").freeze();
-    let data = message!(PartitionProduceData { index: partition, records: Some(records) });
-    let topic = message!(TopicProduceData { name: topic.into(), partition_data: vec![data] });
-    message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] })
+    writer::request(topic, None, vec![writer::encode(partition, &batch)])
 }
 
 /// Appends a record, and returns its offset.

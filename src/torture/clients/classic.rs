@@ -29,32 +29,13 @@ const REBALANCE_TIMEOUT_MS: i32 = 5_000;
 const REJOIN_ERRORS: [ErrorCode; 3] =
     [ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration, ErrorCode::RebalanceInProgress];
 
-/// The generation that each member has last synced, shared by all members.
-#[derive(Debug, Default)]
-struct Generations(Mutex<BTreeMap<usize, i32>>);
-
-impl Generations {
-    fn is_stable(&self, group_size: usize) -> bool {
-        let generations = self.0.lock();
-        let first = generations.values().next();
-        generations.len() == group_size && generations.values().all(|generation| Some(generation) == first)
-    }
-
-    fn insert(&self, member: usize, generation: i32) {
-        self.0.lock().insert(member, generation);
-    }
-
-    fn remove(&self, member: usize) {
-        self.0.lock().remove(&member);
-    }
-}
-
 /// One member of the classic group.
 pub(super) struct ClassicMember {
     group: String,
     index: usize,
     group_size: usize,
-    generations: Arc<Generations>,
+    /// The generation that each member has last synced, shared by all members.
+    generations: Arc<Mutex<BTreeMap<usize, i32>>>,
     /// Assigned by the broker. Empty until then.
     member_id: String,
     /// Every member id that this member has had.
@@ -73,7 +54,7 @@ pub(super) fn members(
     offsets: impl ExactSizeIterator<Item = Offsets>,
     rng: &mut WorkloadRng,
 ) -> Vec<ClassicMember> {
-    let generations = Arc::new(Generations::default());
+    let generations = Arc::new(Mutex::new(BTreeMap::new()));
     let group_size = offsets.len();
     let mut members = Vec::new();
     for (index, member_offsets) in offsets.enumerate() {
@@ -98,6 +79,12 @@ impl ClassicMember {
         format!("member {} of classic group {}", self.index, self.group)
     }
 
+    fn is_group_stable(&self) -> bool {
+        let generations = self.generations.lock();
+        let first = generations.values().next();
+        generations.len() == self.group_size && generations.values().all(|generation| Some(generation) == first)
+    }
+
     /// The assignment that the leader gives a member in a generation.
     fn assignment(member_id: &str, generation: i32) -> Bytes {
         format!("{member_id} in generation {generation}").into()
@@ -110,7 +97,7 @@ impl ClassicMember {
             check_error(&self.location(), error_code)?;
             return Ok(false);
         };
-        if self.generations.is_stable(self.group_size) {
+        if self.is_group_stable() {
             let detail = format!(
                 "the group was stable, but member {} in generation {:?} received {}",
                 self.member_id,
@@ -119,7 +106,7 @@ impl ClassicMember {
             );
             return Err(Fault::new(FaultKind::Lost, self.location(), detail).into());
         }
-        self.generations.remove(self.index);
+        self.generations.lock().remove(&self.index);
         self.generation = None;
         if code == ErrorCode::UnknownMemberId {
             self.member_id.clear();
@@ -165,7 +152,7 @@ impl ClassicMember {
         }
         self.check_assignment(&sync_response, response.generation_id)?;
         self.generation = Some(response.generation_id);
-        self.generations.insert(self.index, response.generation_id);
+        self.generations.lock().insert(self.index, response.generation_id);
         Ok(())
     }
 
@@ -220,11 +207,11 @@ impl ClassicMember {
 impl Worker for ClassicMember {
     async fn step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let Some(generation) = self.generation else { return self.join(broker).await };
-        if !self.generations.is_stable(self.group_size) {
+        if !self.is_group_stable() {
             return self.heartbeat(broker, generation).await;
         }
         if self.rng.one_in(300) {
-            self.generations.remove(self.index);
+            self.generations.lock().remove(&self.index);
             self.is_leaving = true;
             return self.leave(broker).await;
         }
@@ -241,7 +228,7 @@ impl Worker for ClassicMember {
             return self.leave(broker).await;
         }
         let Some(generation) = self.generation else { return Ok(()) };
-        if !self.generations.is_stable(self.group_size) {
+        if !self.is_group_stable() {
             return Ok(());
         }
 
@@ -266,7 +253,7 @@ impl Worker for ClassicMember {
     /// earlier member id.
     async fn roll_back(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.offsets.roll_back(broker).await?;
-        self.generations.remove(self.index);
+        self.generations.lock().remove(&self.index);
         self.generation = None;
         self.is_leaving = false;
         self.member_id.clear();

@@ -1,5 +1,6 @@
 //! The consumer group protocol (KIP-848) for the test's group members.
 
+use super::ORDERS;
 use super::members::{GroupProtocol, HeartbeatResult, Member, REBALANCE_TIMEOUT_MS};
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::consumer_group_describe_response::DescribedGroup;
@@ -12,16 +13,10 @@ use crate::protocol::{message, topic_id, wire_uuid};
 use crate::types::TopicId;
 
 /// Consumers of one topic.
+#[derive(Default)]
 pub(super) struct Consumers {
-    topic: &'static str,
     /// Learned from the first non-empty assignment.
     topic_id: Option<TopicId>,
-}
-
-impl Consumers {
-    pub(super) const fn new(topic: &'static str) -> Self {
-        Self { topic, topic_id: None }
-    }
 }
 
 impl GroupProtocol for Consumers {
@@ -51,7 +46,7 @@ impl GroupProtocol for Consumers {
         }
         if member.epoch == JOIN_EPOCH {
             request.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
-            request.subscribed_topic_names = Some(vec![self.topic.into()]);
+            request.subscribed_topic_names = Some(vec![ORDERS.into()]);
         }
         request
     }

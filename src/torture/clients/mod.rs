@@ -18,6 +18,7 @@ mod table;
 mod topics;
 mod transactional;
 mod transactions;
+mod writer;
 
 use futures_util::future::BoxFuture;
 
@@ -173,7 +174,7 @@ impl ClientKind {
     ) -> Vec<Box<dyn DynWorker>> {
         match self {
             Self::Offsets => {
-                let tool = offsets::Offsets::new("tool", "orders", 0..ORDERS_PARTITIONS, rng.split());
+                let tool = offsets::Offsets::new("tool", ORDERS, 0..ORDERS_PARTITIONS, rng.split());
                 let mut workers: Vec<Box<dyn DynWorker>> = vec![Box::new(tool)];
                 if variation.reads_offsets_topic {
                     workers.push(Box::new(monitor::Monitor::new(rng.split())));
@@ -192,7 +193,7 @@ impl ClientKind {
                 vec![Box::new(transactions::Transactions::new("transfers", 4, base_timestamp, rng.split()))]
             }
             Self::Topics => vec![Box::new(topics::Topics::new(rng.split()))],
-            Self::Streams => vec![group("counts", streams::Streams { source_topic: "orders" }, variation, rng)],
+            Self::Streams => vec![group("counts", streams::Streams, variation, rng)],
         }
     }
 }
@@ -248,10 +249,10 @@ impl Role {
     ) -> Vec<Box<dyn DynWorker>> {
         match self {
             Self::Kind(kind) => kind.workers(variation, base_timestamp, rng),
-            Self::Consumers => vec![group("readers", consumer::Consumers::new("orders"), variation, rng)],
+            Self::Consumers => vec![group("readers", consumer::Consumers::default(), variation, rng)],
             Self::Classic => {
                 let halves = [0..ORDERS_PARTITIONS / 2, ORDERS_PARTITIONS / 2..ORDERS_PARTITIONS];
-                let offsets = halves.map(|half| offsets::Offsets::new("veterans", "orders", half, rng.split()));
+                let offsets = halves.map(|half| offsets::Offsets::new("veterans", ORDERS, half, rng.split()));
                 let members = classic::members("veterans", offsets.into_iter(), rng).into_iter();
                 members.map(|member| -> Box<dyn DynWorker> { Box::new(member) }).collect()
             }
@@ -264,7 +265,7 @@ impl Role {
                     transactions::Transactions::new(&topic, NEIGHBOR_PARTITIONS, base_timestamp, rng.split());
                 vec![
                     Box::new(producer.with_id(&names.id("neighbor-producer"))),
-                    group(&names.id("neighbor-group"), consumer::Consumers::new("orders"), variation, rng),
+                    group(&names.id("neighbor-group"), consumer::Consumers::default(), variation, rng),
                 ]
             }
         }
@@ -278,11 +279,12 @@ fn group<D: members::GroupProtocol + 'static>(
     variation: Variation,
     rng: &mut WorkloadRng,
 ) -> Box<dyn DynWorker> {
-    let offsets = offsets::Offsets::new(id, "orders", 0..ORDERS_PARTITIONS, rng.split());
+    let offsets = offsets::Offsets::new(id, ORDERS, 0..ORDERS_PARTITIONS, rng.split());
     Box::new(members::Group::new(id, protocol, offsets, variation.has_static_members, rng.split()))
 }
 
-/// The partition count of `orders`, the topic that groups commit offsets for.
+/// The topic that groups subscribe to and commit offsets for.
+const ORDERS: &str = "orders";
 const ORDERS_PARTITIONS: i32 = 8;
 
 /// The topic of the transactional producer in [`Role::Neighbors`].
@@ -295,7 +297,7 @@ type Configs = &'static [(&'static str, &'static str)];
 /// The topics that the clients need. Timestamps advance by about 1 ms per record, so `segment.ms` acts as a record
 /// count.
 const TOPICS: [(&str, i32, Configs); 5] = [
-    ("orders", ORDERS_PARTITIONS, &[]),
+    (ORDERS, ORDERS_PARTITIONS, &[]),
     ("payments", 3, &[("segment.ms", "200")]),
     ("clicks", 1, &[("segment.ms", "100"), ("retention.bytes", "500000")]),
     ("transfers", 4, &[("segment.ms", "200")]),

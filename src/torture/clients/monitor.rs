@@ -5,13 +5,12 @@ use bytes::{Buf, BufMut};
 
 use super::offsets::{Committed, Committer, Offsets};
 use super::reader::{Isolation, read};
-use super::{ORDERS_PARTITIONS, Worker, WorkerError};
+use super::{ORDERS, ORDERS_PARTITIONS, Worker, WorkerError};
 use crate::client::Client;
 use crate::torture::{Fault, FaultKind, WorkloadRng};
 use crate::types::topic_names::OFFSETS_TOPIC;
 
 const GROUP: &str = "monitored";
-const TOPIC: &str = "orders";
 /// The key version of an offset commit.
 const OFFSET_COMMIT: u16 = 1;
 
@@ -27,7 +26,7 @@ pub(super) struct Monitor {
 impl Monitor {
     pub(super) fn new(rng: WorkloadRng) -> Self {
         Self {
-            offsets: Offsets::new(GROUP, TOPIC, 0..ORDERS_PARTITIONS, rng),
+            offsets: Offsets::new(GROUP, ORDERS, 0..ORDERS_PARTITIONS, rng),
             position: 0,
             published: Committed::new(),
         }
@@ -58,7 +57,7 @@ impl Monitor {
 /// The key of the group's commits, without the partition.
 fn key_prefix() -> Vec<u8> {
     let mut prefix = OFFSET_COMMIT.to_be_bytes().to_vec();
-    for name in [GROUP, TOPIC] {
+    for name in [GROUP, ORDERS] {
         prefix.put_u16(u16::try_from(name.len()).expect("the names are short constants, so their lengths fit"));
         prefix.put_slice(name.as_bytes());
     }

@@ -99,16 +99,8 @@ impl Offsets {
     }
 
     async fn fetch(&self, broker: &mut Client) -> Result<Committed, WorkerError> {
-        let topic = message!(OffsetFetchRequestTopics {
-            name: self.topic.as_str().into(),
-            partition_indexes: self.partitions.clone().collect(),
-        });
-        let group = message!(OffsetFetchRequestGroup {
-            group_id: self.group.as_str().into(),
-            member_epoch: -1,
-            topics: Some(vec![topic]),
-        });
-        let response = broker.call(&message!(OffsetFetchRequest { groups: vec![group] }), 9).await?;
+        let request = fetch_request(&self.group, &self.topic, self.partitions.clone().collect());
+        let response = broker.call(&request, 9).await?;
         let group = single(&self.location(), response.groups)?;
         check_error(&self.location(), group.error_code)?;
 
@@ -121,6 +113,12 @@ impl Offsets {
         }
         Ok(committed)
     }
+}
+
+pub(super) fn fetch_request(group: &str, topic: &str, partitions: Vec<i32>) -> OffsetFetchRequest {
+    let topics = vec![message!(OffsetFetchRequestTopics { name: topic.into(), partition_indexes: partitions })];
+    let group = message!(OffsetFetchRequestGroup { group_id: group.into(), member_epoch: -1, topics: Some(topics) });
+    message!(OffsetFetchRequest { groups: vec![group] })
 }
 
 /// Formats each entry as `partition:offset/metadata length`.

@@ -3,15 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-
 use super::reader::{FetchedRecord, Isolation, end_offset, read};
-use super::{Worker, WorkerError, check_error, single};
+use super::{Worker, WorkerError, check_error, single, writer};
 use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::message;
-use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use crate::protocol::messages::{InitProducerIdRequest, ProduceRequest};
+use crate::protocol::messages::InitProducerIdRequest;
 use crate::torture::{Fault, FaultKind, WorkloadRng};
 use crate::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
 
@@ -53,14 +50,14 @@ impl Partition {
     }
 
     /// Encodes the values that are in doubt.
-    fn in_doubt_batch(&self, id: ProducerId, epoch: ProducerEpoch, base_timestamp: TimestampMs) -> Bytes {
+    fn in_doubt_batch(&self, id: ProducerId, epoch: ProducerEpoch, base_timestamp: TimestampMs) -> BatchBuilder {
         let sequence = i32::try_from(self.end() - self.sequence_start).unwrap_or(i32::MAX);
         let timestamp = base_timestamp.plus_ms(self.end());
         let mut batch = BatchBuilder::new().producer(id, epoch, sequence);
         for value in &self.in_doubt {
             batch.push(&NewRecord { timestamp, value: Some(value), ..NewRecord::default() }).expect("a small record");
         }
-        batch.build().expect("a small batch").freeze()
+        batch
     }
 
     fn acknowledge(&mut self) {
@@ -157,9 +154,8 @@ impl Partition {
 }
 
 fn new_records(rng: &mut WorkloadRng, partition: i32, offset: i64, len_max: usize) -> Vec<Vec<u8>> {
-    let count = i64::try_from(1 + rng.below(4)).unwrap_or(1);
     let mut records = Vec::new();
-    for record_offset in offset..offset + count {
+    for record_offset in (offset..).take(1 + rng.len_below(4)) {
         let padding = "x".repeat(rng.len_below(len_max));
         records.push(format!("{partition} {record_offset} {padding}").into_bytes());
     }
@@ -183,12 +179,10 @@ impl Worker for Producer {
                 let len_max = if self.has_large_batches && self.rng.one_in(20) { 200_000 } else { 2_000 };
                 partition.in_doubt = new_records(&mut self.rng, *index, partition.end(), len_max);
             }
-            let records = partition.in_doubt_batch(id, epoch, self.base_timestamp);
-            data.push(message!(PartitionProduceData { index: *index, records: Some(records) }));
+            let batch = partition.in_doubt_batch(id, epoch, self.base_timestamp);
+            data.push(writer::encode(*index, &batch));
         }
-        let topic = message!(TopicProduceData { name: self.topic.as_str().into(), partition_data: data });
-        let request = message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] });
-        let response = broker.call(&request, 12).await?;
+        let response = broker.call(&writer::request(&self.topic, None, data), 12).await?;
 
         let topic_response = single(&self.topic, response.responses)?;
         let mut result = Ok(());

@@ -5,16 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::reader::{Isolation, end_offset, read};
-use super::{Configs, Worker, WorkerError, check_error, single, topics};
+use super::{Configs, Worker, WorkerError, check_error, single, topics, writer};
 use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use crate::protocol::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};
 use crate::protocol::messages::{
-    DescribeShareGroupOffsetsRequest, IncrementalAlterConfigsRequest, ProduceRequest, ShareFetchRequest,
-    ShareGroupHeartbeatRequest,
+    DescribeShareGroupOffsetsRequest, IncrementalAlterConfigsRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
 };
 use crate::protocol::{message, topic_id, wire_uuid};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
@@ -136,9 +134,7 @@ impl Queue {
                 NewRecord { timestamp: self.base_timestamp.plus_ms(offset), key: Some(&key), ..NewRecord::default() };
             batch.push(&job).expect("a small record");
         }
-        let data = message!(PartitionProduceData { records: Some(batch.build().expect("a small batch").freeze()) });
-        let topic = message!(TopicProduceData { name: TOPIC.into(), partition_data: vec![data] });
-        let request = message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] });
+        let request = writer::request(TOPIC, None, vec![writer::encode(0, &batch)]);
 
         let response = broker.call(&request, 12).await?;
         let topic_response = single(TOPIC, response.responses)?;

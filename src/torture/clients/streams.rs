@@ -1,5 +1,6 @@
 //! The streams group protocol (KIP-1071) for the test's group members.
 
+use super::ORDERS;
 use super::members::{GroupProtocol, HeartbeatResult, Member, REBALANCE_TIMEOUT_MS};
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::message;
@@ -12,20 +13,16 @@ use crate::protocol::messages::{
 const SUBTOPOLOGY: &str = "0";
 
 /// A Streams application with one stateful subtopology.
-pub(super) struct Streams {
-    pub(super) source_topic: &'static str,
-}
+pub(super) struct Streams;
 
-impl Streams {
-    fn topology(&self, group: &str) -> Topology {
-        let changelog = message!(TopicInfo { name: format!("{group}-counts-changelog").into() });
-        let subtopology = message!(Subtopology {
-            subtopology_id: SUBTOPOLOGY.into(),
-            source_topics: vec![self.source_topic.into()],
-            state_changelog_topics: vec![changelog],
-        });
-        message!(Topology { epoch: 1, subtopologies: vec![subtopology] })
-    }
+fn topology(group: &str) -> Topology {
+    let changelog = message!(TopicInfo { name: format!("{group}-counts-changelog").into() });
+    let subtopology = message!(Subtopology {
+        subtopology_id: SUBTOPOLOGY.into(),
+        source_topics: vec![ORDERS.into()],
+        state_changelog_topics: vec![changelog],
+    });
+    message!(Topology { epoch: 1, subtopologies: vec![subtopology] })
 }
 
 impl GroupProtocol for Streams {
@@ -55,7 +52,7 @@ impl GroupProtocol for Streams {
             request.endpoint_information_epoch = -1;
             request.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
             request.process_id = Some(format!("process of {id}").into());
-            request.topology = Some(self.topology(group));
+            request.topology = Some(topology(group));
         }
         request
     }

@@ -6,12 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::acknowledged::Acknowledged;
 use super::reader::{Isolation, read};
 use super::transactional::TransactionalProducer;
-use super::{Worker, WorkerError, check_error, single};
+use super::{Worker, WorkerError, check_error, single, writer};
 use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
-use crate::protocol::message;
-use crate::protocol::messages::ProduceRequest;
-use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use crate::torture::WorkloadRng;
 use crate::torture::configuration::Variation;
 use crate::types::TimestampMs;
@@ -153,21 +150,15 @@ impl Worker for Table {
         for (_, partition) in self.partitions.iter_mut().enumerate().filter(|(index, _)| chosen.contains(index)) {
             let mut batch = empty_batch.clone();
             let after = partition.add_records(&mut batch, self.base_timestamp, &mut self.rng);
-            let records = batch.build().expect("a small batch").freeze();
-            data.push(message!(PartitionProduceData { index: partition.index, records: Some(records) }));
+            data.push(writer::encode(partition.index, &batch));
             if is_commit {
                 partition.latest.begin_write(after);
                 written.push(partition);
             }
         }
 
-        let request = message!(ProduceRequest {
-            transactional_id: if self.transactional.is_some() { Some(self.topic.into()) } else { None },
-            acks: -1,
-            timeout_ms: 30_000,
-            topic_data: vec![message!(TopicProduceData { name: self.topic.into(), partition_data: data })],
-        });
-        let response = broker.call(&request, 12).await?;
+        let transactional_id = self.transactional.is_some().then_some(self.topic);
+        let response = broker.call(&writer::request(self.topic, transactional_id, data), 12).await?;
         let topic_response = single(self.topic, response.responses)?;
         for result in topic_response.partition_responses {
             check_error(self.topic, result.error_code)?;

@@ -3,18 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use super::offsets::fetch_request;
 use super::reader::{FetchedRecord, Isolation, read};
 use super::transactional::{Identity, TransactionalProducer};
-use super::{Worker, WorkerError, check_error, single};
+use super::{Worker, WorkerError, check_error, single, writer};
 use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::message;
-use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use crate::protocol::messages::TxnOffsetCommitRequest;
 use crate::protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use crate::protocol::messages::{OffsetFetchRequest, ProduceRequest, TxnOffsetCommitRequest};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
 use crate::types::{CollectMap, TimestampMs};
 
@@ -27,9 +26,6 @@ struct Partition {
     /// The transaction number of each record, starting at offset `read_from`.
     committed: Vec<i64>,
     read_from: i64,
-    /// The group's committed offset: the number of the last committed transaction that wrote to this partition, or 0 if
-    /// there is none.
-    committed_offset: i64,
 }
 
 /// A transaction whose outcome is not known yet.
@@ -97,16 +93,9 @@ impl Transactions {
                 let record = NewRecord { timestamp, value: Some(&value), ..NewRecord::default() };
                 batch.push(&record).expect("a small record");
             }
-            let encoded = batch.build().expect("a small batch").freeze();
-            message!(PartitionProduceData { index: *index, records: Some(encoded) })
+            writer::encode(*index, &batch)
         });
-        let topic = message!(TopicProduceData { name: self.topic.as_str().into(), partition_data: data.collect() });
-        let request = message!(ProduceRequest {
-            transactional_id: Some(self.id.as_str().into()),
-            acks: -1,
-            timeout_ms: 30_000,
-            topic_data: vec![topic],
-        });
+        let request = writer::request(&self.topic, Some(self.id.as_str()), data.collect());
         let response = broker.call(&request, 12).await?;
         let topic_response = single(&self.location(), response.responses)?;
         for result in topic_response.partition_responses {
@@ -149,21 +138,14 @@ impl Transactions {
         for (index, count) in &ended.records {
             if let Some(partition) = self.partitions.get_mut(index) {
                 partition.committed.extend(std::iter::repeat_n(ended.number, *count));
-                partition.committed_offset = ended.number;
             }
         }
     }
 
     /// Fetches the committed offset of each partition with `require_stable`, since no transaction should be open.
     async fn committed_offsets(&self, broker: &mut Client) -> Result<BTreeMap<i32, i64>, WorkerError> {
-        let indexes = self.partitions.keys().copied().collect();
-        let topic = message!(OffsetFetchRequestTopics { name: self.topic.as_str().into(), partition_indexes: indexes });
-        let group = message!(OffsetFetchRequestGroup {
-            group_id: self.id.as_str().into(),
-            member_epoch: -1,
-            topics: Some(vec![topic]),
-        });
-        let request = message!(OffsetFetchRequest { require_stable: true, groups: vec![group] });
+        let mut request = fetch_request(&self.id, &self.topic, self.partitions.keys().copied().collect());
+        request.require_stable = true;
         let response = broker.call(&request, 9).await?;
         let group_response = single(&self.location(), response.groups)?;
         check_error(&self.location(), group_response.error_code)?;
@@ -179,6 +161,12 @@ impl Transactions {
 }
 
 impl Partition {
+    /// The group's committed offset: the number of the last committed transaction that wrote to this partition, or 0 if
+    /// there is none.
+    fn committed_offset(&self) -> i64 {
+        self.committed.last().copied().unwrap_or(0)
+    }
+
     /// Checks the records that were read against the committed transactions. Forgets the oldest ones once there are
     /// many, so that later checks read less.
     fn check_records(&mut self, location: &str, records: &[FetchedRecord]) -> Result<(), Fault> {
@@ -251,7 +239,7 @@ impl Worker for Transactions {
         }
 
         let expected: BTreeMap<i32, i64> =
-            self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset)).collect_map();
+            self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset())).collect_map();
         if offsets != expected {
             let lost = expected.iter().filter(|(index, offset)| offsets.get(index) != Some(offset)).count();
             let detail = format!("found offsets {offsets:?}, expected {expected:?}");
@@ -285,7 +273,7 @@ impl Worker for Transactions {
 
             let mut expected = Partition { committed, ..*partition };
             let location = format!("{}-{index}", self.topic);
-            let offset = expected.committed.last().copied().unwrap_or(0);
+            let offset = expected.committed_offset();
             if offsets.get(index) != Some(&offset) {
                 let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
                 return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
@@ -303,7 +291,6 @@ impl Worker for Transactions {
         let last = offsets.values().copied().fold(self.marked_number, i64::max);
         for partition in self.partitions.values_mut() {
             partition.committed.retain(|number| *number <= last);
-            partition.committed_offset = partition.committed.last().copied().unwrap_or(0);
         }
         self.check(broker).await
     }
