@@ -22,8 +22,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use applications::Applications;
+use chaos::ChaosControl;
 use chaos::exploration::{Language, Observation, TestError, TestOutcome};
-use chaos::{ChaosControl, Triggered};
 pub(crate) use context::{Context, Handlers};
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
@@ -206,8 +206,7 @@ impl Faults {
         if let Some(hit) = self.take_matching(context, &request) {
             return Some(hit);
         }
-        let Triggered { event, injected } = self.chaos.intercept(context, &request).await?;
-        Some(Hit { id: self.observer.record_chaos(event.as_ref(), context, &request), injected })
+        self.chaos.intercept(context, &request).await
     }
 
     /// Lets the faults that span several requests see one that is being processed, and change its response.

@@ -120,12 +120,8 @@ impl Selector {
 
 /// The names of everything by which a fault of this API can select.
 fn supported_keys(api: ApiKey) -> String {
-    let mut names = Vec::new();
-    for (key, name) in KEYS {
-        if api.item_keys().contains(&key) {
-            names.push(name);
-        }
-    }
+    let supported = KEYS.into_iter().filter(|(key, _)| api.item_keys().contains(key));
+    let mut names: Vec<&str> = supported.map(|(_, name)| name).collect();
     names.push("client_id");
     names.join(", ")
 }

@@ -35,6 +35,7 @@ pub(super) use reads::follow_read;
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 
+use super::Hit;
 use super::fault::Fault;
 use super::injected::{Handling, InjectedFault};
 use crate::faults::context::Context;
@@ -75,14 +76,6 @@ pub(crate) struct Downtime {
     pub(crate) length: Duration,
     /// Whether connections are refused. Otherwise they wait.
     pub(crate) refuses: bool,
-}
-
-/// What chaos mode does to one request.
-pub(super) struct Triggered {
-    /// The fault that begins with this request. `None` if the request only meets an outage that began earlier.
-    pub(super) event: Option<ChaosEvent>,
-    /// `None` if the request itself is processed normally.
-    pub(super) injected: Option<InjectedFault>,
 }
 
 /// The fault that is due at a request.
@@ -250,10 +243,11 @@ impl ChaosControl {
     }
 
     /// Triggers the fault that is due at a request.
-    pub(super) async fn intercept(&self, context: &Context, request: &Request) -> Option<Triggered> {
+    pub(super) async fn intercept(&self, context: &Context, request: &Request) -> Option<Hit> {
+        let observer = &context.faults.observer;
         let inject = |fault: Fault| InjectedFault::whole(&fault, context, request);
         match self.next_fault(context, request)? {
-            Due::Outage(fault) => Some(Triggered { event: None, injected: inject(fault) }),
+            Due::Outage(fault) => Some(Hit { injected: inject(fault), id: observer.outage_of(request.api()) }),
             Due::New { planned, effect, event } => {
                 if let (ChaosFault::FinalError | ChaosFault::Outage(_), Some(caller)) = (planned.fault, &context.caller)
                 {
@@ -278,7 +272,7 @@ impl ChaosControl {
                     }
                 };
                 self.record(planned, &event);
-                Some(Triggered { event: Some(event), injected })
+                Some(Hit { id: observer.record_chaos(&event, context, request), injected })
             }
         }
     }

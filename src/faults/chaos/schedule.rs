@@ -72,15 +72,11 @@ impl Schedule {
                 continue;
             }
             let Some(fault) = pick(&catalog::faults(kind, request, version), choice) else { continue };
-            if !self.retries.allows(kind, api, number, now) {
-                self.skipped += 1;
-                continue;
-            }
-            let is_within_rate_limit = self.take_token(kind, api, now);
-            if is_within_rate_limit {
+            if self.retries.allows(kind, api, number, now) && self.take_token(kind, api, now) {
                 self.retries.spend(kind, api, number, now);
                 return Some(fault);
             }
+            self.skipped += 1;
         }
         None
     }
@@ -97,8 +93,6 @@ impl Schedule {
         let has_token = next_full_at <= now + interval * intensity.scale(limit.burst);
         if has_token {
             *full_at = next_full_at;
-        } else {
-            self.skipped += 1;
         }
         has_token
     }

@@ -37,7 +37,7 @@ use super::applications::{Application, Ending};
 use super::chaos::ChaosEvent;
 use super::fault::Fault;
 use crate::faults::context::Context;
-use crate::protocol::Request;
+use crate::protocol::{ApiKey, Request};
 use crate::types::GroupId;
 use crate::types::printable::quoted;
 
@@ -131,22 +131,15 @@ impl Observer {
         self.record(LoggedFault::injected(id, fault, context.version, request))
     }
 
-    /// Records a fault of chaos mode. `event` is `None` if the request meets an outage that began earlier.
-    pub(super) fn record_chaos(
-        &self,
-        event: Option<&ChaosEvent>,
-        context: &Context,
-        request: &Request,
-    ) -> Option<FaultId> {
-        match event {
-            Some(event) => self.record(LoggedFault::of_chaos(event, context.version, request)),
-            // No other fault of chaos mode hits the API during its outage.
-            None => self
-                .history
-                .lock()
-                .faults
-                .latest(|fault| matches!(fault.origin, Origin::Chaos { .. }) && fault.api == Some(request.api())),
-        }
+    /// Records a fault of chaos mode.
+    pub(super) fn record_chaos(&self, event: &ChaosEvent, context: &Context, request: &Request) -> Option<FaultId> {
+        self.record(LoggedFault::of_chaos(event, context.version, request))
+    }
+
+    /// The fault that began an API's outage. No other fault of chaos mode hits the API during its outage.
+    pub(super) fn outage_of(&self, api: ApiKey) -> Option<FaultId> {
+        let history = self.history.lock();
+        history.faults.latest(|fault| matches!(fault.origin, Origin::Chaos { .. }) && fault.api == Some(api))
     }
 
     /// Whether a fault has occurred.

@@ -11,7 +11,7 @@ use super::scan::Scanner;
 use super::sends::Sends;
 use crate::faults::chaos::exploration::{Consequence, ConsequenceKind, Observation};
 use crate::runtime::Handle;
-use crate::types::printable::{printable, quoted};
+use crate::types::printable::{pluralize, printable, quoted};
 use crate::types::{MetadataImage, TopicId, TopicPartition};
 
 /// The maximum number of faults that are listed with their consequences, and of those listed without any.
@@ -214,7 +214,7 @@ fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataIma
     let Affected { count, offsets, again_at } = affected;
     let partition = partition_name(finding.partition, image);
     let client = quoted(&finding.client_id);
-    let records = if *count == 1 { "1 record".to_owned() } else { format!("{count} records") };
+    let records = pluralize(*count, "record");
     match finding.kind {
         SendFindingKind::StoredTwice { again_in, is_identical } => {
             let again_in = partition_name(TopicPartition { partition: again_in, ..finding.partition }, image);
