@@ -1,13 +1,13 @@
 //! `streamkeeper health`: a readiness check for containers and scripts.
 
+use std::error::Error;
 use std::time::Duration;
 
 use clap::Args;
 use hyper::StatusCode;
 
-use super::http::{self, RequestFailed};
-use super::{environment, print};
-use crate::config::{Address, ConfigError, container_listeners, parse_address};
+use super::{environment, http, print};
+use crate::config::{Address, container_listeners, parse_address};
 
 /// Timeout of the HTTP request. It is short because supervisors retry.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,39 +25,25 @@ pub(super) struct HealthArguments {
     env: bool,
 }
 
-/// The reason a health check failed.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum HealthError {
-    #[error(transparent)]
-    Request(#[from] RequestFailed),
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    #[error("the server at {address} is not ready: {reason}")]
-    NotReady { address: http::Endpoint, reason: String },
-    #[error("KAFKA_HTTP_LISTEN is '{0}', so there is no HTTP address to check")]
-    NoAddress(String),
-    #[error(transparent)]
-    Print(#[from] std::io::Error),
-}
-
 /// Requests `/readyz` once and prints the response if the broker or gateway is ready.
-pub(super) fn run(arguments: HealthArguments) -> Result<(), HealthError> {
+pub(super) fn run(arguments: HealthArguments) -> Result<(), Box<dyn Error>> {
     let credentials =
         if arguments.env { http::Credentials::for_probe(environment())? } else { arguments.access.read()? };
     let address = if arguments.env { address_from_environment()?.into() } else { arguments.http };
     let (status, body) = http::get(&address, &credentials, "/readyz", TIMEOUT)?;
     let message = String::from_utf8_lossy(&body).trim().to_owned();
     if status != StatusCode::OK {
-        return Err(HealthError::NotReady { address, reason: message });
+        return Err(format!("the server at {address} is not ready: {message}").into());
     }
     Ok(print(message + "\n")?)
 }
 
-fn address_from_environment() -> Result<Address, HealthError> {
+fn address_from_environment() -> Result<Address, Box<dyn Error>> {
     let mut settings = environment();
     settings.extend(container_listeners(&settings));
     let listen = settings.iter().find(|setting| setting.key == "http.listen").map_or("", |setting| &setting.value);
-    let mut address = parse_address(listen).ok_or_else(|| HealthError::NoAddress(listen.to_owned()))?;
+    let mut address = parse_address(listen)
+        .ok_or_else(|| format!("KAFKA_HTTP_LISTEN is '{listen}', so there is no HTTP address to check"))?;
     if address.is_everywhere() {
         "127.0.0.1".clone_into(&mut address.host);
     }

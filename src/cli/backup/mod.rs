@@ -7,7 +7,6 @@ mod undo;
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
 
 use clap::Args;
 
@@ -25,7 +24,7 @@ use crate::runtime::Clock;
 use crate::storage::store::DataDir;
 use crate::types::units;
 pub(super) use restore::{note_retention_hold, restore, verify};
-use session::BackupSession;
+use session::{BackupSession, Broker};
 pub(super) use undo::{UndoArguments, undo};
 
 /// The settings files that the container image's `run` script looks for, in the order in which it tries them.
@@ -120,25 +119,6 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), BackupError> {
     let broker = find_broker(arguments)?;
     let mut progress = ProgressBar::new(arguments.max_rate);
     if is_archive { to_stdout(broker, &mut progress) } else { to_directory(arguments, broker, &mut progress) }
-}
-
-/// How to reach the broker.
-struct Broker {
-    endpoint: Endpoint,
-    credentials: Credentials,
-    /// `None` if the broker is on another host.
-    data_dir: Option<PathBuf>,
-}
-
-impl Broker {
-    fn begin_backup(self, progress: &ProgressBar) -> Result<BackupSession, BackupError> {
-        BackupSession::begin(
-            &self.endpoint,
-            self.credentials,
-            self.data_dir.is_none(),
-            Arc::clone(&progress.has_progressed),
-        )
-    }
 }
 
 fn check_archive_options(arguments: &BackupArguments) -> Result<(), BackupError> {
@@ -276,7 +256,7 @@ fn to_directory(arguments: &BackupArguments, broker: Broker, progress: &mut Prog
     let scrubbed = scrub_destination(destination, &broker, options, progress);
     // Begin the session before returning an error of the scrub. The broker's metrics show a failed backup only if its
     // session has begun.
-    let mut session = broker.begin_backup(progress)?;
+    let mut session = BackupSession::begin(broker, &progress.has_progressed)?;
     let (dir, scrub) = match scrubbed? {
         Some(scrubbed) => scrubbed,
         None => (BackupDir::create(destination)?, Scrub::default()),
@@ -315,7 +295,7 @@ fn scrub_destination(
 }
 
 fn to_stdout(broker: Broker, progress: &mut ProgressBar) -> Result<(), BackupError> {
-    let mut session = broker.begin_backup(progress)?;
+    let mut session = BackupSession::begin(broker, &progress.has_progressed)?;
     let error = |error| BackupError::io("write to", Path::new("stdout"))(error);
     // `io::stdout` would search the data for line ends, and cannot be synced.
     let stdout = stdout_file().map_err(error)?;

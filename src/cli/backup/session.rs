@@ -1,6 +1,7 @@
 //! The client of a broker's backup routes.
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -27,6 +28,14 @@ const RETRY_PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs
 /// Maximum size of a listing, enough for two million segments.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
+/// How to reach the broker.
+pub(super) struct Broker {
+    pub(super) endpoint: Endpoint,
+    pub(super) credentials: Credentials,
+    /// `None` if the broker is on another host.
+    pub(super) data_dir: Option<PathBuf>,
+}
+
 /// A backup in progress. Dropping it cancels the backup.
 pub(super) struct BackupSession {
     pub(super) listing: Listing,
@@ -45,14 +54,11 @@ pub(super) struct Reader {
 
 impl BackupSession {
     /// Begins a session. The caller sets `has_progressed` to report progress, and the renewing thread clears it.
-    pub(super) fn begin(
-        endpoint: &Endpoint,
-        credentials: Credentials,
-        is_remote: bool,
-        has_progressed: Arc<AtomicBool>,
-    ) -> Result<Self, BackupError> {
+    pub(super) fn begin(broker: Broker, has_progressed: &Arc<AtomicBool>) -> Result<Self, BackupError> {
+        let Broker { endpoint, credentials, data_dir } = broker;
+        let is_remote = data_dir.is_none();
         let open =
-            |credentials| Connection::new(endpoint, credentials, RESPONSE_BYTES_MAX).map_err(|error| rejected(&error));
+            |credentials| Connection::new(&endpoint, credentials, RESPONSE_BYTES_MAX).map_err(|error| rejected(&error));
         let mut renewer = open(credentials.clone())?;
         let mut connection = open(credentials)?;
         let response = connection.request(&Method::POST, ROUTE, BEGIN_TIMEOUT).map_err(|error| rejected(&error))?;
@@ -63,6 +69,7 @@ impl BackupSession {
         // example while `ssh` asks for a password.
         let renew_path = format!("{path}/renew");
         let (renewing, stopped) = mpsc::sync_channel(0);
+        let has_progressed = Arc::clone(has_progressed);
         let renew = move || keep_renewing(&mut renewer, &renew_path, &stopped, &has_progressed);
         std::thread::Builder::new().name("renew".to_owned()).spawn(renew).map_err(|error| rejected(&error))?;
         let reader = Reader { connection, path, retry_pauses: if is_remote { &RETRY_PAUSES } else { &[] } };
