@@ -341,21 +341,20 @@ fn there_are_no_debugging_leftovers() {
 #[test]
 fn each_dependency_is_justified() {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("Cargo.toml exists");
-    let architecture = fs::read_to_string(root().join("ARCHITECTURE.md")).expect("ARCHITECTURE.md exists");
     let mut violations = Vec::new();
     let mut is_in_table = false;
-    for line in manifest.lines() {
+    for ((previous, line), number) in manifest.lines().zip(manifest.lines().skip(1)).zip(2..) {
         if let Some(table) = line.strip_prefix('[') {
             is_in_table = table.contains("dependencies");
             continue;
         }
         let Some((name, _)) = line.split_once('=') else { continue };
         let name = name.trim();
-        if is_in_table && !name.is_empty() && !architecture.contains(&format!("`{name}`")) {
-            violations.push(format!("{name}: no line in ARCHITECTURE.md"));
+        if is_in_table && !name.starts_with('#') && !previous.starts_with("# ") {
+            violations.push(format!("Cargo.toml:{number}: {name}"));
         }
     }
-    fail_if_any("each dependency needs a line in ARCHITECTURE.md that explains its purpose", &violations);
+    fail_if_any("each dependency needs a comment line above it that explains its purpose", &violations);
 }
 
 /// The files that name the current version, and the text before each mention, with every run of whitespace as one space.

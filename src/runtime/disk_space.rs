@@ -4,6 +4,7 @@
 //! Below the floor the disk counts as nearly full, and the engine rejects inputs that grow the data
 //! (`engine/admission.rs`). This leaves space for the writes that must still succeed: journal entries
 //! of the remaining operations, their checkpoint, and the copy of the KV store made at the next startup.
+//! No ballast file is therefore needed.
 //!
 //! Near the floor, retention, compaction and checkpoints run without waiting for their intervals, so the floor is
 //! usually not reached.

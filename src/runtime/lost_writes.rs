@@ -2,6 +2,9 @@
 //! backup, or after an operator has discarded changes.
 //!
 //! Clients that kept running remember those changes. Whatever the broker acknowledges to them afterwards must hold.
+//!
+//! A marker file distinguishes a power loss from a kill, because fencing producers after a kill would leave the outcome
+//! of their last commit unknown.
 
 use tracing::subscriber::{NoSubscriber, with_default};
 

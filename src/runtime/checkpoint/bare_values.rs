@@ -1,4 +1,6 @@
 //! The latest values from multi-puts. They get their complete keys and envelopes only when they are stored.
+//!
+//! A *multi-put* is the journal item that the committed offsets of one group and topic share.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

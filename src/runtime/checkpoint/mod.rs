@@ -3,6 +3,8 @@
 //! A checkpoint syncs the segments and then writes one atomic batch to the KV store. After that, the journal files up
 //! to its LSN can be recycled. The checkpointer thread shares no state with the engine: the sequencer hands it the
 //! changes as of the checkpoint's LSN.
+//!
+//! If the batch's fsync may have failed, the next startup writes the checkpoint again.
 
 mod bare_values;
 pub(super) mod dirty;

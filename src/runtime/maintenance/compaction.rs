@@ -3,6 +3,8 @@
 //!
 //! Every `log.cleaner.backoff.ms`, a task checks for logs to compact, using only the segment metadata in memory. The
 //! cleaner thread sleeps after each chunk it reads, to leave disk bandwidth and CPU time for requests.
+//!
+//! Compaction reads only checkpointed segments, and starts a checkpoint if it would otherwise wait for one.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

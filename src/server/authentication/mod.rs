@@ -2,6 +2,8 @@
 //!
 //! Both complete before the first request is dispatched. An unauthenticated client therefore reaches no handler except
 //! `ApiVersions`, and cannot use the memory and queues of authenticated clients.
+//!
+//! Re-authentication is the only authentication that runs on an established connection.
 
 mod backoff;
 mod listener_security;

@@ -4,6 +4,9 @@
 //! requires. Unauthorized items are removed from the request, and whatever the client may not see is removed from the
 //! response. Checks that depend on group state (regex subscriptions, internal topics) are made by the coordinator, with
 //! the same [`AuthorizerConfig`].
+//!
+//! A request is authorized against the ACLs that are durable when it is processed. An ACL change takes effect before it
+//! is acknowledged. Authorization is skipped for a super user, and when no authorizer is configured.
 
 mod denial_log;
 mod errors;

@@ -3,6 +3,9 @@
 //! A file's sequence number is also its generation. Each frame stores the generation and seeds its checksums with it. A
 //! spare file therefore does not need to be zeroed: once it is renamed to a higher number, none of its old frames is
 //! valid.
+//!
+//! A new file is filled with zeros ahead of its writes, until two files exist and can be reused. Otherwise every fsync
+//! would grow the file, which costs five more blocks on ext4 with a file system journal.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -86,6 +86,7 @@ impl CompactionRun<'_> {
         let records = window_records.saturating_add(later_records_max);
         let log_bytes: u64 = window.segments().map(|(info, _)| info.bytes).sum();
         let file_bytes = |entries: u64| entries.saturating_mul(ENTRY_BYTES as u64);
+        // The file exceeds 1.75 times the log only if records compress to less than 12 bytes each.
         let is_spill_file_small = file_bytes(records) <= log_bytes / 4 * 7;
         let needs_too_many_passes = window_records > PASSES_MAX * OffsetMap::capacity_of(map_bytes);
         let mut may_spill = is_spill_file_small || needs_too_many_passes;
