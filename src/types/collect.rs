@@ -1,4 +1,4 @@
-//! Builds a `BTreeMap` from an iterator with little generated code.
+//! Collects keys and values from an iterator with little generated code.
 
 use std::collections::BTreeMap;
 
@@ -15,3 +15,15 @@ pub(crate) trait CollectMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
 }
 
 impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectMap<K, V> for I {}
+
+/// Groups the values of adjacent entries that have the same key.
+pub(crate) fn group_adjacent<K: PartialEq, V>(entries: impl Iterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in entries {
+        match groups.last_mut() {
+            Some((last_key, values)) if *last_key == key => values.push(value),
+            _ => groups.push((key, vec![value])),
+        }
+    }
+    groups
+}

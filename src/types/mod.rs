@@ -27,7 +27,7 @@ pub(crate) mod units;
 
 pub(crate) use access::{AccessImage, Authorizer, Principal, ScramCredential, ScramMechanism};
 pub(crate) use checks::IS_CHECKED_BUILD;
-pub(crate) use collect::CollectMap;
+pub(crate) use collect::{CollectMap, group_adjacent};
 pub use error_code::ErrorCode;
 pub use ids::{ClusterId, GroupId, InstanceId, MemberId, ProcessId, TopicId, TopicName, TransactionalId};
 pub use image::{Image, TopicImage};

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::error::AdminError;
 use super::types::TopicPartition;
 use crate::protocol::StrBytes;
+use crate::types::group_adjacent;
 
 /// One result per requested group, by group id.
 pub type ByGroup<T> = BTreeMap<String, Result<T, AdminError>>;
@@ -30,13 +31,6 @@ pub(super) fn topic_entries<T, E>(
     values: &BTreeMap<TopicPartition, T>,
     entry: impl Fn(i32, &T) -> E,
 ) -> impl Iterator<Item = (StrBytes, Vec<E>)> {
-    let mut topics: Vec<(StrBytes, Vec<E>)> = Vec::new();
-    for (TopicPartition { topic, partition }, value) in values {
-        let entry = entry(*partition, value);
-        match topics.last_mut() {
-            Some((name, entries)) if name.as_str() == topic => entries.push(entry),
-            _ => topics.push((topic.as_str().into(), vec![entry])),
-        }
-    }
-    topics.into_iter()
+    let entries = values.iter().map(move |(key, value)| (key.topic.as_str(), entry(key.partition, value)));
+    group_adjacent(entries).into_iter().map(|(topic, entries)| (StrBytes::from(topic), entries))
 }

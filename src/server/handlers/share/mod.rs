@@ -26,7 +26,7 @@ use crate::server::offload::{LONG_COST, off_worker};
 use crate::state::share_partitions::{
     AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
 };
-use crate::types::{ErrorCode, TopicId, TopicPartition};
+use crate::types::{ErrorCode, TopicId, TopicPartition, group_adjacent};
 use acknowledgements::Acknowledgements;
 use fetch::{Fetched, FetchedRecords, ShareFetch};
 
@@ -237,12 +237,6 @@ fn error_fields(outcome: Result<(), AcknowledgeError>, error_messages: &mut Erro
 
 /// Groups partitions, which must be sorted, by topic.
 fn by_topic<T>(partitions: impl IntoIterator<Item = (TopicPartition, T)>) -> impl Iterator<Item = (TopicId, Vec<T>)> {
-    let mut topics: Vec<(TopicId, Vec<T>)> = Vec::new();
-    for (partition, data) in partitions {
-        match topics.last_mut() {
-            Some((topic, entries)) if *topic == partition.topic_id => entries.push(data),
-            _ => topics.push((partition.topic_id, vec![data])),
-        }
-    }
-    topics.into_iter()
+    let entries = partitions.into_iter().map(|(partition, data)| (partition.topic_id, data));
+    group_adjacent(entries).into_iter()
 }
