@@ -8,6 +8,7 @@
 //! - A manifest lists the KV store and then every segment, with the sizes that the broker has listed.
 //! - A new backup only appends to the files of earlier backups, so their manifests stay valid.
 //! - Rotation keeps the newest backup, and as many backups as were requested.
+//! - A restore discards records only with `--give-up`.
 
 mod access;
 #[cfg(feature = "cli")]

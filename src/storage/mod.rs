@@ -13,6 +13,9 @@
 //! - An entry counts as durable only once the batches that it refers to are durable too.
 //! - A partition's segments do not overlap. Only its one active segment grows or has buffered batches.
 //! - The high watermark never decreases, and is published only for batches that have been appended.
+//! - The KV store has each key once, in a page or as an overflow entry. Pages are sorted and do not overlap.
+//! - Compaction rewrites only checkpointed segments, and keeps their offsets contiguous.
+//! - Recovery keeps every synced entry and every live segment below the durable log end offset, or fails.
 
 pub(crate) mod disk;
 pub(crate) mod journal;

@@ -97,6 +97,7 @@ fn fill(
         }
     };
 
+    assert!(options.gives_up || corrupt.is_empty(), "records are given up only on request");
     manifest.origin.check_restorable()?;
     dir.set_cluster_id(manifest.origin.cluster_id.clone());
     progress.begin("checking", None);
@@ -141,7 +142,8 @@ fn read_directory(
     let mut state = Some(backups.read_state(&manifest, progress)?);
     progress.begin("restoring", Some(manifest.bytes()));
     for file in &manifest.files {
-        let Some(kind) = FileKind::of(&file.path) else { continue };
+        let kind = FileKind::of(&file.path).expect("decoding the manifest has checked its paths");
+        assert_eq!(state.is_some(), kind == FileKind::State, "the KV store is restored first, and once");
         let read_error = |error: io::Error| unusable(&file.path, &format!("cannot be read: {error}"));
         let input: Box<dyn Read> = match state.take() {
             Some(state) => Box::new(state),
@@ -181,7 +183,7 @@ struct RestoredFiles {
 impl Receiver for RestoredFiles {
     fn begin_file(&mut self, kind: FileKind) -> Result<FileSink<'_>, BackupError> {
         let FileKind::Segment(segment) = kind else {
-            let data_dir = self.logs_dir.parent().unwrap_or(&self.logs_dir);
+            let data_dir = self.logs_dir.parent().expect("the logs are in the data directory");
             return Ok(Box::new(|bytes| (&self.state).write_all(bytes).map_err(BackupError::io("write to", data_dir))));
         };
         let path = self.logs_dir.join(segment.relative_path());

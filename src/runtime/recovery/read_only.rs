@@ -298,7 +298,7 @@ impl SpilledBatches {
         visit: &mut dyn FnMut(&[u8]) -> Result<(), DumpError>,
     ) -> Result<(), DumpError> {
         for range in self.ranges.remove(&partition).unwrap_or_default() {
-            let mut batch = vec![0; usize::try_from(range.end - range.start).unwrap_or(0)];
+            let mut batch = vec![0; usize::try_from(range.end - range.start).expect("the batch was in memory")];
             let temp_dir = std::env::temp_dir();
             self.file.seek(SeekFrom::Start(range.start)).map_err(DumpError::io("read a file in", &temp_dir))?;
             self.file.read_exact(&mut batch).map_err(DumpError::io("read a file in", &temp_dir))?;

@@ -165,6 +165,7 @@ impl Recovery {
             recovered.torn_tail = Some(self.torn_tail(gap, recovered.last.next(), "the journal ends too early")?);
         }
 
+        assert!(recovered.last >= self.synced, "a synced entry is never discarded with the torn tail");
         if let Some(torn_tail) = &recovered.torn_tail {
             self.kept_frames = self.frames.len() - torn_tail.frames;
         }

@@ -320,6 +320,8 @@ impl PartitionPlan {
             let end = ScanEnd { offset: next.unwrap_or(adjusted.durable_end), bytes: *len };
             let in_manifest = find_segment(manifest_segments, name.base_offset);
             let info = plan.segment_info(disk, dir, *name, in_manifest, end)?;
+            assert_eq!(info.name(), *name, "a needed file is not removed as unused");
+            assert_eq!(info.next_offset, end.offset, "the segments reach the durable log end offset without a gap");
             if *len > info.bytes {
                 plan.truncate.push((name.path(dir, FileKind::Log), info.bytes));
                 // An interrupted compaction may have moved the end of this segment into the next one.

@@ -177,6 +177,7 @@ impl OutputSegment {
     }
 
     fn put(&mut self, span: &BatchSpan, batch: &[u8]) -> Result<(), LogError> {
+        assert_eq!(span.base_offset, self.info.next_offset, "the offsets of a segment are contiguous");
         index::note_batch(&mut self.entries, &self.info, span, self.index_interval_bytes);
         self.info.add(span);
         if self.pending.len() + batch.len() > WRITE_BYTES {

@@ -127,9 +127,9 @@ impl SegmentRewriter<'_> {
         bytes + entries * size_of::<IndexEntry>() as u64 + FILE_OVERHEAD_BYTES
     }
 
-    /// The number of leading segments to merge into one, which is at least 1 unless `sources` is empty.
+    /// The number of leading segments to merge into one, which is at least 1.
     fn group_len(&self, sources: &[SourceSegment], limit: u64) -> usize {
-        let Some(first) = sources.first() else { return 0 };
+        let first = sources.first().expect("a segment is waiting");
         let mut count = 0;
         let mut kept_bytes = 0;
         let mut estimated_bytes = 0;
@@ -171,6 +171,8 @@ impl SegmentRewriter<'_> {
             return Ok(false);
         }
 
+        let are_adjacent = group.is_sorted_by(|source, next| source.info.next_offset == next.info.base_offset);
+        assert!(are_adjacent, "the output replaces only segments that are copied into it");
         let first = group.first().expect("a group has a segment");
         let bytes = group.iter().map(|source| self.kept_bytes(source)).sum();
         let mut output = self.run.begin_output(first.info.base_offset, bytes)?;
@@ -266,6 +268,7 @@ impl SegmentRewriter<'_> {
             is_in_gap = kept.is_none();
             Ok(())
         })?;
+        assert_eq!(end.prefix.bytes, source.info.bytes, "the pieces cover the whole segment");
         points.push(end);
         Ok(points)
     }
@@ -278,14 +281,14 @@ impl SegmentRewriter<'_> {
     /// The minimum free space with which every piece fits. Pieces are rewritten last first, so each piece may use the
     /// space that the later pieces have freed. The size of the later pieces' indexes is ignored.
     fn space_needed(&self, points: &[SplitPoint]) -> u64 {
-        let Some(last) = points.last() else { return 0 };
+        let last = points.last().expect("the end is a point");
         let space_per_piece = points.iter().zip(points.iter().skip(1)).map(|(start, end)| {
             let later_bytes_before = last.prefix.bytes - end.prefix.bytes;
             let later_bytes_after = last.output_bytes - end.output_bytes;
             let freed = later_bytes_before.saturating_sub(later_bytes_after);
             SpaceGuard::free_bytes_for(self.space_between(start, end)).saturating_sub(freed)
         });
-        space_per_piece.max().unwrap_or(0)
+        space_per_piece.max().expect("a segment has at least one piece")
     }
 
     /// Appends the retained batches of `source`, from `start` on, to `output`.
@@ -330,6 +333,6 @@ impl SplitPoint {
 
 /// Builds an index for the part of the segment before the last split point.
 fn index_of(points: &[SplitPoint]) -> Vec<IndexEntry> {
-    let Some((_, earlier)) = points.split_last() else { return Vec::new() };
+    let (_, earlier) = points.split_last().expect("the start is a point");
     earlier.iter().filter_map(|point| index::entry_after(&point.prefix)).collect()
 }

@@ -39,7 +39,7 @@ use self::pages::{Edits, Pages};
 use super::keys::STORE;
 use super::versions::Versioned;
 use super::{Change, DataDir, Key, KvStore, StoreError, Visit, envelope};
-use crate::types::Lsn;
+use crate::types::{IS_CHECKED_BUILD, Lsn};
 
 /// A small cache is enough, because the store is scanned once at startup and only written afterwards.
 const CACHE_BYTES: u64 = 2 << 20;
@@ -149,6 +149,10 @@ impl SledStore {
             }
         }
 
+        if IS_CHECKED_BUILD {
+            let is_put_in_page = |key: Vec<u8>| edits.get(key.as_slice()).is_some_and(Option::is_some);
+            assert!(!self.overflow.keys().any(is_put_in_page), "a key that is put in a page has no overflow entry");
+        }
         self.pages.edit(&self.dir, &self.db, &edits, &mut writes)?;
         let digest = self.pages.digest().plus(self.overflow.digest());
         let value = envelope::encode(&checkpoint, Key::Checkpoint.record_type(), Digest::VERSION, lsn, &digest);

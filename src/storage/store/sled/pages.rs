@@ -14,6 +14,7 @@ use bytes::Bytes;
 use super::digest::Digest;
 use super::page::{self, Page, Pair};
 use super::{STORE, StoreError, Writes, call_sled, corrupt};
+use crate::types::IS_CHECKED_BUILD;
 
 /// New values of keys; `None` deletes.
 pub(super) type Edits = BTreeMap<Bytes, Option<Bytes>>;
@@ -78,9 +79,12 @@ impl Pages {
             let old_entries = page.entries()?;
 
             let next_bound = bound.as_ref().and_then(|bound| self.next_bound(bound));
-            let is_in_page = |key: &Bytes| next_bound.as_ref().is_none_or(|next_bound| key < next_bound);
+            let is_in_page = |key: &[u8]| next_bound.as_deref().is_none_or(|next_bound| key < next_bound);
             let page_edits = std::iter::from_fn(|| edits.next_if(|(key, _)| is_in_page(key)));
             let entries = merge(&old_entries, page_edits);
+            if entries.last().is_some_and(|(key, _)| !is_in_page(key)) {
+                assert!(old_entries.iter().any(|(key, _)| !is_in_page(key)), "an edit does not make pages overlap");
+            }
             if entries != old_entries {
                 if let Some(bound) = &bound {
                     self.digest = self.digest.minus(Digest::of(bound, &stored));
@@ -136,6 +140,10 @@ fn merge<'a, 'edits: 'a>(
         }
     }
     entries.extend(old);
+    let is_ordered = |pairs: &[Pair<'_>]| pairs.is_sorted_by(|(key, _), (next, _)| key < next);
+    if IS_CHECKED_BUILD && is_ordered(old_entries) {
+        assert!(is_ordered(&entries), "an edit keeps the keys of a page unique and in order");
+    }
     entries
 }
 
