@@ -201,7 +201,7 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
 async fn topic_exists(admin: &mut Admin, topic: &str) -> Result<bool, AdminError> {
     match admin.describe_topics(&[topic]).await.and_then(all) {
         Ok(_) => Ok(true),
-        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(false),
+        Err(error) if error.is_unknown_topic() => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -283,7 +283,7 @@ async fn read(admin: &mut Admin, topic: &str, end: Option<i64>) -> Result<BTreeM
         let offsets =
             earliest_and_latest_offsets(admin, std::slice::from_ref(&partition), Isolation::ReadCommitted).await;
         // Retry while the topic is unknown. The leader of a new topic may be the last broker to learn of the topic.
-        let is_unknown = offsets.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition));
+        let is_unknown = offsets.as_ref().is_err_and(AdminError::is_unknown_topic);
         if !is_unknown || last_progress.elapsed() >= PROGRESS_TIMEOUT {
             break offsets.map_err(read_failed())?;
         }

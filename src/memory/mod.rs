@@ -21,6 +21,7 @@ pub(crate) use json::count_json_values;
 pub(crate) use limit::{items_max, process_limit};
 pub(crate) use pool::{Lane, Pool, Reservation, Usage, VirtualTime};
 pub(crate) use state::{StateKind, StateShare, overflow_bytes};
+pub(crate) use wait::in_place;
 
 const MIB: usize = 1024 * 1024;
 

@@ -46,16 +46,23 @@ impl Pool {
             return reservation;
         }
 
-        let mut wait = || loop {
+        let wait = || loop {
             match poll() {
                 Poll::Ready(reservation) => return reservation,
                 Poll::Pending => thread::park(),
             }
         };
+        in_place(true, wait)
+    }
+}
 
-        let is_multi_threaded =
-            Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-        if is_multi_threaded { tokio::task::block_in_place(wait) } else { wait() }
+/// Runs `work` on the current thread. If `is_long` is set and tokio is multi-threaded, the thread's other tasks move to
+/// other workers first.
+pub(crate) fn in_place<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
+    if is_long && Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
+        tokio::task::block_in_place(work)
+    } else {
+        work()
     }
 }
 

@@ -59,8 +59,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             observed.hit(hit);
         }
         match hit.and_then(|hit| hit.injected) {
-            Some(fault) => self.begin_with_fault(request, fault).await,
-            None => self.begin_and_follow(request, decode).await,
+            Some(fault) => self.begin_with_fault(&context, request, fault).await,
+            None => self.begin_and_follow(&context, request, decode).await,
         }
     }
 
@@ -82,15 +82,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
     }
 
-    async fn begin_with_fault(&mut self, request: &mut Starting<'_>, fault: InjectedFault) -> Result<Work, WireError> {
+    async fn begin_with_fault(
+        &mut self,
+        context: &faults::Context,
+        request: &mut Starting<'_>,
+        fault: InjectedFault,
+    ) -> Result<Work, WireError> {
         let InjectedFault { handling, rest, response } = fault;
         let rest = match rest {
-            Some(rest) => Some(self.begin_and_follow(request, || Ok(rest.clone())).await?),
+            Some(rest) => Some(self.begin_and_follow(context, request, || Ok(rest.clone())).await?),
             None => None,
         };
         let work = match handling {
             Handling::Process(selected) => {
-                let work = self.begin_and_follow(request, || Ok(selected.clone())).await?;
+                let work = self.begin_and_follow(context, request, || Ok(selected.clone())).await?;
                 match &mut request.observed {
                     Some(observed) => observed.watch(work),
                     None => work,
@@ -109,6 +114,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     async fn begin_and_follow(
         &mut self,
+        context: &faults::Context,
         request: &mut Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError> + Copy,
     ) -> Result<Work, WireError> {
@@ -117,6 +123,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if self.observed.is_none() || !is_followed || request.api == ApiKey::Produce {
             return Ok(work);
         }
-        Ok(self.context.shared.faults.follow(&self.fault_context(), &decode()?, work))
+        Ok(context.faults.follow(context, &decode()?, work))
     }
 }
