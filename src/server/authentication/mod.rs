@@ -71,10 +71,7 @@ pub(super) async fn authenticate(
     }
     let shared = Arc::clone(&context.shared);
     let stop = context.stop.clone();
-    // At the connection limit, the next client can be accepted only if a connection closes. So pass a maximum of 0,
-    // which makes `add` evict an unauthenticated connection.
-    let unauthenticated_max = if took_last_slot { 0 } else { security.unauthenticated_max };
-    let slot = shared.auth.unauthenticated.add(ip, unauthenticated_max);
+    let mut slot = shared.auth.unauthenticated.add(ip, security.unauthenticated_max, took_last_slot);
 
     let is_principal_from_tls = security.sasl.is_none();
     let steps = async {
@@ -93,7 +90,7 @@ pub(super) async fn authenticate(
         result = Box::pin(steps) => return result,
         () = stop.cancelled() => return Err(CloseReason::Stopping),
         () = tokio::time::sleep(security.auth_timeout) => "it did not authenticate within connections.max.login.ms",
-        () = slot.evicted() => "there are too many unauthenticated connections (max.connections.before.login)",
+        reason = slot.evicted() => reason,
     };
     shared.metrics.authentication.dropped.inc();
     Err(CloseReason::Unauthenticated(reason.to_owned()))
