@@ -36,9 +36,9 @@ pub(crate) use observer::{ObservedConnection, ObservedRequest};
 use revocation::Revocations;
 pub(crate) use selector::Selector;
 
+use crate::memory::in_place;
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Handle;
-use crate::runtime::blocking::in_place;
 use crate::runtime::work::Work;
 use crate::types::printable::quoted;
 

@@ -4,8 +4,6 @@ use std::any::Any;
 
 use tokio::task::JoinError;
 
-pub(crate) use crate::memory::in_place;
-
 /// Like `spawn_blocking`, but erases the types, because tokio's task code is compiled again for each closure type.
 pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, JoinError> {
     let erased: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send> = Box::new(move || Box::new(work()));

@@ -16,7 +16,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::runtime::blocking::in_place;
+use crate::memory::in_place;
 use crate::server::{ConnectionRegistry, Running, ServerState};
 use crate::types::GroupId;
 pub(super) use history::{LagRise, STEP, SampleHistory};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::runtime::blocking::in_place;
+use crate::memory::in_place;
 use crate::runtime::{Call, Handle, Unavailable};
 use crate::server::lookups::{self, Lookup};
 use crate::state::coordinator::stats::{GroupStats, Position, StatsPage, StatsQuery};

@@ -3,8 +3,8 @@
 //!
 //! The name alone is not enough, because any consumer may read a topic that is named like a changelog.
 
+use crate::memory::in_place;
 use crate::protocol::batch::{self, BatchHeader, FieldKind, RecordStream};
-use crate::runtime::blocking::in_place;
 use crate::state::coordinator::GroupExplanation;
 use crate::storage::log::{PartitionLog, ReadLimit};
 

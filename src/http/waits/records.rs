@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::memory::in_place;
 use crate::protocol::batch;
-use crate::runtime::blocking::in_place;
 use crate::storage::log::{Bounds, Logs, PartitionLog, ReadLimit};
 use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
 
