@@ -80,8 +80,8 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
         let members = arguments.members.map(|count| format!("&members={count}")).unwrap_or_default();
         return wait(arguments, &format!("/groups/{group}/wait?for={goal}{members}"));
     }
-    let (status, body) =
-        http::get(&arguments.http, &arguments.access.read()?, &format!("/groups/{group}/explain"), TIMEOUT)?;
+    let credentials = arguments.access.read()?;
+    let (status, body) = http::get(&arguments.http, &credentials, &format!("/groups/{group}/explain"), TIMEOUT)?;
     if status != StatusCode::OK {
         return Err(ExplainError::Server(String::from_utf8_lossy(&body).trim().to_owned()));
     }
@@ -89,13 +89,13 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
     print_result(arguments, explanation, &body)?;
     // Scripts rely on the sections of the explanation.
     if matches!(arguments.output, Output::Text) && io::stdout().is_terminal() {
-        print_lag(arguments, &format!("/groups/{group}/wait?for=caught-up&timeout_ms=0"))?;
+        print_lag(arguments, &credentials, &format!("/groups/{group}/wait?for=caught-up&timeout_ms=0"))?;
     }
     Ok(())
 }
 
-fn print_lag(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
-    let (status, body) = http::get(&arguments.http, &arguments.access.read()?, path, TIMEOUT)?;
+fn print_lag(arguments: &ExplainArguments, credentials: &http::Credentials, path: &str) -> Result<(), ExplainError> {
+    let (status, body) = http::get(&arguments.http, credentials, path, TIMEOUT)?;
     let lag = match status {
         StatusCode::OK => Some("No records follow the committed offsets.".to_owned()),
         StatusCode::REQUEST_TIMEOUT => parse_response::<WaitResponse>(arguments, &body)?.reason,

@@ -88,7 +88,10 @@ pub(in crate::http) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &Me
         let host = host.trim_start_matches('/');
         let text = format!("Client {client_id} on {host} requests topic {}, which does not exist", display_name(topic));
         let text = with_suggestion(text, nearest_topic(image, topic).as_deref());
-        hints.push(format!("{text}. A missing topic can prevent a consumer from joining its group."));
+        hints.push(format!(
+            "{text}. A missing topic can prevent a consumer from joining its group. The client may be \
+             unrelated to this group."
+        ));
     }
     hints
 }

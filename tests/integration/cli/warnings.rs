@@ -159,7 +159,8 @@ async fn topic_omitted_from_a_librdkafka_subscription_is_found_in_its_metadata_r
     assert_eq!(
         expect_failure(&mut explain(&server, &["never"])),
         "group never does not exist. Client rdkafka on 127.0.0.1 requests topic ordrs, which does not exist \
-         (did you mean orders?). A missing topic can prevent a consumer from joining its group."
+         (did you mean orders?). A missing topic can prevent a consumer from joining its group. The client may be \
+         unrelated to this group."
     );
     request_metadata(&mut unrelated_client, &["payments", "orders "]).await;
     let hint = expect_failure(&mut explain(&server, &["never"]));

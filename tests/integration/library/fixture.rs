@@ -133,6 +133,8 @@ async fn offsets_include_assigned_partitions_and_ignore_trailing_markers() -> Re
     at_end.topics[0].partitions[0].partition = 1;
     call!(client, Fetch 12, at_end);
     assert_fails(caught_up().await, "commit.interval.ms");
+    kafka.produce("orders", [Record::new("b").partition(0)]).await?;
+    assert_fails(caught_up().await, "On orders-0: The consumer has not fetched");
     Ok(())
 }
 
