@@ -25,8 +25,8 @@ use crate::client::records::earliest_and_latest_offsets;
 use crate::config::did_you_mean;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::signals::until_signal;
+use crate::types::CollectMap;
 use crate::types::printable::printable;
-use crate::types::{CollectMap, ErrorCode};
 
 /// The log start offset and the log end offset of each partition of a topic.
 type Logs = BTreeMap<i32, Range<i64>>;
@@ -100,7 +100,7 @@ async fn describe_topic(admin: &mut Admin, name: &str) -> Result<Option<TopicDes
     let mut described = admin.describe_topics(&[name]).await?;
     match described.remove(name) {
         Some(Ok(topic)) => Ok(Some(topic)),
-        Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error.into()),
+        Some(Err(error)) if !error.is_unknown_topic() => Err(error.into()),
         Some(Err(_)) | None => Ok(None),
     }
 }

@@ -57,7 +57,8 @@ async fn plan_group(
         return Err(rejected(&format!("no offsets of group {id} apply to the broker's topics")));
     }
     let broker = BrokerSettings::read(admin).await?;
-    plan.check(admin, &broker).await?;
+    broker.check_offsets(&plan.change)?;
+    plan.change.check(admin).await?;
     Ok(plan)
 }
 
@@ -134,11 +135,6 @@ impl GroupPlan {
             set.insert(TopicPartition::new(&**name, *index), committed);
         }
         delete.extend(self.current.keys().filter(|it| *it.topic == *topic.name && !set.contains_key(it)).cloned());
-    }
-
-    pub(super) async fn check(&self, admin: &mut Admin, broker: &BrokerSettings) -> Result<(), BackupError> {
-        broker.check_offsets(&self.change)?;
-        Ok(self.change.check(admin).await?)
     }
 
     pub(super) fn print(&self, is_dry_run: bool) -> Result<(), BackupError> {

@@ -10,7 +10,7 @@ use super::survey::Survey;
 use super::{Backup, Options, describe_topic, logs_of, print_line, records, schemas, unchanged, warn, writing};
 use crate::backup::console::{describe, print_loss};
 use crate::backup::{BackupError, rejected};
-use crate::client::admin::{AclOperation, Admin, TopicDescription, all};
+use crate::client::admin::{AclOperation, Admin, OffsetChangeError, TopicDescription, all};
 use crate::config::RETENTION_HOLD;
 use crate::runtime::StoredTopic;
 use crate::storage::store::retention_hold::HOURS;
@@ -133,7 +133,11 @@ impl<'a> Plan<'a> {
         }
         for group in &self.groups {
             let advice = "To restore only the records, under another name, pass --as";
-            group.check(admin, &broker).await.map_err(|error| rejected(&format!("{error}. {advice}")))?;
+            broker.check_offsets(&group.change).map_err(|error| rejected(&format!("{error}. {advice}")))?;
+            group.change.check(admin).await.map_err(|error| match error {
+                OffsetChangeError::Admin(error) => rejected(&error),
+                obstacle => rejected(&format!("{obstacle}. {advice}")),
+            })?;
         }
         Ok(())
     }

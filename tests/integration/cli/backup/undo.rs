@@ -117,6 +117,8 @@ async fn group_gets_its_offsets_back_once_it_has_no_members() {
     let refused = host.run_at(&broker, "! at restore copies --group billing 2>&1");
     assert!(refused.contains("skipped the offsets in topic gone") && refused.contains("has members"), "{refused}");
     assert!(refused.contains("purged, which has been created again and has no record in common"), "{refused}");
+    let refused = host.run_at(&broker, "at topics delete gone; ! at restore copies --topic gone 2>&1");
+    assert!(refused.contains("has members") && refused.contains("under another name, pass --as"), "{refused}");
     member.leave().await;
     assert_eq!(
         host.run_at(&broker, "at restore copies --group billing"),
