@@ -24,12 +24,11 @@ impl Missing {
         }
     }
 
-    pub(super) fn text(&self, suggestion: &str) -> String {
-        let (kind, name) = match self {
-            Self::Topic(name) => ("topic", name),
-            Self::Group(id) => ("group", id),
-        };
-        format!("{kind} '{name}' was not found{suggestion}; `streamkeeper {kind}s list` shows those you may see")
+    pub(super) fn text(&self) -> String {
+        match self {
+            Self::Topic(name) => format!("topic '{name}' was not found"),
+            Self::Group(id) => format!("group '{id}' was not found"),
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use super::options::Options;
 use super::output::{Format, Output};
 use super::spec::CommandSpec;
 use super::style::Style;
-use super::{GroupTool, ToolError, connection, rules};
+use super::{GroupTool, ToolError, connection, native_tools, rules};
 use crate::client::admin::Admin;
 use crate::runtime::Clock;
 
@@ -117,7 +117,7 @@ impl<'a> Runner<'a> {
 
     fn dispatch(self, execute: Execute<'_>) -> Result<Output, ToolError> {
         let Invocation { style, spec, arguments } = self.invocation;
-        let mut options = spec.parse(style, arguments)?;
+        let mut options = spec.parse(style, arguments).map_err(|error| self.subcommand_error().unwrap_or(error))?;
         let mut format = output_format(&options)?;
         // A command that has `--json` prints its records as they arrive, and not in one array.
         if format == Format::Json && spec.options().any(|option| option.name == "json") {
@@ -135,6 +135,17 @@ impl<'a> Runner<'a> {
         }
         (self.positional)(&mut options)?;
         execute(options, output)
+    }
+
+    /// Checks the words before an invalid option. If a subcommand is mistyped, its options are unknown too.
+    fn subcommand_error(self) -> Option<ToolError> {
+        let Invocation { style, spec, arguments } = self.invocation;
+        let name = spec.command.strip_prefix("streamkeeper ")?;
+        if native_tools(Some(name)).is_empty() {
+            return None;
+        }
+        let mut options = (0..arguments.len()).rev().find_map(|end| spec.parse(style, arguments.get(..end)?).ok())?;
+        (self.positional)(&mut options).err()
     }
 
     /// Connects to the cluster and calls `execute`. Passes any connection or execution failure to `report`.

@@ -90,8 +90,12 @@ impl Failure {
         }
     }
 
-    pub(super) const fn missing(&self) -> Option<&Missing> {
-        if let Some(Native::Missing(missing)) = &self.native { Some(missing) } else { None }
+    /// What the command's own cluster lacks. A failure with a context may come from another cluster.
+    pub(super) fn missing(&self) -> Option<&Missing> {
+        match &self.native {
+            Some(Native::Missing(missing)) if self.prefix.is_empty() => Some(missing),
+            _ => None,
+        }
     }
 
     /// Formats the failure. Only Kafka's tools name the exception, which means nothing to users of native commands.
@@ -100,7 +104,7 @@ impl Failure {
         match (style, class, native) {
             (Style::Kafka, Some(class), _) => format!("{prefix}{class}: {message}"),
             (Style::Native, _, Some(Native::Text(text))) => format!("{prefix}{text}"),
-            (Style::Native, _, Some(Native::Missing(missing))) => format!("{prefix}{}", missing.text("")),
+            (Style::Native, _, Some(Native::Missing(missing))) => format!("{prefix}{}", missing.text()),
             _ => self.to_string(),
         }
     }

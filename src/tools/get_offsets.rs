@@ -90,10 +90,11 @@ async fn print(session: &mut Session<()>, filters: &[Filter], time: OffsetSpec) 
         }
     }
     if specs.is_empty() {
+        let describe = session.options.suggested_command("topics describe");
         let failure = Failure::new("Could not match any topic-partitions with the specified filters");
         return Err(match session.options.value("topic").filter(|_| !has_topic) {
             Some(name) => failure.lacking(Missing::Topic(name.to_owned())),
-            None => failure.natively("no partition matches; `streamkeeper topics describe` shows the partitions"),
+            None => failure.natively(format!("no partition matches; {describe} shows the partitions")),
         }
         .into());
     }

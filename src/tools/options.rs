@@ -158,6 +158,15 @@ impl Options {
         self.style.pick(value.into(), units::config_value(name, value)).into_owned()
     }
 
+    /// Formats a native command that reaches the same cluster as this one.
+    pub(super) fn suggested_command(&self, command: &str) -> String {
+        let mut words = vec![command.to_owned()];
+        for (name, flag) in [("bootstrap-server", "-b"), ("command-config", "--command-config")] {
+            words.extend(self.value(name).map(|value| format!("{flag} {value}")));
+        }
+        format!("`streamkeeper {}`", words.join(" "))
+    }
+
     fn assert_known(&self, name: &str) {
         if IS_CHECKED_BUILD {
             let is_known = self.known_names.contains(name) || COMMON_NAMES.contains(&name);

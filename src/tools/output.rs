@@ -133,7 +133,7 @@ impl Output {
 
     /// Prints a confirmation or a tip to stderr, if a native command runs on a terminal. Scripts do not get it.
     pub(super) fn note(&mut self, text: impl Display) {
-        if self.style == Style::Native && std::io::stderr().is_terminal() {
+        if self.style.shows_tips() {
             self.warning(text);
         }
     }

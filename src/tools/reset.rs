@@ -71,6 +71,10 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         Some(path) => Some((path.to_owned(), read_offsets(path, &read_file(path)?, &group_ids)?)),
         None => None,
     };
+    if let Some((path, _)) = file.as_ref().filter(|(_, rows)| rows.is_empty() && session.options.style == Style::Native)
+    {
+        session.output.warning(format_args!("WARN {path} contains no offsets; nothing was reset."));
+    }
     let spec = ResetSpec { topics, target, file };
 
     let groups = session.describe(&group_ids).await?;

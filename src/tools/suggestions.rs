@@ -1,7 +1,5 @@
 //! Suggests the nearest name for a mistyped topic, group or action.
 
-use std::io::{self, IsTerminal};
-
 use super::advice::Missing;
 use super::command::Session;
 use super::error::{Failure, ToolError};
@@ -15,8 +13,12 @@ impl<T> Session<T> {
     pub(super) async fn explain(&mut self, failure: Failure) -> String {
         let style = self.options.style;
         let Some(missing) = failure.missing().filter(|_| style == Style::Native) else { return failure.text(style) };
-        let text = missing.text(&self.suggestion(missing).await);
-        failure.natively(text).text(style)
+        let suggestion = self.suggestion(missing).await;
+        let list = self.options.suggested_command(match missing {
+            Missing::Topic(_) => "topics list",
+            Missing::Group(_) => "groups list",
+        });
+        format!("{}{suggestion}; {list} shows those you may see", missing.text())
     }
 
     /// Returns those of the `--topic` values that do not exist. Other errors are left to the command.
@@ -30,7 +32,7 @@ impl<T> Session<T> {
     /// Warns before a command creates or waits for a topic whose name may be mistyped. It warns only on a terminal,
     /// because scripts use similar names on purpose.
     pub(super) async fn warn_if_mistyped(&mut self) -> Result<(), ToolError> {
-        if self.options.style == Style::Kafka || !io::stderr().is_terminal() {
+        if !self.options.style.shows_tips() {
             return Ok(());
         }
         for name in self.missing_topics().await? {

@@ -4,7 +4,11 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::ConsumerGroupHeartbeatRequest;
+
 use crate::support::Launcher;
+use crate::support::kafka::{call, connect};
 use crate::support::lag::create_lag;
 use crate::support::tools::require;
 
@@ -119,4 +123,24 @@ async fn only_a_terminal_gets_confirmations_and_tips() {
         terminal.wait_for_text(note).await;
         assert!(!piped(&format!(r#""$0" {line}"#)).contains(note), "{line}");
     }
+}
+
+#[tokio::test]
+async fn describe_explains_an_unknown_lag() {
+    require(&["tmux"]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders").start();
+    let join = message!(ConsumerGroupHeartbeatRequest {
+        group_id: "billing".into(),
+        member_id: "m1".into(),
+        rebalance_timeout_ms: 60_000,
+        subscribed_topic_names: Some(vec!["orders".into()]),
+        topic_partitions: Some(Vec::new()),
+    });
+    let mut client = connect(server.bootstrap()).await;
+    assert_eq!(call!(client, ConsumerGroupHeartbeat 1, join).error_code, 0);
+    let terminal = Terminal(dir.path().join("tmux"));
+    let script = r#""$0" groups describe billing -b "$1"; read end"#;
+    terminal.run(&["new-session", "-d", "sh", "-c", script, BINARY, server.bootstrap()]);
+    terminal.wait_for_text("The lag is unknown (-)").await;
 }

@@ -22,6 +22,7 @@ use super::advice::Missing;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::error::Failure;
+use super::options::Options;
 use super::output::Output;
 use super::style::Style;
 use super::{ToolError, output};
@@ -96,9 +97,9 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
         session.output.warning(format_args!("Processed a total of {} messages", printer.count));
     }
     if let Some(id) = plan.group.as_ref().filter(|_| printer.count == 0 && outcome.is_ok()) {
+        let reset = session.options.suggested_command("groups reset-offsets");
         session.output.note(format_args!(
-            "No new records for this member of group '{id}'. To read committed records again, omit --group or use \
-             `streamkeeper groups reset-offsets`."
+            "No new records for this member of group '{id}'. To read committed records again, omit --group or use {reset}."
         ));
     }
     match printer.stopped {
@@ -127,7 +128,7 @@ async fn read(
     if !plan.is_console && (plan.follows || plan.group.is_some()) {
         check_topics(session).await?;
     }
-    let Session { admin, clock, .. } = session;
+    let Session { admin, clock, options, .. } = session;
     let ConsumerState { printer, reader, group } = state;
     if group.is_none() {
         let partitions = start::partitions(admin, plan).await?;
@@ -160,7 +161,7 @@ async fn read(
         }
         let idle_time = Duration::from_millis(u64::try_from(clock.now().0 - last_record_at.0).unwrap_or(0));
         if plan.idle_timeout.is_some_and(|timeout| idle_time >= timeout) {
-            return on_idle_timeout(plan, printer.count);
+            return on_idle_timeout(plan, options, printer.count);
         }
 
         let wait = plan.idle_timeout.map_or(wait, |timeout| wait.min(timeout.saturating_sub(idle_time)));
@@ -221,12 +222,13 @@ async fn poll(
 
 /// Returns the command's result when the idle timeout expires. The console consumer always succeeds.
 /// `streamkeeper consume` fails if it has not reached the record limit or, without `--follow`, the end offsets.
-fn on_idle_timeout(plan: &ConsumePlan, count: u64) -> Result<(), ToolError> {
+fn on_idle_timeout(plan: &ConsumePlan, options: &Options, count: u64) -> Result<(), ToolError> {
     let waited = plan.idle_timeout.unwrap_or_default();
     let advice = if plan.group.is_some() {
-        "; other members may hold the partitions, which `streamkeeper groups describe` shows. To wait longer, use --timeout"
+        let describe = options.suggested_command("groups describe");
+        format!("; other members may hold the partitions, which {describe} shows. To wait longer, use --timeout")
     } else {
-        ""
+        String::new()
     };
     match plan.max_records {
         _ if plan.is_console => Ok(()),

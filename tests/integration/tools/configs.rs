@@ -131,7 +131,7 @@ async fn configs_has_short_forms_and_prints_tables() {
         ("streamkeeper configs set user ann producer_byte_rate=20971520", USER_UPDATED),
         (
             "streamkeeper configs describe topic none",
-            "err| topic 'none' was not found; `streamkeeper topics list` shows those you may see\nexit code 1",
+            "err| topic 'none' was not found; `streamkeeper topics list -b SERVER` shows those you may see\nexit code 1",
         ),
         (
             "streamkeeper configs set broker 7 log.retention.ms=1",

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Broker, call, call_with_input};
+use super::{Broker, call, call_with_input, write_file};
 use crate::support::kafka::{Member, commit_offsets, connect};
 use crate::support::{Launcher, command_named};
 
@@ -36,9 +36,11 @@ async fn mistyped_topic_or_group_gets_the_nearest_name() {
         "groups consumer --delete-offsets -g biling -t tour-in",
     ] {
         let expected = if line.contains("biling") {
-            "group 'biling' was not found (did you mean billing?); `streamkeeper groups list` shows those you may see"
+            "group 'biling' was not found (did you mean billing?); `streamkeeper groups list -b SERVER` shows \
+             those you may see"
         } else {
-            "topic 'tour-ni' was not found (did you mean tour-in?); `streamkeeper topics list` shows those you may see"
+            "topic 'tour-ni' was not found (did you mean tour-in?); `streamkeeper topics list -b SERVER` shows \
+             those you may see"
         };
         broker.check(&[(&format!("streamkeeper {line}"), &format!("err| {expected}\nexit code 1"))]);
     }
@@ -68,6 +70,9 @@ fn usage_errors_name_options_as_users_type_them() {
         ("topics list -p 1", "Option --partitions can't be used with option --list"),
         ("topics list --timeout soon", "invalid value 'soon' for --timeout: expected a duration"),
         ("groups share --describe", "Option --describe takes one of these options: --all-groups, --group"),
+        ("groups reset g --to-earliest", "'reset' is not a valid action"),
+        ("topics delete-record t --before 1", "'delete-record' is not a valid action"),
+        ("topics create --partitons 1 a", "unknown option --partitons"),
         ("groups reset", "'reset' is not a valid action (did you mean reset-offsets?)"),
         ("groups reset-offsets g --to-latest", "Use either --dry-run to preview the new offsets, or --execute"),
         ("restore backups", "provided:\nerr|   <--topic <TOPIC>|--group <GROUP>>\nerr|\n"),
@@ -163,4 +168,20 @@ fn argument_that_is_not_utf_8_is_rejected() {
         (output.status.code(), &*output.stderr),
         (Some(2), &b"streamkeeper: argument 6 is not valid UTF-8\n"[..])
     );
+}
+
+#[tokio::test]
+async fn reset_from_an_empty_file_warns() {
+    let broker = broker_with_group().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = write_file(dir.path(), "empty.csv", "");
+    let printed = broker.call(&format!("streamkeeper groups reset-offsets billing --from-file {file} --execute"));
+    assert!(printed.ends_with("contains no offsets; nothing was reset.\nexit code 0"), "{printed}");
+}
+
+#[tokio::test]
+async fn idle_group_consumer_suggests_a_command_for_the_same_broker() {
+    let broker = broker_with_group().await;
+    let printed = broker.call("streamkeeper consume tour-in -g billing -n 99 --follow --timeout 100ms");
+    assert!(printed.contains("which `streamkeeper groups describe -b SERVER` shows"), "{printed}");
 }

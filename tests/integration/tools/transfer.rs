@@ -24,12 +24,12 @@ async fn offsets_are_copied_between_groups() {
         ),
         (
             "streamkeeper groups copy-offsets --from none --to b",
-            "err| group 'none' was not found; `streamkeeper groups list` shows those you may see\nexit code 1",
+            "err| group 'none' was not found; `streamkeeper groups list -b SERVER` shows those you may see\nexit code 1",
         ),
         ("streamkeeper groups copy-offsets --from app --to new", "err| Group app has no offsets to copy\nexit code 1"),
         (
             "streamkeeper groups copy-offsets --from a --to b --topic none",
-            "err| topic 'none' was not found; `streamkeeper topics list` shows those you may see\nexit code 1",
+            "err| topic 'none' was not found; `streamkeeper topics list -b SERVER` shows those you may see\nexit code 1",
         ),
         (
             "streamkeeper groups copy-offsets --from a --to a",
