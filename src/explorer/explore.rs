@@ -146,10 +146,11 @@ impl Explorer {
         if self.remaining_runs() == 0 {
             return None;
         }
-        if self.started.elapsed() >= self.options.time {
-            self.stop = Some(Stop::Time);
-        } else if self.options.runs.is_some_and(|runs| self.search_runs >= runs) {
+        // Once the runs are used up, more time would not help.
+        if self.options.runs.is_some_and(|runs| self.search_runs >= runs) {
             self.stop = Some(Stop::Runs);
+        } else if self.started.elapsed() >= self.options.time {
+            self.stop = Some(Stop::Time);
         }
         if self.stop.is_some() {
             return None;

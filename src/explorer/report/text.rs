@@ -207,13 +207,15 @@ fn reproduction(faults: &str, language: Option<Language>) -> [String; 2] {
 fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
     let coverage = &search.coverage;
     let injected: usize = coverage.injected.values().sum();
+    let seed_faults = pluralize(coverage.seed_faults, "fault");
+    let seeds = match coverage.seed_count {
+        0 => String::new(),
+        count => format!(", then {seed_faults} with {} of {}", coverage.seeds_tried, pluralize(count, "seed")),
+    };
     let mut lines = vec![format!(
-        "Injected {injected} of {} at {}, then {} with {} of {}.",
+        "Injected {injected} of {} at {}{seeds}.",
         pluralize(coverage.single_count, "single fault"),
         pluralize(search.recording.request_count, "request"),
-        pluralize(coverage.seed_faults, "fault"),
-        coverage.seeds_tried,
-        pluralize(coverage.seed_count, "seed"),
     )];
     if coverage.single_count == 0 && verdict == Verdict::Undecided && search.findings.is_empty() {
         lines.push("None of the selected faults applies to the test's requests.".to_owned());

@@ -247,3 +247,13 @@ fn a_hang_that_the_deadline_interrupts_is_no_pass() {
         assert_eq!(Report::new(&explorer, false).exit_code(), 3);
     }
 }
+
+#[test]
+fn more_time_is_not_advised_once_the_runs_are_used_up() {
+    let tests = vec![Test { name: "sells".to_owned(), request_count: 2, ..Test::default() }];
+    let mut explorer =
+        explore(&Model { tests, ..Model::default() }, Options { runs: Some(1), ..options() }, 1).unwrap();
+    explorer.options.time = Duration::ZERO;
+    assert!(explorer.next_attempts().is_none());
+    assert_eq!(explorer.stop, Some(Stop::Runs));
+}

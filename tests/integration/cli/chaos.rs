@@ -80,7 +80,8 @@ fn an_incomplete_search_says_what_was_covered_and_what_was_not() {
         ],
     );
     explore("--runs 1 --require-complete", &[START, SEND], &[]).assert(3, &["INCOMPLETE"]);
-    explore("--kinds lost_response --seeds 0 --require-complete", &[START, SEND], &[]).assert(0, &["PASSED"]);
+    explore("--kinds lost_response --seeds 0 --require-complete", &[START, SEND], &[])
+        .assert(0, &["PASSED", " requests.\n  By API"]);
 }
 
 #[test]
