@@ -115,7 +115,7 @@ impl SuiteRun {
                 }
                 TestEvent::Injected { fault, description } => {
                     // Each broker of a test follows the same plan, and a plan has one fault for each request.
-                    if !log.injected.iter().any(|other| other.fault.is_at(fault.api, fault.request)) {
+                    if !log.injected.iter().any(|other| other.fault.has_same_request(&fault)) {
                         log.injected.push(Injected { fault, description });
                     }
                 }

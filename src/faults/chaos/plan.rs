@@ -148,7 +148,7 @@ pub(crate) fn parse_plan(text: &str) -> Result<Replay, String> {
             continue;
         }
         let planned: PlannedFault = word.parse()?;
-        if let Some(other) = replay.faults.iter().find(|other| other.is_at(planned.api, planned.request)) {
+        if let Some(other) = replay.faults.iter().find(|other| other.has_same_request(&planned)) {
             return Err(format!("{other} and {planned} name the same request, which can get only one fault"));
         }
         replay.faults.push(planned);
@@ -173,6 +173,12 @@ impl fmt::Display for Replay {
 impl PlannedFault {
     pub(crate) fn is_at(&self, api: ApiKey, request: u64) -> bool {
         self.api == api && self.request == request
+    }
+
+    /// Revocations and restarts at a read each number the fetches in their own way.
+    pub(crate) fn has_same_request(&self, other: &Self) -> bool {
+        let numbering = |fault| (matches!(fault, ChaosFault::Revoke(_)), matches!(fault, ChaosFault::AtRead(_)));
+        self.is_at(other.api, other.request) && numbering(self.fault) == numbering(other.fault)
     }
 }
 
@@ -292,8 +298,8 @@ mod tests {
     fn every_fault_is_parsed_as_it_is_printed() {
         let text = "Produce#1:error=NOT_ENOUGH_REPLICAS Produce#2:error_after_write=REQUEST_TIMED_OUT \
             Produce#3:outage=5000ms Fetch#1:delay=50ms Fetch#2:crash=0ms EndTxn#1:lost_response Metadata#9:disconnect \
-            OffsetCommit#1:fence EndTxn#2:abort Fetch#3:revoke_before Fetch#4:revoke_after Fetch#5:stop_app \
-            Fetch#9:stop_app_before_read Fetch#8:stop_app_after_read ShareFetch#1:kill_app_after_read \
+            OffsetCommit#1:fence EndTxn#2:abort Fetch#1:revoke_before Fetch#4:revoke_after Fetch#5:stop_app \
+            Fetch#9:stop_app_before_read Fetch#1:stop_app_after_read ShareFetch#1:kill_app_after_read \
             Fetch#6:kill_app EndTxn#3:kill_app_after_write OffsetCommit#2:coordinator_outage=2000ms \
             Fetch#7:refuse=1000ms Produce#4:final_error spare=my%20%22*";
         let replay = parse_plan(text).unwrap();

@@ -85,7 +85,7 @@ impl fmt::Display for ChaosReport {
             let injected: u64 = self.injected.values().sum();
             write!(out, "chaos injected {injected} of the planned faults")?;
             if !self.planned.is_empty() {
-                write!(out, ", and had no request for: {}", self.planned.join(" "))?;
+                write!(out, ", and had no suitable request for: {}", self.planned.join(" "))?;
             }
             return Ok(());
         };

@@ -160,7 +160,10 @@ impl Run {
             return catalog::action(fault, request, version);
         }
 
-        let index = self.plan.iter().position(|planned| planned.is_at(request.api(), number))?;
+        let index = self.plan.iter().position(|planned| {
+            planned.is_at(request.api(), number)
+                && !matches!(planned.fault, ChaosFault::Revoke(_) | ChaosFault::AtRead(_))
+        })?;
         let fault = self.plan.get(index)?.fault;
         let action = catalog::action(fault, request, version)
             .or_else(|| deployment::action(fault, request, context, self.may_refuse))?;
