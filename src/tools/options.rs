@@ -8,6 +8,7 @@ use super::ToolError;
 use super::client_properties::{self, ClientProperties};
 use super::style::Style;
 use crate::config::Setting;
+use crate::types::printable::shell_quoted;
 use crate::types::{CollectMap, IS_CHECKED_BUILD, units};
 
 /// The options that are looked up for every command, whether or not it has them.
@@ -162,7 +163,7 @@ impl Options {
     pub(super) fn suggested_command(&self, command: &str) -> String {
         let mut words = vec![command.to_owned()];
         for (name, flag) in [("bootstrap-server", "-b"), ("command-config", "--command-config")] {
-            words.extend(self.value(name).map(|value| format!("{flag} {value}")));
+            words.extend(self.value(name).map(|value| format!("{flag} {}", shell_quoted(value))));
         }
         format!("`streamkeeper {}`", words.join(" "))
     }

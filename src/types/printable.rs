@@ -84,6 +84,16 @@ pub(crate) fn pluralize(count: impl std::fmt::Display, noun: &str) -> String {
     if text.starts_with("1 ") { text } else { text + "s" }
 }
 
+/// Quotes a word for a POSIX shell, if necessary.
+pub(crate) fn shell_quoted(word: &str) -> String {
+    let is_plain = |char: char| char.is_ascii_alphanumeric() || "._-:/=".contains(char);
+    // In zsh, a leading `=` expands to the path of a command.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,6 +7,7 @@ use super::{
     AclOperation, Admin, AdminError, CommittedOffset, DescribeGroupsOptions, GroupState, GroupType, TopicPartition, all,
 };
 use crate::types::CollectMap;
+use crate::types::printable::shell_quoted;
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
@@ -24,7 +25,9 @@ pub(crate) enum OffsetChangeError {
     #[error(transparent)]
     Admin(#[from] AdminError),
     #[error(
-        "group {0} has members; stop them, and wait until they have left or timed out (`streamkeeper explain GROUP --wait empty`)"
+        "group {0} has members; stop them, and wait until they have left or timed out \
+         (`streamkeeper explain {word} --wait empty`, with the broker's --http)",
+        word = shell_quoted(.0)
     )]
     HasMembers(String),
     #[error("group {0} is now a {1} group, which cannot take these offsets")]

@@ -6,7 +6,7 @@ use crate::config::TopologyUpdates;
 use crate::http::call::Call;
 use crate::http::waits::routes::TIMEOUT_MAX;
 use crate::server::Running;
-use crate::types::printable::printable;
+use crate::types::printable::{printable, shell_quoted};
 
 /// The time that a wait allows for stopping the application, in addition to the session timeout.
 const STOP_SECONDS: u64 = 60;
@@ -49,18 +49,9 @@ fn command_line(options: &[&str], operands: &[&str]) -> Option<String> {
         words.push("--");
     }
     words.extend(operands);
-    let line = words.into_iter().map(quoted).collect::<Vec<_>>().join(" ");
+    let line = words.into_iter().map(shell_quoted).collect::<Vec<_>>().join(" ");
     // A terminal shows control characters escaped, and the command would then name something else.
     if printable(&line) == line { Some(line) } else { None }
-}
-
-fn quoted(word: &str) -> String {
-    let is_plain = |char: char| char.is_ascii_alphanumeric() || "._-:/=".contains(char);
-    // In zsh, a leading `=` expands to the path of a command.
-    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
