@@ -17,7 +17,7 @@ use super::style::Style;
 use super::suggestions::unknown_action;
 use super::table::{Table, Width};
 use crate::client::admin::{ByTopic, TopicDescription};
-use crate::types::{CollectMap, ErrorCode};
+use crate::types::{CollectMap, ErrorCode, topic_names};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
@@ -84,7 +84,7 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
 async fn list(session: &mut Session) -> Result<(), ToolError> {
     let mut table = Table::new(&[("TOPIC", Width::Unpadded)]);
     let all_topics = session.admin.list_topics().await?;
-    let matched = match_topics(all_topics, session.options.values("topic"))?;
+    let matched = match_topics(all_topics, &session.options)?;
     for topic in matched.into_values().flatten() {
         if !(topic.is_internal && session.options.has("exclude-internal")) {
             table.row([topic.name.into()]);
@@ -148,7 +148,7 @@ fn report(session: &mut Session, results: ByTopic<()>, on_success: fn(&mut Outpu
 async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>, ToolError> {
     let all_topics = session.admin.list_topics().await?;
     let mut topics = BTreeMap::new();
-    for (argument, matched) in match_topics(all_topics, session.options.values("topic"))? {
+    for (argument, matched) in match_topics(all_topics, &session.options)? {
         // The empty argument stands for all topics. A cluster without topics is not an error.
         let must_match = !argument.is_empty() && !session.options.has("if-exists");
         if must_match && matched.is_empty() {
@@ -162,17 +162,25 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
 
 /// Maps each argument to the topic with that name or, failing that, to all topics that match it as a regex. Without
 /// arguments, returns all topics under an empty key.
+///
+/// A native command that changes topics never treats a valid name as a regex, because `a.b` would select `a-b`.
+/// Kafka's form, such as `--delete --topic a.b`, does.
 fn match_topics(
     all_topics: BTreeMap<String, TopicDescription>,
-    arguments: &[String],
+    options: &Options,
 ) -> Result<BTreeMap<String, Vec<TopicDescription>>, ToolError> {
+    let arguments = options.values("topic");
     if arguments.is_empty() {
         return Ok(BTreeMap::from([(String::new(), all_topics.into_values().collect())]));
     }
+    let is_kafka_form = options.order.contains(&"topic") && options.order.iter().any(|name| ACTIONS.contains(name));
+    let are_names_literal = !is_kafka_form && options.has_any(&["alter", "delete"]);
     let mut matched = BTreeMap::new();
     for argument in arguments.iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()) {
         let topics = if let Some(topic) = all_topics.get(argument) {
             vec![topic.clone()]
+        } else if are_names_literal && topic_names::validation_error(argument).is_none() {
+            Vec::new()
         } else {
             let pattern = whole_name_regex(argument)
                 .map_err(|_| ToolError::failed(format!("{argument} is not a valid regular expression.")))?;

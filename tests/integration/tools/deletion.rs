@@ -102,6 +102,21 @@ async fn reset_keeps_the_topics_of_an_application_whose_id_is_a_prefix() {
 }
 
 #[tokio::test]
+async fn name_of_a_missing_topic_is_not_a_regex_in_a_native_change() {
+    let broker = Broker::start().await;
+    broker.call("streamkeeper topics create pay-eu pay-us");
+    for (command, code) in [("delete pay.eu --if-exists", 0), ("delete pay.eu", 1), ("alter pay.eu --partitions 9", 1)]
+    {
+        let printed = broker.call(&format!("streamkeeper topics {command}"));
+        assert!(printed.ends_with(&format!("exit code {code}")), "{command}: {printed}");
+        assert_eq!(topics(&broker), "pay-eu pay-us", "{command}");
+    }
+    broker.call("streamkeeper topics delete pay.*eu");
+    broker.call("kafka-topics --delete --topic pay.us");
+    assert_eq!(topics(&broker), "");
+}
+
+#[tokio::test]
 async fn invalid_regex_selects_no_topic() {
     let broker = Broker::start().await;
     broker.call("streamkeeper topics create orders");
