@@ -108,12 +108,7 @@ async fn create(session: &mut Session) -> Result<(), ToolError> {
 }
 
 async fn alter(session: &mut Session) -> Result<(), ToolError> {
-    let topics = selected_topics(session).await?;
-    if let Some(count) = usage::partitions(&session.options)? {
-        let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
-        let altered = session.admin.create_partitions(&counts).await?;
-        report(session, altered, |output, name| output.note(format_args!("Added partitions to topic {name}.")));
-    }
+    let mut topics = selected_topics(session).await?;
     let options = &session.options;
     let values = usage::configs(options)?;
     let set = values.iter().map(|(name, value)| (*name, Some(value.as_str())));
@@ -124,7 +119,14 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
         for topic in &topics {
             altered.insert(topic.name.clone(), session.admin.alter_topic_configs(&topic.name, &configs).await);
         }
+        // Partitions cannot be removed again, so add none to a topic whose configs were rejected.
+        topics.retain(|topic| altered.get(&topic.name).is_some_and(Result::is_ok));
         report(session, altered, |output, name| output.note(format_args!("Updated the configs of topic {name}.")));
+    }
+    if let Some(count) = usage::partitions(&session.options)? {
+        let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
+        let altered = session.admin.create_partitions(&counts).await?;
+        report(session, altered, |output, name| output.note(format_args!("Added partitions to topic {name}.")));
     }
     Ok(())
 }

@@ -63,6 +63,14 @@ async fn kafka_topics_matches_kafkas_behaviour_and_output() {
 }
 
 #[tokio::test]
+async fn alter_with_a_rejected_config_adds_no_partitions() {
+    let broker = Broker::start().await;
+    let before = broker.call("streamkeeper topics describe tour-in");
+    assert!(broker.call("streamkeeper topics alter tour-in --partitions 9 --config foo=1").ends_with("exit code 1"));
+    assert_eq!(broker.call("streamkeeper topics describe tour-in"), before);
+}
+
+#[tokio::test]
 async fn topics_accepts_a_positional_action_and_topics() {
     let broker = Broker::start().await;
     broker.check(&[
