@@ -107,21 +107,15 @@ impl PartitionLog {
         let mut chunk = buffers.take(chunk_bytes, &path)?;
         file.read_exact_at(&mut chunk, position).map_err(LogError::io("read", &path))?;
 
-        let corrupt = |batch_position: u64, offset, reason| LogError::Corrupt {
-            path: path.clone(),
-            offset,
-            position: batch_position,
-            reason,
-        };
-
+        // A corrupt batch ends the read. It is an error only for a read that starts with that batch.
+        let mut reason = "the batch changed while it was being read";
         let mut complete_bytes = 0usize;
         let mut partial_bytes = 0usize;
         let mut next_offset = first.base_offset;
         while let Some(rest) = chunk.get(complete_bytes..)
             && rest.len() >= HEADER_BYTES
         {
-            let batch_position = position + complete_bytes as u64;
-            let span = BatchSpan::parse(rest).map_err(|reason| corrupt(batch_position, next_offset, reason))?;
+            let Ok(span) = BatchSpan::parse(rest) else { break };
             let bytes = span.bytes as usize;
             if span.next_offset > end {
                 break;
@@ -132,17 +126,19 @@ impl PartitionLog {
             }
             let (batch, _) = rest.split_at(bytes);
             if span.base_offset != next_offset {
-                return Err(corrupt(batch_position, next_offset, "the batch has an unexpected base offset"));
+                reason = "the batch has an unexpected base offset";
+                break;
             }
             if !crc_is_valid(batch) {
-                return Err(corrupt(batch_position, next_offset, "the checksum of the batch is wrong"));
+                reason = "the checksum of the batch is wrong";
+                break;
             }
             complete_bytes += bytes;
             next_offset = span.next_offset;
         }
 
         if complete_bytes == 0 {
-            return Err(corrupt(position, offset, "the batch changed while it was being read"));
+            return Err(LogError::Corrupt { path, offset: first.base_offset, position, reason });
         }
         let used = complete_bytes + partial_bytes;
         edit(chunk.get_mut(..used).expect("the batches are part of the chunk"));

@@ -73,7 +73,14 @@ impl PartitionLog {
             let limit = ReadLimit { max_bytes: read_bytes.min(remaining), at_least_one, allow_partial: false };
             let read = match self.read_from_memory(from, limit, upper)? {
                 Some(read) => read,
-                None if options.may_block => self.read(from, limit, upper)?,
+                None if options.may_block => match self.read(from, limit, upper) {
+                    // Return the intact batches. The read that starts after them reports the error.
+                    Err(ReadError::Log(_)) if !result.batches.is_empty() => {
+                        result.required_bytes = None;
+                        break;
+                    }
+                    read => read?,
+                },
                 None => return Ok(None),
             };
             result.required_bytes = read.required_bytes;

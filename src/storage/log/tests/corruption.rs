@@ -88,6 +88,14 @@ fn a_flipped_bit_is_never_served() {
             disk.flip_bit(&log_path(partition(0), base), u64::try_from(byte).unwrap(), 3).unwrap();
             let after = Fixture::open_all(disk, fixture.lsn, &[recovered(partition(0), 10, 0)]).unwrap();
             let log = after.log(partition(0));
+            let intact_prefix = good[usize::try_from(base).unwrap()..][..byte / size].concat();
+            if !intact_prefix.is_empty() {
+                let served = log.read(Offset(base), at_least_one(10_000), Offset(i64::MAX)).unwrap();
+                assert_eq!(served.bytes, intact_prefix, "byte {byte}");
+                let options = ShareRead { max_bytes: 10_000, is_read_committed: false, may_block: true };
+                let shared = log.read_for_share_group(&[base..9, 9..10], options).unwrap().unwrap();
+                assert_eq!(shared.batches.len(), byte / size, "byte {byte}");
+            }
             for offset in 0..10 {
                 match read(&log, offset) {
                     Ok(batches) => assert_eq!(batches.bytes, good[usize::try_from(offset).unwrap()]),
