@@ -88,8 +88,7 @@ fn corrupt_name(files: &mut Files, path: &Path, rng: &mut Rng) -> (PathBuf, Stri
 /// Whether an error message names the affected path and says how to recover.
 fn is_actionable(error: &str, dir: &Path) -> bool {
     let names_path = error.contains(dir.to_str().unwrap());
-    names_path
-        && ["ackup", "Bring", "Restore the file", "Start", "use an empty"].iter().any(|advice| error.contains(advice))
+    names_path && ["ackup", "Bring", "Start", "use an empty"].iter().any(|advice| error.contains(advice))
 }
 
 /// The effect that a corruption had.

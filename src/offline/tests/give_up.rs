@@ -52,7 +52,11 @@ fn partition_is_usable_after_its_lost_records_are_discarded() {
         let advice = format!("`streamkeeper repair {} --give-up {partition}`", dir.path().display());
         assert!(error.contains(&advice), "{error}");
         let (corruption_count, output) = run_verify(dir.path());
-        assert!(corruption_count == 1 && output.contains("streamkeeper repair --give-up TOPIC-PARTITION"), "{output}");
+        let advice = format!("`streamkeeper repair {} --give-up TOPIC-PARTITION`", dir.path().display());
+        assert!(
+            corruption_count == 1 && output.contains(&advice) && output.contains("Restoring a segment"),
+            "{output}"
+        );
 
         let output = give_up(dir.path(), &partition).unwrap();
         let lost = lost_offsets(&output);

@@ -244,8 +244,8 @@ pub(crate) fn check_store(dir: &DataDir, report: &mut dyn FnMut(Finding)) -> Res
     let mut store = SledStore::open_read_only(dir)?;
     let lsn = store.load(&mut |key, value| {
         if let Err(error) = persist::read(key, Some(value)) {
-            let remedy = "or run `streamkeeper repair`, if there are dumps";
-            report(Finding::corruption(&dir.store_dir(), None, error.to_string(), remedy));
+            let remedy = format!("or run `streamkeeper repair {}`, if there are dumps", dir.path().display());
+            report(Finding::corruption(&dir.store_dir(), None, error.to_string(), &remedy));
         }
         Ok(())
     })?;

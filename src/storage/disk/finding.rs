@@ -14,18 +14,19 @@ pub(crate) struct Finding {
     /// The problem and its consequences.
     description: String,
     /// What the operator should do.
-    advice: &'static str,
+    advice: String,
 }
 
 impl Finding {
     /// Data that was durable can no longer be read.
-    pub(crate) fn corruption(
-        path: &Path,
-        position: Option<u64>,
-        description: impl Into<String>,
-        advice: &'static str,
-    ) -> Self {
-        Self { is_corruption: true, path: path.to_owned(), position, description: description.into(), advice }
+    pub(crate) fn corruption(path: &Path, position: Option<u64>, description: impl Into<String>, advice: &str) -> Self {
+        Self {
+            is_corruption: true,
+            path: path.to_owned(),
+            position,
+            description: description.into(),
+            advice: advice.to_owned(),
+        }
     }
 
     /// No data is lost and no action is needed.
@@ -35,7 +36,7 @@ impl Finding {
             path: path.to_owned(),
             position,
             description: description.into(),
-            advice: "nothing to do",
+            advice: "nothing to do".to_owned(),
         }
     }
 }

@@ -16,9 +16,8 @@ pub(crate) enum LogError {
     Io { action: &'static str, path: PathBuf, source: io::Error },
     /// Durable data is missing or has been altered.
     #[error(
-        "partition log {} is corrupt at offset {offset} (byte {position}): {reason}. Nothing was changed, and \
-         no records from that offset on are served. Restore the file or directory, for example from a backup, \
-         and restart",
+        "partition log {} is corrupt at offset {offset} (byte {position}): {reason}. Nothing was changed. \
+         To recover from a backup without losing newer records, follow \"Restoring a segment\" in docs/operations.md",
         path.display()
     )]
     Corrupt { path: PathBuf, offset: Offset, position: u64, reason: &'static str },

@@ -14,9 +14,6 @@ use super::recovery::{self, DirStatus, RecoveredOffsets, RecoveryPlan, SegmentFi
 use crate::storage::disk::{Disk, Finding, OpenMode};
 use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
 
-const ADVICE: &str = "restore the file or directory, for example from a backup; if there is no backup, run `streamkeeper repair \
- --give-up TOPIC-PARTITION` to discard the unreadable records";
-
 /// A callback that receives each batch of a partition, followed by `None` at the end of the partition.
 pub(crate) type VisitBatch<'a, E> = &'a mut dyn FnMut(TopicPartition, Option<&[u8]>) -> Result<(), E>;
 
@@ -66,7 +63,7 @@ pub(crate) fn check_logs(
 ) -> Result<(), LogError> {
     let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
     let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
-    let mut checker = LogChecker { disk, report };
+    let mut checker = LogChecker { disk, data_dir: dir.parent().unwrap_or(dir), report };
     // Each partition is removed from `unchecked` when its directory is found.
     let mut unchecked = expected;
     for entry in entries {
@@ -115,12 +112,19 @@ pub(crate) fn check_logs(
 
 struct LogChecker<'a> {
     disk: &'a Arc<dyn Disk>,
+    data_dir: &'a Path,
     report: &'a mut dyn FnMut(Finding),
 }
 
 impl LogChecker<'_> {
     fn report_corruption(&mut self, path: &Path, position: Option<u64>, message: impl Into<String>) {
-        (self.report)(Finding::corruption(path, position, message, ADVICE));
+        let advice = format!(
+            "to recover from a backup without losing newer records, follow \"Restoring a segment\" in \
+             docs/operations.md; if there is no backup, run `streamkeeper repair {} --give-up TOPIC-PARTITION` to \
+             discard the unreadable records",
+            self.data_dir.display()
+        );
+        (self.report)(Finding::corruption(path, position, message, &advice));
     }
 
     fn report_harmless(&mut self, path: &Path, message: &str) {

@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 use super::envelope::EnvelopeError;
 use crate::storage::disk::hint;
 
+/// A backup has no `FORMAT` file, but restoring it writes one with the same cluster id.
+const FORMAT_ADVICE: &str = "restore a backup into a new directory and copy only its FORMAT file";
+
 /// An error opening or using the data directory or the KV store. A rejected open leaves the data unchanged.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StoreError {
@@ -19,7 +22,7 @@ pub(crate) enum StoreError {
     /// The directory contains unrelated files.
     #[error(
         "{} is not a data directory: it has no FORMAT file and is not empty; use an empty or new directory, or \
-         if this was a data directory, restore its FORMAT file from a backup",
+         if this was a data directory, {FORMAT_ADVICE}",
         path.display()
     )]
     NotADataDirectory { path: PathBuf },
@@ -39,7 +42,7 @@ pub(crate) enum StoreError {
     /// The operation needs an existing data directory, and there is none at this path.
     #[error(
         "there is no data directory in {}; specify the directory that the broker was started with. If the path \
-         is correct, its FORMAT file is missing: restore it from a backup",
+         is correct, its FORMAT file is missing: {FORMAT_ADVICE}",
         path.display()
     )]
     NoDataDirectory { path: PathBuf },
@@ -78,7 +81,7 @@ pub(crate) enum StoreError {
     )]
     OlderFormat { path: PathBuf, format: u32, supported: u32 },
     /// The `FORMAT` file cannot be parsed.
-    #[error("{} is corrupt: {reason}. Restore this file from a backup; it changes only during an upgrade", path.display())]
+    #[error("{} is corrupt: {reason}; {FORMAT_ADVICE}", path.display())]
     CorruptFormat { path: PathBuf, reason: &'static str },
     /// The KV store is corrupt.
     #[error(
