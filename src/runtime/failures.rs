@@ -126,6 +126,14 @@ pub(super) enum OpenFailure {
     Journal(#[from] JournalError),
     #[error(transparent)]
     Log(#[from] LogError),
+    /// Only the partition logs are left.
+    #[error(
+        "{} contains partition logs, but there is no journal file and the KV store is missing or empty. Put the \
+         directories `journal` and `state` back, or restore the data directory from a backup. To start without the \
+         data, use an empty or new data directory",
+        logs_dir.display()
+    )]
+    OrphanedLogs { logs_dir: PathBuf },
     /// A partition log is too corrupt to open.
     #[error(
         "{cause}. If there is no backup, run `streamkeeper repair {} --give-up {topic}-{partition}` to discard \

@@ -57,6 +57,23 @@ fn restored_dump_serves_the_same_responses() {
 }
 
 #[test]
+fn logs_without_a_journal_and_a_kv_store_are_corruption() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    for name in ["journal", "state"] {
+        fs::remove_dir_all(dir.path().join(name)).unwrap();
+    }
+    let logs = files(&dir.path().join("logs"));
+    // The first attempt must leave nothing that makes the second succeed.
+    for _ in 0..2 {
+        let (corruption_count, output) = run_verify(dir.path());
+        assert!(corruption_count == 1 && output.contains("there is no journal file"), "{output}");
+        let error = observe(dir.path()).unwrap_err();
+        assert!(error.contains("there is no journal file"), "{error}");
+    }
+    assert!(files(&dir.path().join("logs")) == logs, "the logs stay in place");
+}
+
+#[test]
 fn interrupted_restore_does_not_leave_a_data_directory() {
     let dir = fill(&[], ShutdownMode::Stop);
     let parent = temp_dir();

@@ -153,6 +153,7 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     let batches = Arc::new(UnsyncedBatches::new(Arc::clone(&disk), logs_dir.clone()));
     let journal_options =
         journal::Options { disk: Arc::clone(&retrying), dir: journal_dir, file_bytes: policy.file_bytes, batches };
+    reject_orphaned_logs(&journal_options, &logs_dir, checkpoint_lsn)?;
     let mut suffix = JournalSuffix::default();
     let (mut journal, journal_scan) = Journal::open(&journal_options, checkpoint_lsn, &mut |entry| {
         suffix.track(&entry);
@@ -204,6 +205,26 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
         disk: retrying,
         loss_marker: None,
     })
+}
+
+/// Fails if the journal and the KV store look new although there are partition logs.
+///
+/// No power loss leaves this state, even with relaxed durability. A topic is written to the journal before it accepts
+/// records, and a journal file's directory entry is synced before the first write to that file.
+pub(super) fn reject_orphaned_logs(
+    journal: &journal::Options,
+    logs_dir: &Path,
+    checkpoint: Lsn,
+) -> Result<(), OpenError> {
+    if checkpoint > Lsn(0) || !journal.disk.exists(logs_dir).map_err(StoreError::io("check for", logs_dir))? {
+        return Ok(());
+    }
+    let entries = journal.disk.list(logs_dir).map_err(StoreError::io("list", logs_dir))?;
+    let has_logs = entries.iter().any(|entry| partition_of(Path::new(&entry.name)).is_some());
+    if has_logs && !Journal::exists(journal)? {
+        return Err(OpenFailure::OrphanedLogs { logs_dir: logs_dir.to_owned() }.into());
+    }
+    Ok(())
 }
 
 /// Replays the journal's appends into the partition state, and copies the journal's record batches to the logs.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::loader::{JournalSuffix, directory_status, recovered_bounds, replay_appends};
+use super::loader::{JournalSuffix, directory_status, recovered_bounds, reject_orphaned_logs, replay_appends};
 use super::replay::replay;
 use crate::config::Config;
 use crate::protocol::batch::BatchHeader;
@@ -97,8 +97,10 @@ impl ReadOnlyDataDir {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
         let mut store = SledStore::open_read_only(&dir)?;
         let checkpoint = store.checkpoint_lsn()?;
+        let options = journal_options(&dir, &disk);
+        reject_orphaned_logs(&options, &dir.logs_dir(), checkpoint)?;
         let mut suffix = JournalSuffix::default();
-        let journal_scan = Journal::replay_read_only(&journal_options(&dir, &disk), checkpoint, &mut |entry| {
+        let journal_scan = Journal::replay_read_only(&options, checkpoint, &mut |entry| {
             suffix.track(&entry);
             Ok(())
         })?;
@@ -255,7 +257,9 @@ pub(crate) fn check_store(dir: &DataDir, report: &mut dyn FnMut(Finding)) -> Res
 /// Reads the whole journal and reports each problem to `report`.
 pub(crate) fn check_journal(dir: &DataDir, checkpoint: Lsn, report: &mut dyn FnMut(Finding)) -> Result<(), OpenError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
-    Journal::check(&journal_options(dir, &disk), checkpoint, report)?;
+    let options = journal_options(dir, &disk);
+    reject_orphaned_logs(&options, &dir.logs_dir(), checkpoint)?;
+    Journal::check(&options, checkpoint, report)?;
     Ok(())
 }
 

@@ -168,6 +168,12 @@ impl Journal {
         Ok((journal, recovered))
     }
 
+    /// Whether the journal has a file. It always has one after its first write.
+    pub(crate) fn exists(options: &Options) -> Result<bool, JournalError> {
+        let (_, files) = JournalDir::open(options, OpenMode::Read)?;
+        Ok(!files.is_empty())
+    }
+
     /// Creates a journal with one empty file, for a new KV store that already contains all state.
     pub(crate) fn create(options: &Options) -> Result<(), JournalError> {
         let (mut dir, _) = JournalDir::open(options, OpenMode::Read)?;

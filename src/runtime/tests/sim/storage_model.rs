@@ -145,6 +145,10 @@ impl Model {
                 batch.rolls = node.active_segments();
             }
             assert!(node.to_committer.try_send(batch).is_ok());
+            // Clients see a topic only after its commit, so no append precedes the journal's first write.
+            if lsn == Lsn(1) {
+                break;
+            }
         }
         while !node.committer.batches.is_empty() {
             self.commit_step(node)?;
