@@ -91,12 +91,20 @@ impl<'a> History<'a> {
             ));
         }
 
+        // A backup is a durable checkpoint, and a restore keeps its LSN. Only a loss of data puts a broker behind it.
+        let mut origins = self.manifests().map(|manifest| &manifest.origin);
+        let last_backup = origins.find(|origin| Some(origin.time_ms) == listing.last_backup_ms);
+        if let Some(last) = last_backup
+            && broker.lsn < last.lsn
+        {
+            return Some(format!("the broker is at LSN {}, behind its last backup at LSN {}", broker.lsn, last.lsn));
+        }
+
         let stored = self.manifests().flat_map(Manifest::segments);
         let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
         let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
         let shares_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
-        let has_last_backup = self.manifests().any(|manifest| Some(manifest.origin.time_ms) == listing.last_backup_ms);
-        if topics.is_empty() || shares_topic || has_last_backup {
+        if topics.is_empty() || shares_topic || last_backup.is_some() {
             None
         } else if listing.last_backup_ms == Some(TimestampMs(0)) {
             Some("the broker has never been backed up and has none of their records".to_owned())

@@ -90,6 +90,7 @@ fn backup_of_another_broker_is_rejected() {
     for (mut broker, reason) in [
         (Broker { cluster_id: "other", ..Broker::default() }, "the broker's is other"),
         (Broker::default(), "a shorter history and none of their records"),
+        (Broker { last_backup_ms: Some(10), ..Broker::default() }, "at LSN 0, behind its last backup at LSN 1"),
         (Broker { last_backup_ms: Some(0), ..busy }, "never been backed up"),
     ] {
         let error = broker.back_up(&disk, OPTIONS).unwrap_err();
