@@ -22,8 +22,13 @@ static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Whether a topic has this application's prefix and the ending of an internal topic.
-pub(super) fn is_named_internal(topic: &str, application_id: &str) -> bool {
-    has_prefix(topic, application_id) && INTERNAL_SUFFIX.is_match(topic)
+pub(crate) fn is_named_internal(topic: &str, application_id: &str) -> bool {
+    has_prefix(topic, application_id) && has_internal_suffix(topic)
+}
+
+/// Whether a topic has the ending of an internal topic.
+pub(crate) fn has_internal_suffix(topic: &str) -> bool {
+    INTERNAL_SUFFIX.is_match(topic)
 }
 
 /// Whether a name starts with the application ID and a hyphen.

@@ -31,7 +31,7 @@ mod get_offsets;
 mod group_command;
 mod group_lookup;
 mod group_tool;
-mod internal_topics;
+pub(crate) mod internal_topics;
 mod json_record;
 mod list;
 mod mirror;

@@ -25,8 +25,14 @@ use crate::client::records::earliest_and_latest_offsets;
 use crate::config::did_you_mean;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::signals::until_signal;
+use crate::tools::internal_topics::is_named_internal;
 use crate::types::CollectMap;
 use crate::types::printable::printable;
+
+const RESTORE_WHOLE_APPLICATION: &str = "Restoring only a part of an application can make its results wrong. To roll it \
+    back, delete and restore all its internal topics, and restore its group with --group, all from the same backup. \
+    Only then delete its state.dir, which may hold the last copy of the current state. The input since the backup must \
+    still exist, and is processed again";
 
 /// The log start offset and the log end offset of each partition of a topic.
 type Logs = BTreeMap<i32, Range<i64>>;
@@ -87,6 +93,13 @@ impl Backup {
             (Some(group), _) => offsets::restore_group(admin, self, group, options).await,
             (None, Some(topic)) => topic::restore(admin, self, topic, options).await,
             (None, None) => Err(rejected(&"restoring into a running broker needs --topic or --group")),
+        }
+    }
+
+    /// Warns if the group appears to have state that must match its offsets. It judges by topic names.
+    fn warn_if_streams_application(&self, id: &str) {
+        if self.contents.topics.keys().any(|topic| is_named_internal(topic, id)) {
+            warn(&format!("group {id} appears to be a Kafka Streams application. {RESTORE_WHOLE_APPLICATION}"));
         }
     }
 

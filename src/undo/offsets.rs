@@ -24,6 +24,7 @@ pub(super) async fn restore_group(
     options: &Options<'_>,
 ) -> Result<(), BackupError> {
     let plan = plan_group(admin, backup, id, options.topic).await.map_err(unchanged)?;
+    backup.warn_if_streams_application(id);
     if !options.dry_run {
         let state = format!(
             "Some offsets of group {id} may have changed. To finish, run the command again with --number {}",

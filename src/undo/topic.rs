@@ -7,13 +7,17 @@ use super::compare::{Comparison, compare};
 use super::configs::{self, ConfigPlan, Configs};
 use super::offsets::{self, GroupPlan};
 use super::survey::Survey;
-use super::{Backup, Options, describe_topic, logs_of, print_line, records, schemas, unchanged, warn, writing};
+use super::{
+    Backup, Options, RESTORE_WHOLE_APPLICATION, describe_topic, logs_of, print_line, records, schemas, unchanged, warn,
+    writing,
+};
 use crate::backup::console::{describe, print_loss};
 use crate::backup::{BackupError, rejected};
 use crate::client::admin::{AclOperation, Admin, OffsetChangeError, TopicDescription, all};
 use crate::config::RETENTION_HOLD;
 use crate::runtime::StoredTopic;
 use crate::storage::store::retention_hold::HOURS;
+use crate::tools::internal_topics::has_internal_suffix;
 use crate::types::topic_names::OFFSETS_TOPIC;
 
 const USE_OTHER_NAME: &str = "To restore the backup's records beside it, pass --as with an unused name";
@@ -245,6 +249,20 @@ impl<'a> Plan<'a> {
         }
     }
 
+    fn warn_about_streams_state(&self) {
+        let name = self.name;
+        if has_internal_suffix(name) {
+            warn(&format!("{name} is named like an internal topic of Kafka Streams. {RESTORE_WHOLE_APPLICATION}"));
+        } else {
+            for group in &self.groups {
+                self.backup.warn_if_streams_application(&group.change.group_id);
+            }
+        }
+        if self.survey.is_renumbered && name == &*self.topic.name {
+            warn("the records get new offsets, so checkpoints of them in a Kafka Streams state.dir are invalid");
+        }
+    }
+
     fn print(&self, lasting: &Configs, is_dry_run: bool) -> Result<(), BackupError> {
         let name = self.name;
         let (restored, suspended) =
@@ -254,9 +272,7 @@ impl<'a> Plan<'a> {
                 "the records keep their timestamps, but their timestamp type changes from LogAppendTime to CreateTime",
             );
         }
-        if self.survey.is_renumbered && name == &*self.topic.name {
-            warn("the records get new offsets; if Kafka Streams keeps state from this topic, delete its state.dir");
-        }
+        self.warn_about_streams_state();
         if self.configs.is_compacted_by_default() {
             warn(&format!(
                 "the broker's log.cleanup.policy makes topic {name} compacted, so it loses replaced and keyless records"

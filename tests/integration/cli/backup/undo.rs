@@ -131,6 +131,30 @@ async fn group_gets_its_offsets_back_once_it_has_no_members() {
     host.assert_fails("sk restore copies --group nobody", "backup 1 has no offsets of group nobody");
 }
 
+#[tokio::test]
+async fn restoring_a_part_of_a_streams_application_warns() {
+    let host = Host::new();
+    let broker = host.launcher("data").start();
+    host.run_at(&broker, "for topic in orders app-counts-changelog; do seq 5 | at produce $topic; done");
+    let mut client = connect(broker.bootstrap()).await;
+    for group in ["app", "billing"] {
+        commit_offsets(&mut client, group, "orders", &[2]).await;
+    }
+    host.run_at(&broker, "sk backup copies; at topics delete orders app-counts-changelog");
+    for (part, warns) in [
+        ("--topic app-counts-changelog --as spare", false),
+        ("--topic app-counts-changelog", true),
+        ("--topic orders", true),
+        ("--group app", true),
+        ("--group billing", false),
+    ] {
+        for mode in ["--dry-run", ""] {
+            let stderr = host.run_at(&broker, &format!("at restore copies {part} {mode} 2>&1 >/dev/null"));
+            assert_eq!(stderr.contains("restore all its internal topics"), warns, "{part} {mode}: {stderr}");
+        }
+    }
+}
+
 fn advance_hours(broker: &Process, hours: u64) {
     assert_eq!(http::post(broker.http(), "/test/v1/clock", &json!({ "advance_ms": hours * 3_600_000 })).0, 200);
 }
