@@ -444,6 +444,7 @@ impl Engine {
     /// machines that are already applied and belong in the same journal entry.
     pub(super) fn apply_coordinator(&mut self, decision: Decision<Coordinator>, mut items: Vec<Item>, step: &mut Step) {
         let wrap = if self.is_successor { successor_reply } else { Reply::response };
+        events::groups::log_lost_changelogs(&self.coordinator.hard, &decision.effects);
         self.replay_coordinator(&decision.records, &mut items, step);
         self.update_share_partitions(&decision, &mut items, step);
         self.finish(items, decision.required_lsn, decision.replies, wrap, step);

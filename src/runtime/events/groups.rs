@@ -1,11 +1,13 @@
 //! Log lines for changes to groups, their members and their offsets.
 
+use std::collections::BTreeSet;
+
 use tracing::{info, warn};
 
 use super::truncated;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::streams::explain::{Severity, TopologyChange};
-use crate::state::coordinator::{GroupType, Input, Record, TimerKey};
+use crate::state::coordinator::{Coordinator, Effect, GroupType, Input, Record, TimerKey};
 
 /// The properties of an input that are needed to log its decision after the input has been consumed.
 #[derive(Clone, Copy)]
@@ -82,6 +84,19 @@ pub(in crate::runtime) fn log_topology_change(group_id: &str, change: &TopologyC
     let omitted = diff.differences.omitted_count + diff.findings.omitted_count;
     if omitted > 0 {
         warn!(group_id, omitted, "topology change has more differences and effects than are logged");
+    }
+}
+
+/// Warns of changelogs that were deleted while in use. `coordinator` is the state before the decision with `effects`.
+pub(in crate::runtime) fn log_lost_changelogs(coordinator: &Coordinator, effects: &[Effect]) {
+    for effect in effects {
+        let Effect::CreateInternalTopics { group: id, topics } = effect else { continue };
+        let Some(group) = coordinator.streams_group(id) else { continue };
+        let group_id = truncated(id);
+        let missing: BTreeSet<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        for topic in group.changelogs_in_use().filter(|topic| missing.contains(topic)) {
+            warn!(group_id, topic, "re-creating a deleted changelog empty; its store may lose its state");
+        }
     }
 }
 

@@ -121,7 +121,7 @@ impl Coordinator {
     }
 
     /// Returns the group if it is a streams group.
-    fn streams_group(&self, group_id: &str) -> Option<&streams::StreamsGroup> {
+    pub(crate) fn streams_group(&self, group_id: &str) -> Option<&streams::StreamsGroup> {
         self.groups.get(group_id)?.kind.as_streams()
     }
 

@@ -272,3 +272,24 @@ async fn replicas_in_one_zone_and_missing_tags_get_warnings() {
           Replicas share a value of the tag zone in tasks 0_0 (east), 0_1 (east). The members have 1 distinct value of that tag.
           Members first, second lack the tag row, by which standby tasks are spread. Set client.tag.row in the application."]].assert_eq(&first_section(&server, "shop"));
 }
+
+#[tokio::test]
+async fn deleted_changelog_gets_a_warning_unless_the_group_is_empty() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let log = dir.path().join("log");
+    let server = Launcher::ephemeral(dir.path()).argument("--dev").log(&log).start();
+    create_topics(&server, &[("orders", 1), ("live-s-changelog", 1), ("reset-s-changelog", 1)]).await;
+    let join = |group: &str| join_request(group, "m", &[("orders", format!("{group}-s-changelog").as_str())]);
+    let mut live = Member::new(server.bootstrap(), 1, join("live")).await;
+    assert_eq!(live.heartbeat().await.error_code, 0);
+    assert_eq!(run_instance(&server, join("reset")).await, 0);
+    run_commands(&format!("streamkeeper topics delete live-s-changelog reset-s-changelog -b {}", server.bootstrap()));
+    assert_eq!(live.heartbeat().await.error_code, 0);
+    for group in ["reset", "new"] {
+        assert_eq!(run_instance(&server, join(group)).await, 0);
+    }
+    assert_eq!(server.terminate(), Some(0));
+    let log = std::fs::read_to_string(log).expect("the log");
+    let warnings: Vec<&str> = log.lines().filter(|line| line.contains("a deleted changelog")).collect();
+    assert!(matches!(warnings.as_slice(), [line] if line.contains("live-s-changelog")), "{log}");
+}

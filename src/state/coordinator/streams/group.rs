@@ -167,6 +167,13 @@ impl StreamsGroup {
         if reconciled < self.members.len() { StreamsGroupState::Reconciling } else { StreamsGroupState::Stable }
     }
 
+    /// The changelogs that existed at the last heartbeat. An empty group has none, because it may have been reset.
+    pub(crate) fn changelogs_in_use(&self) -> impl Iterator<Item = &str> {
+        let running = self.topology.as_ref().filter(|topology| !self.is_empty() && self.has_validated(topology));
+        let subtopologies = running.into_iter().flat_map(|topology| &topology.subtopologies);
+        subtopologies.flat_map(|subtopology| &subtopology.state_changelog_topics).map(|topic| topic.name.as_str())
+    }
+
     /// Whether all of the group's records have been deleted, so that the group no longer exists.
     pub(in crate::state::coordinator) fn has_no_records(&self) -> bool {
         self.metadata.is_none()
