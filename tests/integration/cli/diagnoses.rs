@@ -293,3 +293,16 @@ async fn deleted_changelog_gets_a_warning_unless_the_group_is_empty() {
     let warnings: Vec<&str> = log.lines().filter(|line| line.contains("a deleted changelog")).collect();
     assert!(matches!(warnings.as_slice(), [line] if line.contains("live-s-changelog")), "{log}");
 }
+
+#[tokio::test]
+async fn steps_after_adding_partitions_allow_the_topology_change() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    create_topics(&server, &[("orders", 1), ("shop-s-changelog", 1)]).await;
+    assert_eq!(run_instance(&server, join_request("shop", "m", &[("orders", "shop-s-changelog")])).await, 0);
+    run_commands(&format!("streamkeeper topics alter orders --partitions 2 -b {}", server.bootstrap()));
+    let explanation = explain(&server, "shop");
+    assert!(explanation.contains("streams.topology.updates=when-empty"), "{explanation}");
+    assert_eq!(run_commands(&explanation), 1);
+    assert_eq!(run_commands(&explain(&server, "shop")), 0);
+}

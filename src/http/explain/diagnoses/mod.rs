@@ -47,7 +47,7 @@ impl Step {
 pub(in crate::http) fn of(explained: &GroupExplanation, commands: &Commands<'_>, now: TimestampMs) -> Vec<Diagnosis> {
     let GroupExplanation::Streams(group) = explained else { return Vec::new() };
     let changes = group.topology_changes.iter().map(|change| topology::diagnosis(change, group, commands, now));
-    let mismatch = group.mismatched_topics.as_ref().map(topology::partition_mismatch);
+    let mismatch = group.mismatched_topics.as_ref().map(|topics| topology::partition_mismatch(topics, group, commands));
     shutdown(group, commands).into_iter().chain(changes).chain(mismatch).collect()
 }
 

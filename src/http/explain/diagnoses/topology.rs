@@ -43,7 +43,11 @@ pub(super) fn diagnosis(
 }
 
 /// Explains internal topics that no longer match the group's own topology.
-pub(super) fn partition_mismatch(topics: &Bounded<Finding>) -> Diagnosis {
+pub(super) fn partition_mismatch(
+    topics: &Bounded<Finding>,
+    group: &ExplainedGroup,
+    commands: &Commands<'_>,
+) -> Diagnosis {
     let summary = "The group gets no tasks, because its internal topics do not match its source topics. This happens \
                    when partitions are added to a source topic. Do not add partitions to a changelog: the state would \
                    stay in the old partitions while keys move to others.";
@@ -55,13 +59,16 @@ pub(super) fn partition_mismatch(topics: &Bounded<Finding>) -> Diagnosis {
         "{START_OVER} It must repartition its input, because a key's old and new records can be in different \
          partitions."
     );
+    let mut steps: Vec<Step> = allow_updates_step(group, commands).into_iter().collect();
+    steps.extend(has_live_members(group).then(|| stop_all_instances(group, commands)));
+    steps.extend([Step::new(keep_state, None), Step::new(start_over, None)]);
     Diagnosis {
         kind: "partition_mismatch".to_owned(),
         title: "Partition counts do not match".to_owned(),
         summary: summary.to_owned(),
         differences: sentences(topics, ToString::to_string),
         state_changes: Vec::new(),
-        steps: vec![Step::new(keep_state, None), Step::new(start_over, None)],
+        steps,
     }
 }
 
@@ -111,10 +118,7 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
         steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
     }
     steps.extend(risk_step(change));
-    if group.topology_updates == TopologyUpdates::Reject {
-        let text = "Let the group accept a changed topology while it has no live members.";
-        steps.push(Step::new(text, commands.allow_topology_updates()));
-    }
+    steps.extend(allow_updates_step(group, commands));
     if has_live_members(group) {
         steps.push(stop_all_instances(group, commands));
     }
@@ -126,6 +130,11 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
     }
     steps.extend(needs_remedy.then(|| Step::new(START_OVER, None)));
     steps
+}
+
+fn allow_updates_step(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Step> {
+    let text = "Let the group accept a changed topology while it has no live members.";
+    (group.topology_updates == TopologyUpdates::Reject).then(|| Step::new(text, commands.allow_topology_updates()))
 }
 
 fn risk_step(change: &TopologyChange) -> Option<Step> {

@@ -97,7 +97,7 @@ impl fmt::Display for Difference {
                 write!(out, "{} {topic} moves from subtopology {from} to {to}.", role_name(*role))
             }
             Self::TaskCount { subtopology, from, to } => {
-                write!(out, "The task count of subtopology {subtopology} changes from {from} to {to}.")
+                write!(out, "Subtopology {subtopology} needs a task count of {to}. The old topology would need {from}.")
             }
             Self::Copartitioning { subtopology } => {
                 write!(out, "The copartitioned topics of subtopology {subtopology} change.")
