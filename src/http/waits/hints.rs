@@ -8,6 +8,7 @@ use super::{Goal, GroupWait, WaitCondition};
 use crate::http::explain::{nearest_group, nearest_topic, warnings, with_suggestion};
 use crate::http::members::{GroupMember, members_of};
 use crate::http::sampler::query_stats;
+use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::runtime::{Handle, Unavailable};
 use crate::server::ConnectionRegistry;
 use crate::state::coordinator::GroupExplanation;
@@ -27,6 +28,8 @@ const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the record
     fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'.";
 const NOT_FETCHED: &str =
     "The consumer has not fetched past these records. It may be slow, stuck on one, or not polling.";
+const OWNER_LEFT: &str = "The consumer is a static member that has left. It keeps its partitions until it rejoins or its \
+    session times out.";
 const NOTHING_TO_READ: &str = "Its partitions have no records, and most consumers commit only after they have read \
     one. To wait until the group is ready for records, wait for 'consuming'.";
 
@@ -113,6 +116,7 @@ async fn lag_cause(
     let cause = match members.iter().find(|member| member.partitions.contains(key)) {
         _ if has_open_transaction(log) => OPEN_TRANSACTION,
         None => return Ok(None),
+        Some(owner) if has_left(explained, &owner.id) => OWNER_LEFT,
         Some(owner) if !has_fetched_all(owner) => NOT_FETCHED,
         Some(owner) if is_kafka_streams(explained, owner) => STREAMS_COMMIT,
         Some(_) if committed.is_some() => NOT_COMMITTED,
@@ -121,6 +125,16 @@ async fn lag_cause(
     // The other partitions may have other causes.
     let (topic, partition) = key;
     Ok(Some(if lagging.len() > 1 { format!("On {topic}-{partition}: {cause}") } else { cause.to_owned() }))
+}
+
+/// Whether a static member has left temporarily. The classic protocol does not report that.
+fn has_left(explained: &GroupExplanation, member_id: &str) -> bool {
+    let is_match = |id: &str, epoch: i32| id == member_id && epoch == LEAVE_STATIC_EPOCH;
+    match explained {
+        GroupExplanation::Consumer(group) => group.members.iter().any(|it| is_match(&it.member_id, it.epoch)),
+        GroupExplanation::Streams(group) => group.members.iter().any(|it| is_match(&it.member_id, it.epoch)),
+        _ => false,
+    }
 }
 
 fn is_kafka_streams(explained: &GroupExplanation, member: &GroupMember) -> bool {

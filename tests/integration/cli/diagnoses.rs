@@ -306,3 +306,19 @@ async fn steps_after_adding_partitions_allow_the_topology_change() {
     assert_eq!(run_commands(&explanation), 1);
     assert_eq!(run_commands(&explain(&server, "shop")), 0);
 }
+
+#[tokio::test]
+async fn lag_is_attributed_to_a_static_member_that_has_left() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    create_topics(&server, &[("orders", 1)]).await;
+    assert_eq!(produce(&mut connect(server.bootstrap()).await, "orders", 0, 1).await.0, 0);
+    let mut request = Member::join_request("shop", "m", "orders");
+    request.instance_id = Some("pod-0".into());
+    assert_eq!(send(&server, &request).await.error_code, 0);
+    request.topology = None;
+    request.member_epoch = -2;
+    assert_eq!(send(&server, &request).await.error_code, 0);
+    let explanation = explain(&server, "shop");
+    assert!(explanation.contains("The consumer is a static member that has left."), "{explanation}");
+}
