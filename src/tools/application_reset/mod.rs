@@ -61,12 +61,15 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
         ));
     }
     let is_dry_run = session.options.has("dry-run");
+    let (removing, deleting) = if is_dry_run && session.options.style == Style::Native {
+        ("Would remove", "Would delete")
+    } else {
+        ("Force deleting", "Deleting")
+    };
     if let Some(details) = group
         && !details.members.is_empty()
     {
-        session
-            .output
-            .notice(format_args!("Force deleting all active members in the group: {}", request.application_id));
+        session.output.notice(format_args!("{removing} all active members in the group: {}", request.application_id));
         if !is_dry_run {
             session.admin.remove_members(&details).await?;
         }
@@ -80,7 +83,7 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     // topics are kept.
     plan.apply(session, is_dry_run).await?;
     let selection = if request.internal_topics.is_empty() { "inferred" } else { "specified" };
-    session.output.notice(format_args!("Deleting {selection} internal topics [{}]", internal.join(", ")));
+    session.output.notice(format_args!("{deleting} {selection} internal topics [{}]", internal.join(", ")));
     if !is_dry_run {
         let deleted = internal_topics::delete(session, &internal).await?;
         if let Err(reason) = deleted {

@@ -131,6 +131,9 @@ async fn members_are_removed_only_with_force() {
         }
         let dry_run = broker.call(&format!("{RESET} --force --dry-run"));
         assert!(dry_run.ends_with("exit code 0"), "{dry_run}");
+        assert!(dry_run.starts_with("out| Force deleting all active members"), "{dry_run}");
+        let native = broker.call("streamkeeper groups reset-application app --force --dry-run");
+        assert!(native.starts_with("out| Would remove all") && native.contains("Would delete inferred"), "{native}");
         let rejected = broker.call(RESET);
         assert!(rejected.contains("'app' is still active and has following members: [(memberId=m1,"), "{rejected}");
         assert!(broker.call("streamkeeper topics").contains("app-counts-changelog"));
