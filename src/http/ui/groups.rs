@@ -213,7 +213,7 @@ fn state_summary(group: &GroupSample, history: &SampleHistory) -> String {
     } else if stats.health.stale_member_count > 0 {
         format!("{} with a different topology", pluralize(stats.health.stale_member_count, "member"))
     } else if stats.health.has_rejected_join {
-        "A join was rejected".to_owned()
+        format!("A join was {}", if stats.health.is_join_deferred { "deferred" } else { "rejected" })
     } else if let restoring @ 1.. = restoring_count(group) {
         format!("Restoring the state of {}", pluralize(restoring, "task"))
     } else if let Some(warning) = warnings::summary(stats, history.lag_rise(&stats.id)) {

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use crate::protocol::{any_of, shortened};
 use crate::state::coordinator::{GroupError, Input, TimerKey};
-use crate::types::{MemberId, TimestampMs};
+use crate::types::{ErrorCode, MemberId, TimestampMs};
 
 /// The maximum number of history entries per group.
 const DECISIONS_MAX: usize = 64;
@@ -89,6 +89,8 @@ pub(crate) struct RejectedJoin {
     /// The member id, or the client id if the member has no member id yet.
     pub(crate) member_id: MemberId,
     pub(crate) reason: String,
+    /// Whether the error only makes the client wait and retry.
+    pub(crate) is_deferred: bool,
 }
 
 /// The kind of input that triggered a decision. The decision's records alone do not show this: a leave and a session
@@ -202,7 +204,8 @@ impl History {
         error: &GroupError,
     ) {
         let member_id = truncated_id(&MemberId::from(member_id));
-        self.rejected_join = Some(RejectedJoin { at, member_id, reason: shortened(error.to_string()) });
+        let is_deferred = error.code == ErrorCode::CoordinatorLoadInProgress;
+        self.rejected_join = Some(RejectedJoin { at, member_id, reason: shortened(error.to_string()), is_deferred });
     }
 }
 

@@ -30,6 +30,8 @@ pub(crate) struct Health {
     pub(crate) stale_member_count: usize,
     /// Whether a join was rejected recently, for example because the application's topology changed.
     pub(crate) has_rejected_join: bool,
+    /// Whether that join only has to wait and retry.
+    pub(crate) is_join_deferred: bool,
     /// Whether the assignor has further steps to take.
     pub(crate) has_pending_moves: bool,
     reports: Vec<Report>,
@@ -145,6 +147,7 @@ pub(in crate::state::coordinator) fn health(
     Health {
         not_ready,
         has_rejected_join: rejected.is_some_and(|rejected| env.now < rejected.at.plus_ms(RECENT_REJECTION_MS)),
+        is_join_deferred: rejected.is_some_and(|rejected| rejected.is_deferred),
         stale_member_count: group.members.values().filter(|member| member.topology_epoch < topology.epoch).count(),
         has_pending_moves: soft.is_some_and(|soft| soft.steps.has_pending_moves()),
         reports: reports.collect(),

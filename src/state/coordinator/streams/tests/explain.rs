@@ -109,7 +109,10 @@ fn last_accepted_topology_change_and_last_attempt_are_reported_for_a_day() {
     let mut script = Script::new();
     run(&mut script, "topic in 2\ntopic more 2\nJ A pA\nL A\nrestart\ntopology 0: source=more\nJ B pB");
     assert_eq!(outcomes(&script), [Outcome::Disabled]);
-    assert!(explain(&script).history.rejected_join.is_some(), "even if the group had no soft state");
+    assert!(
+        explain(&script).history.rejected_join.as_ref().is_some_and(|join| !join.is_deferred),
+        "even if the group had no soft state"
+    );
 
     run(&mut script, "config streams.topology.updates=when-empty\nJ B pB");
     assert_eq!(outcomes(&script), [Outcome::Accepted]);
@@ -118,6 +121,7 @@ fn last_accepted_topology_change_and_last_attempt_are_reported_for_a_day() {
     assert_eq!(script.harness.soft.meters().streams_rebalances, 1);
 
     run(&mut script, "topology 0: source=in\nJ C pC");
+    assert!(explain(&script).history.rejected_join.as_ref().is_some_and(|join| join.is_deferred));
     assert_eq!(outcomes(&script), [Outcome::Waiting, Outcome::Accepted]);
     run(&mut script, "wait 60000");
     assert_eq!(outcomes(&script), [Outcome::Accepted], "the member has stopped retrying");
