@@ -243,18 +243,25 @@ async fn serve_connection<S: Service>(
         .max_buf_size(S::BUFFER_BYTES)
         .serve_connection(TokioIo::new(SpoolingStream::new(stream, context.state(), is_spooling)), service);
     let mut connection = pin!(connection);
-    let mut send_timeout = pin!(slow_while_crowded(is_spooling.subscribe(), is_crowded));
-    let grace_period = tokio::select! {
-        // Connection errors only concern the client and are ignored.
-        _ = connection.as_mut() => return,
-        () = send_timeout.as_mut() => return,
-        () = tokio::time::sleep(CONNECTION_AGE_MAX) => LAST_RESPONSE_TIMEOUT,
-        () = context.stop().cancelled() => DRAIN_TIMEOUT,
+    let serving = async {
+        tokio::select! {
+            // Connection errors only concern the client and are ignored.
+            _ = connection.as_mut() => return,
+            () = tokio::time::sleep(CONNECTION_AGE_MAX) => {}
+            () = context.stop().cancelled() => {}
+        }
+        connection.as_mut().graceful_shutdown();
+        let _ = tokio::time::timeout(LAST_RESPONSE_TIMEOUT, connection.as_mut()).await;
     };
-    connection.as_mut().graceful_shutdown();
+    let drain_timeout = async {
+        context.stop().cancelled().await;
+        tokio::time::sleep(DRAIN_TIMEOUT).await;
+    };
+    // These limits apply in every phase of the connection.
     tokio::select! {
-        _ = tokio::time::timeout(grace_period, connection) => {}
-        () = send_timeout => {}
+        () = serving => {}
+        () = drain_timeout => {}
+        () = slow_while_crowded(is_spooling.subscribe(), is_crowded) => {}
     }
 }
 
@@ -395,6 +402,21 @@ mod tests {
             let start = tokio::time::Instant::now();
             serve_plain(server, PlaceService::new(ServerState::Loading), free_connections).await;
             assert_eq!(start.elapsed().as_secs(), expected.as_secs());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_paused_client_of_any_age_delays_a_stop_by_the_drain_timeout() {
+        for age in [1, 58, 60, 62, 600].map(Duration::from_secs) {
+            let (mut client, server) = tokio::io::duplex(1024);
+            client.write_all(b"GET /large HTTP/1.1\r\nHost: here\r\n\r\n").await.unwrap();
+            let service = PlaceService::new(ServerState::Loading);
+            let connection = tokio::spawn(serve_plain(server, Arc::clone(&service), CONNECTIONS_MAX));
+            tokio::time::sleep(age).await;
+            service.stop.cancel();
+            let start = tokio::time::Instant::now();
+            connection.await.unwrap();
+            assert_eq!(start.elapsed().as_secs(), DRAIN_TIMEOUT.as_secs(), "{age:?}");
         }
     }
 
