@@ -224,6 +224,8 @@ async fn serve_connection<S: Service>(
     let service = service_fn(|request: Request<Incoming>| {
         // Near the connection limit, close after the response: idle keep-alive connections would make new clients wait.
         let is_crowded = is_crowded();
+        // A backup keeps its connection, or each of its many requests would wait in the accept queue.
+        let is_backup = request.uri().path().starts_with("/backup/");
         // Only probes stay on the tokio worker. Nearly every other route does work that grows with the broker's state
         // or with the request's body.
         let is_probe = routes::is_probe(request.uri().path());
@@ -231,7 +233,8 @@ async fn serve_connection<S: Service>(
         async move {
             is_spooling.subscribe().wait_for(|is_spooling| !is_spooling).await.map(drop).expect("the sender is alive");
             let mut response = if is_probe { responding.await } else { off_worker(responding).await };
-            if is_crowded {
+            let continues_backup = is_backup && response.status().is_success();
+            if is_crowded && !continues_backup {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             Ok::<_, Infallible>(response)
@@ -417,6 +420,19 @@ mod tests {
             let start = tokio::time::Instant::now();
             connection.await.unwrap();
             assert_eq!(start.elapsed().as_secs(), DRAIN_TIMEOUT.as_secs(), "{age:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_backup_keeps_its_connection_near_the_connection_limit() {
+        for (path, count) in [("/metrics", 1), ("/backup/v1/sessions", 2)] {
+            let (mut client, server) = tokio::io::duplex(4096);
+            let request = format!("GET {path} HTTP/1.1\r\nHost: here\r\n\r\n");
+            client.write_all(request.repeat(2).as_bytes()).await.unwrap();
+            serve_plain(server, PlaceService::new(ServerState::Loading), 0).await;
+            let mut responses = String::new();
+            client.read_to_string(&mut responses).await.unwrap();
+            assert_eq!(responses.matches("HTTP/1.1 200 ").count(), count, "{responses:?}");
         }
     }
 
