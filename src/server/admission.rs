@@ -60,6 +60,11 @@ pub(super) const STALL_TIME: Duration = Duration::from_secs(5);
 /// much time.
 pub(super) const TURN_MIN: Duration = Duration::from_millis(250);
 
+/// The end of the turn of a partial frame that has just received the memory that it requested at `asked_at`.
+pub(super) fn turn_end(asked_at: Instant) -> Instant {
+    (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN)
+}
+
 /// The memory that a fully received request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MemoryCost {
@@ -231,7 +236,7 @@ impl Admission {
         let weight = || if frame.is_produce() { PRODUCE_WEIGHT } else { bytes };
         let asked_at = Instant::now();
         self.whole = Some(self.reserve(flow, purpose, lane, bytes, weight, ReserveMode::Wait).await?);
-        self.turn_ends = (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN);
+        self.turn_ends = turn_end(asked_at);
         self.release_partial();
         Ok(())
     }

@@ -7,6 +7,7 @@ use std::future::poll_fn;
 
 use bytes::Bytes;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, sleep_until};
 
 use super::SaslSession;
 use crate::memory::Purpose;
@@ -17,6 +18,7 @@ use crate::protocol::messages::SaslAuthenticateRequest;
 use crate::protocol::{ApiKey, Request, Response, WireError, message};
 use crate::runtime::work::{Outcome, Work};
 use crate::security::Stream;
+use crate::server::admission::turn_end;
 use crate::server::close_reason::CloseReason;
 use crate::server::context::Context;
 use crate::server::frames::FrameError;
@@ -68,9 +70,21 @@ async fn read_frame(stream: &mut impl Stream, max: usize, context: &Context) -> 
     let len = usize::try_from(prefix).map_err(|_| FrameError::TooShort(prefix))?;
     FrameError::check(len, max)?;
     let pool = context.handle().memory().pool(Purpose::Authentication);
-    let _reservation = if len > UNRESERVED_FRAME_BYTES { Some(pool.reserve(len).await) } else { None };
+    let asked_at = Instant::now();
+    let reservation = if len > UNRESERVED_FRAME_BYTES { Some(pool.reserve(len).await) } else { None };
     let mut frame = vec![0; len];
-    stream.read_exact(&mut frame).await?;
+    let stalled = async {
+        sleep_until(turn_end(asked_at)).await;
+        pool.contended().await;
+    };
+    tokio::select! {
+        biased;
+        read = stream.read_exact(&mut frame) => read?,
+        // The log explains a plain `Stalled` with a full spool, which authentication does not use.
+        () = stalled, if reservation.is_some() => {
+            return Err(CloseReason::Unauthenticated(CloseReason::Stalled.to_string()));
+        }
+    };
     Ok(frame.into())
 }
 
@@ -126,5 +140,35 @@ async fn await_response(mut work: Work) -> Result<Response, CloseReason> {
     match poll_fn(|context| work.poll_outcome(context)).await {
         Outcome::Response(response) => Ok(response),
         _ => Err(FAILED),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::server::testing::Fixture;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_paused_frame_loses_its_memory_after_its_turn_only_if_another_waits() {
+        for (waits_from, closed_at) in [(1, 5), (20, 20)] {
+            let fixture = Fixture::new();
+            let (context, pool) = (fixture.context(0), fixture.pool(Purpose::Authentication));
+            let len = pool.capacity().max(UNRESERVED_FRAME_BYTES + 1);
+            let (mut client, mut server) = tokio::io::duplex(1024);
+            client.write_i32(len.try_into().unwrap()).await.unwrap();
+            let start = Instant::now();
+            let paused = async {
+                let read = tokio::time::timeout(Duration::from_secs(30), read_frame(&mut server, len, &context)).await;
+                assert!(matches!(read, Ok(Err(CloseReason::Unauthenticated(_)))));
+                assert_eq!(start.elapsed().as_secs(), closed_at);
+            };
+            let waiting = async {
+                sleep_until(start + Duration::from_secs(waits_from)).await;
+                drop(pool.reserve(len).await);
+            };
+            tokio::join!(paused, waiting);
+        }
     }
 }
