@@ -71,6 +71,9 @@ pub(super) struct TestLog {
     pub(super) active_application_count: usize,
     /// The APIs with requests that were not recorded, each with the number that were.
     pub(super) truncated: BTreeMap<String, u64>,
+    /// The number of requests that the test's own faults have hit, and of those that the broker has processed.
+    pub(super) preempted_count: usize,
+    pub(super) processed_preempted_count: usize,
     pub(super) injected: Vec<Injected>,
     pub(super) observed: String,
     pub(super) consequences: BTreeSet<Consequence>,
@@ -96,7 +99,9 @@ impl SuiteRun {
             match event {
                 TestEvent::Began(language) => log.language = language,
                 TestEvent::Overlapped => log.has_overlapped = true,
-                TestEvent::Request(_) | TestEvent::Truncated { .. } if is_between_tests => {
+                TestEvent::Request(_) | TestEvent::Truncated { .. } | TestEvent::Preempted { .. }
+                    if is_between_tests =>
+                {
                     self.other_request_count += 1;
                 }
                 TestEvent::Delivery(_) | TestEvent::ApplicationStarted if is_between_tests => {}
@@ -109,6 +114,10 @@ impl SuiteRun {
                 }
                 TestEvent::Truncated { api, limit } => {
                     log.truncated.insert(api, limit);
+                }
+                TestEvent::Preempted { is_processed } => {
+                    log.preempted_count += 1;
+                    log.processed_preempted_count += usize::from(is_processed);
                 }
                 TestEvent::Spared(pattern) => {
                     self.spared.insert(pattern);

@@ -56,6 +56,8 @@ pub(super) enum Gap {
     JointFaults,
     /// An application sent no request to its own listener.
     IdleApplication,
+    /// The broker processed a request that the test's own fault had hit.
+    Preempted,
 }
 
 /// What the search has tried.
@@ -233,6 +235,7 @@ impl Search {
         if self.recording.active_application_count < self.recording.application_count {
             gaps.push(Gap::IdleApplication);
         }
+        gaps.extend((self.recording.processed_preempted_count > 0).then_some(Gap::Preempted));
         gaps.extend(has_joint_faults.then_some(Gap::JointFaults));
         gaps
     }
@@ -247,7 +250,7 @@ impl Search {
             if self.has_passed { Verdict::Flaky } else { Verdict::Failing }
         } else if self.has(Standing::Unconfirmed) || self.is_absent() {
             Verdict::Undecided
-        } else if self.recording.request_count == 0 {
+        } else if self.recording.request_count == 0 && self.recording.preempted_count == 0 {
             return None;
         } else if is_complete && self.coverage.is_partial {
             Verdict::Partial

@@ -87,6 +87,11 @@ impl InjectedFault {
         Self { handling, rest: None, response: ResponseFault::after(Duration::ZERO, Change::Withhold(kill)) }
     }
 
+    /// Whether the broker processes any part of the request.
+    pub(super) const fn is_processed(&self) -> bool {
+        matches!(self.handling, Handling::Process(_)) || self.rest.is_some()
+    }
+
     /// Applies `fault` to a whole request.
     pub(super) fn whole(fault: &Fault, context: &Context, request: &Request) -> Option<Self> {
         Self::apply(fault, context, request, None).map(|applied| applied.injected)

@@ -204,6 +204,8 @@ impl Faults {
     /// Returns the fault that hits a request, if any.
     pub(crate) async fn intercept(&self, context: &Context, request: Request) -> Option<Hit> {
         if let Some(hit) = self.take_matching(context, &request) {
+            let is_processed = hit.injected.as_ref().is_none_or(InjectedFault::is_processed);
+            self.chaos.log_preempted(context, request.api(), is_processed);
             return Some(hit);
         }
         self.chaos.intercept(context, &request).await

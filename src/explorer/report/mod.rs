@@ -125,6 +125,12 @@ impl<'a> Report<'a> {
             let clients: Vec<String> = recording.spared.iter().map(ToString::to_string).collect();
             lines.push(format!("The requests of the spared clients: {}.", clients.join(", ")));
         }
+        let preempted = recording.tests.iter().filter(|(_, log)| log.preempted_count > 0);
+        let preempted: Vec<String> =
+            preempted.map(|(name, log)| format!("{} in {}", log.preempted_count, self.title(name))).collect();
+        if !preempted.is_empty() {
+            lines.push(format!("The requests that a test's own faults hit: {}.", first_of(&preempted)));
+        }
         if recording.other_request_count > 0 {
             lines.push("The requests before, between and after the tests.".to_owned());
         }

@@ -17,6 +17,8 @@ const JOINT_FAULTS: &str = "Several brokers, or tests with one name, got each fa
     line for each. To try each fault alone, use one broker from a fixture per test, or spare the others' clients.";
 const IDLE_APPLICATION: &str = "An application was never restarted, because it sent nothing to its own address, or was \
     spared or paused. Pass the fixture's bootstrap address unchanged in an argument or a variable.";
+const PREEMPTED: &str =
+    "The broker processed requests that got only the test's own faults. To cover them, search without those faults.";
 /// How librdkafka and its bindings spell this error.
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
@@ -218,7 +220,8 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         pluralize(search.recording.request_count, "request"),
     )];
     if coverage.single_count == 0 && verdict == Verdict::Undecided && search.findings.is_empty() {
-        lines.push("None of the selected faults applies to the test's requests.".to_owned());
+        let exception = if search.recording.preempted_count > 0 { " that its own faults did not hit" } else { "" };
+        lines.push(format!("None of the selected faults applies to the test's requests{exception}."));
     }
     if injected > 0 {
         let by_api: Vec<String> =
@@ -241,6 +244,7 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         Gap::Vanished(api) => format!("Its {} requests did not recur. Make each run do the same.", api.name()),
         Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
         Gap::IdleApplication => IDLE_APPLICATION.to_owned(),
+        Gap::Preempted => PREEMPTED.to_owned(),
         Gap::JointFaults => JOINT_FAULTS.to_owned(),
     }));
     lines

@@ -164,6 +164,17 @@ fn check_acceptance(model: &Model, mut first: Explorer, rng: &mut Rng) {
     }
 }
 
+/// Adds requests that the tests' own faults hit. A test with a processed one must not pass.
+fn check_own_faults(mut model: Model, rng: &mut Rng) {
+    for test in &mut model.tests {
+        test.preempted = (0..rng.below(3)).map(|_| rng.chance(50)).collect();
+    }
+    let explorer = explore(&model, options(), 1).unwrap();
+    for test in model.tests.iter().filter(|test| test.preempted.contains(&true)) {
+        assert!(explorer.tests[&test.name].verdict() >= Some(Verdict::Incomplete), "{test:?}");
+    }
+}
+
 #[test]
 fn generated_suites_get_their_planted_verdicts() {
     seeds::for_each(500, |seed, prints| {
@@ -183,6 +194,7 @@ fn generated_suites_get_their_planted_verdicts() {
         check_acceptance(&model, explorer, rng);
         check_budget(&model, 1 + rng.below(8), jobs);
         check_shards(&model, 3);
+        check_own_faults(model, rng);
         simulated_ms
     });
 }
@@ -228,6 +240,19 @@ fn faults_that_only_come_together_leave_the_search_incomplete() {
         let explorer = explore(&Model { tests: tests.into(), ..Model::default() }, options(), 1).unwrap();
         let verdicts = [name, "other"].map(|name| explorer.tests[name].verdict().unwrap());
         assert_eq!(verdicts, [Verdict::Incomplete, Verdict::Passed]);
+    }
+}
+
+#[test]
+fn a_request_with_the_tests_own_fault_is_reported_and_prevents_a_pass_if_it_is_processed() {
+    for (request_count, is_processed, verdict) in
+        [(1, false, Verdict::Passed), (1, true, Verdict::Incomplete), (0, true, Verdict::Undecided)]
+    {
+        let test = Test { name: "a".to_owned(), request_count, preempted: vec![is_processed], ..Test::default() };
+        let explorer = explore(&Model { tests: vec![test], ..Model::default() }, options(), 1).unwrap();
+        assert_eq!(explorer.tests["a"].verdict(), Some(verdict));
+        let text = Report::new(&explorer, true).text();
+        assert!(text.contains("own faults hit: 1 in a.") && !text.contains("the test's requests."), "{text}");
     }
 }
 

@@ -29,6 +29,8 @@ pub(super) struct Test {
     pub(super) name: String,
     pub(super) request_count: u64,
     pub(super) bugs: Vec<Bug>,
+    /// For each further request that the test's own fault hits, whether the broker processes it.
+    pub(super) preempted: Vec<bool>,
     /// Only a new process is slow enough to send this heartbeat.
     pub(super) has_heartbeat: bool,
     /// The test fails in each job's every nth new process, whatever the faults.
@@ -89,6 +91,7 @@ impl<'a> Job<'a> {
         let mut events = vec![TestEvent::Began(None)];
         let has_heartbeat = test.has_heartbeat && self.round <= 1;
         if plan.is_recording {
+            events.extend(test.preempted.iter().map(|&is_processed| TestEvent::Preempted { is_processed }));
             events.extend(has_heartbeat.then(|| TestEvent::Request(vec![FENCE])));
             events.extend((1..=test.request_count).map(|request| TestEvent::Request(faults_at(request).to_vec())));
         }

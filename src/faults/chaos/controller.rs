@@ -202,7 +202,7 @@ impl Controller {
         self.exploration.as_ref()?.plan.unseeded
     }
 
-    fn is_recording(&self) -> bool {
+    pub(super) fn is_recording(&self) -> bool {
         self.exploration.as_ref().is_some_and(|exploration| exploration.plan.is_recording)
     }
 

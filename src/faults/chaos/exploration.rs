@@ -140,6 +140,10 @@ pub(crate) enum TestEvent {
         api: String,
         limit: u64,
     },
+    /// The test's own fault has hit a request, which therefore is not counted and gets no other fault.
+    Preempted {
+        is_processed: bool,
+    },
     /// A request arrived from a client that this pattern spares.
     Spared(NamePattern),
     Injected {

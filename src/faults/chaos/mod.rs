@@ -160,6 +160,14 @@ impl ChaosControl {
         self.controller.lock().record_unseeded(TestEvent::ApplicationStarted);
     }
 
+    /// Tells `streamkeeper chaos` that a fault of the test has hit a request that would otherwise be counted.
+    pub(super) fn log_preempted(&self, context: &Context, api: ApiKey, is_processed: bool) {
+        let mut controller = self.controller.lock();
+        if controller.is_recording() && self.covers(api) && !controller.spares(context) {
+            controller.log(TestEvent::Preempted { is_processed });
+        }
+    }
+
     /// The end of the current test's latest outage.
     pub(super) fn outage_end(&self) -> Option<Instant> {
         self.controller.lock().run.as_ref()?.outage_end
