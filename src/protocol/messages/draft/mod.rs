@@ -1,7 +1,7 @@
 //! The messages of the KIP-1071 draft (version 17 of the wiki page), in which a topology has an id and is sent in a
 //! separate request.
 //!
-//! `docs/draft-dialect.md` lists the schemas, and marks each as taken from the draft or defined by this project. Kafka
+//! `README.md` lists the schemas, and marks each as taken from the draft or defined by this project. Kafka
 //! has assigned no keys to these APIs, so they are enabled only with `unstable.api.versions.enable=true`.
 
 mod describe;

@@ -1,4 +1,4 @@
-//! Checks the encoding of each message, with its fields populated, against the bytes in `docs/draft-dialect.md`.
+//! Checks the encoding of each message, with its fields populated, against the bytes in `README.md`.
 
 use bytes::{Bytes, BytesMut};
 use kafka_wire_core::{DecodeLimits, Decoder, Encoder};
@@ -6,7 +6,7 @@ use kafka_wire_core::{DecodeLimits, Decoder, Encoder};
 use super::super::schema::Field;
 use super::*;
 
-const DRAFT_DIALECT_DOC: &str = include_str!("../../../../docs/draft-dialect.md");
+const DRAFT_DIALECT_DOC: &str = include_str!("README.md");
 const PROCESS_ID: [u8; 16] = [0xab; 16];
 
 fn decoder(bytes: Bytes) -> Decoder {
