@@ -1,4 +1,4 @@
-//! Maps a registry request to its handler. `docs/schema-registry.md` lists the routes.
+//! Maps a registry request to its handler. `src/schema/README.md` lists the routes.
 
 use hyper::Method;
 use serde_json::json;
