@@ -190,7 +190,7 @@ pub(super) static ROUTES: &[Route] = &[
                  three times its size while it is converted.",
             ),
             error(400, "The encoding is `text`, and a record is not UTF-8."),
-            error(403, "Records are hidden, by the same rules as in the web UI."),
+            error(403, "Records are hidden, because `http.records.enable` is `false`."),
             NO_TOPIC,
         ]),
     Route::post("/test/v1/topics/{topic}/compact", FIXTURE, Async(|call| fixtures::topics::compact(call).boxed()))
