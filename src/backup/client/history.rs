@@ -60,13 +60,13 @@ impl<'a> History<'a> {
         self.backups.keys().next_back().map_or(1, |newest| newest.saturating_add(1))
     }
 
-    /// Fails if the backups are from another broker, and warns if earlier backups seem to be missing.
+    /// Fails if the backups do not match the broker's data, and warns if earlier backups seem to be missing.
     pub(super) fn check_origin(&self, listing: &Listing, progress: &mut dyn Progress) -> Result<(), BackupError> {
         let path = self.dir.path().display();
         if let Some(reason) = self.conflict(listing) {
             return Err(BackupError::Rejected(format!(
-                "{path} has the backups of another broker: {reason}; use another directory, or restore a backup first \
-                 if the broker has lost its data"
+                "the backups in {path} do not match the broker's data: {reason}; use another directory, or restore a \
+                 backup first if the broker has lost its data"
             )));
         }
 
@@ -104,10 +104,10 @@ impl<'a> History<'a> {
         let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
         let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
         let shares_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
-        if topics.is_empty() || shares_topic || last_backup.is_some() {
+        if shares_topic || last_backup.is_some() {
             None
-        } else if listing.last_backup_ms == Some(TimestampMs(0)) {
-            Some("the broker has never been backed up and has none of their records".to_owned())
+        } else if !topics.is_empty() && listing.last_backup_ms == Some(TimestampMs(0)) {
+            Some("that data has never been backed up and has none of their records".to_owned())
         } else if broker.lsn < backup.lsn {
             Some("the broker has a shorter history and none of their records".to_owned())
         } else {

@@ -113,7 +113,25 @@ impl DataDir {
         let dir = Self { path: path.to_owned(), cluster_id: format.cluster_id.clone(), is_new, _lock: lock };
         dir.check_subdirs_writable()?;
         dir.migrate(format)?;
+        dir.forget_backup_of_lost_data(disk)?;
         Ok(dir)
+    }
+
+    /// Removes `LAST_BACKUP` if all data is gone. `backup` takes that file as proof that the broker continues the history
+    /// of its backups, and would replace them with backups of the emptied broker.
+    fn forget_backup_of_lost_data(&self, disk: &dyn Disk) -> Result<(), StoreError> {
+        let file = self.path.join(last_backup::TIME_FILE);
+        if !file.exists() {
+            return Ok(());
+        }
+        for dir in [self.store_dir(), self.journal_dir(), self.logs_dir()] {
+            if entry_names(&dir)?.is_some_and(|names| !names.is_empty()) {
+                return Ok(());
+            }
+        }
+        tracing::warn!(dir = %self.path.display(), "the data directory has been emptied since its last backup");
+        platform::fs::remove_file(&file).map_err(StoreError::io("remove", &file))?;
+        disk.sync_dir(&self.path).map_err(StoreError::io("sync", &self.path))
     }
 
     /// Checks that the subdirectories are writable. Without this check at startup, the broker would stop later, at the

@@ -65,6 +65,23 @@ fn directory_is_initialized_again_after_a_crash_during_initialization() {
 }
 
 #[test]
+fn last_backup_is_forgotten_only_if_all_data_is_gone() {
+    for name in ["journal", "state", "logs"] {
+        let dir = tempfile::tempdir().unwrap();
+        drop(open(dir.path()).unwrap());
+        fs::write(dir.path().join("LAST_BACKUP"), "10\n").unwrap();
+        let data = dir.path().join(name).join("1");
+        fs::create_dir_all(&data).unwrap();
+        drop(open(dir.path()).unwrap());
+        assert!(last_backup::read(dir.path()).is_some(), "{name}");
+
+        fs::remove_dir(&data).unwrap();
+        drop(open(dir.path()).unwrap());
+        assert_eq!(last_backup::read(dir.path()), None, "{name}");
+    }
+}
+
+#[test]
 fn root_of_a_new_volume_counts_as_empty() {
     for name in ["lost+found", ".snapshot", ".Trash-1000", ".gitkeep", ".DS_Store"] {
         let served = tempfile::tempdir().unwrap();
