@@ -157,6 +157,14 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
             let failure = Failure::new(format!("Topic '{argument}' does not exist as expected"));
             return Err(failure.lacking(Missing::Topic(argument)).into());
         }
+        if matched.is_empty() && is_literal_name(&argument, &session.options) {
+            // The listing omits the topics that the client may not describe, so it does not prove that one is absent.
+            let described = session.admin.describe_topics(&[argument.as_str()]).await?;
+            let mut errors = described.into_values().filter_map(Result::err);
+            if let Some(error) = errors.find(|error| error.code() != Some(ErrorCode::UnknownTopicOrPartition)) {
+                return Err(error.into());
+            }
+        }
         topics.extend(matched.into_iter().map(|topic| (topic.name.clone(), topic)));
     }
     Ok(topics.into_values().collect())
@@ -164,9 +172,6 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
 
 /// Maps each argument to the topic with that name or, failing that, to all topics that match it as a regex. Without
 /// arguments, returns all topics under an empty key.
-///
-/// A native command that changes topics never treats a valid name as a regex, because `a.b` would select `a-b`.
-/// Kafka's form, such as `--delete --topic a.b`, does.
 fn match_topics(
     all_topics: BTreeMap<String, TopicDescription>,
     options: &Options,
@@ -175,13 +180,11 @@ fn match_topics(
     if arguments.is_empty() {
         return Ok(BTreeMap::from([(String::new(), all_topics.into_values().collect())]));
     }
-    let is_kafka_form = options.order.contains(&"topic") && options.order.iter().any(|name| ACTIONS.contains(name));
-    let are_names_literal = !is_kafka_form && options.has_any(&["alter", "delete"]);
     let mut matched = BTreeMap::new();
     for argument in arguments.iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()) {
         let topics = if let Some(topic) = all_topics.get(argument) {
             vec![topic.clone()]
-        } else if are_names_literal && topic_names::validation_error(argument).is_none() {
+        } else if is_literal_name(argument, options) {
             Vec::new()
         } else {
             let pattern = whole_name_regex(argument)
@@ -191,4 +194,11 @@ fn match_topics(
         matched.insert(argument.to_owned(), topics);
     }
     Ok(matched)
+}
+
+/// A native command that changes topics never treats a valid name as a regex, because `a.b` would select `a-b`.
+/// Kafka's form, such as `--delete --topic a.b`, does.
+fn is_literal_name(argument: &str, options: &Options) -> bool {
+    let is_kafka_form = options.order.contains(&"topic") && options.order.iter().any(|name| ACTIONS.contains(name));
+    !is_kafka_form && options.has_any(&["alter", "delete"]) && topic_names::validation_error(argument).is_none()
 }

@@ -111,6 +111,9 @@ fn created_user_authenticates_and_is_subject_to_acls() {
     assert!(broker.accepts("SCRAM-SHA-512", old));
     let as_ann = |line| broker.call_as_ann(line, "SCRAM-SHA-256", old);
     assert_eq!(as_ann("streamkeeper topics"), "exit code 0");
+    let hidden = as_ann("streamkeeper topics delete orders --if-exists");
+    assert!(hidden.contains("topic 'orders': not authorized") && hidden.ends_with("exit code 1"), "{hidden}");
+    assert_eq!(as_ann("kafka-topics --delete --topic orders --if-exists"), "exit code 0");
     broker.call("streamkeeper acls allow ann --topic orders --operation read,write");
     assert_eq!(as_ann("streamkeeper topics"), "out| orders\nexit code 0");
     let denied = as_ann("kafka-acls --list");
