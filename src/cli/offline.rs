@@ -90,7 +90,8 @@ pub(crate) enum OfflineCommand {
         /// The data directory.
         #[arg(default_value = "./data")]
         dir: PathBuf,
-        /// Use this dump instead of the newest one. It must come from the same data directory.
+        /// Use this dump instead of the newest one. It must come from the same data directory, after its last restore.
+        /// A dump of a crashed broker is safe to use only after the broker's next checkpoint.
         #[arg(long, value_name = "FILE")]
         from: Option<PathBuf>,
         /// Discard the unreadable records of this partition so that it can be used again. Does not rebuild the KV
@@ -214,7 +215,7 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
             let (dump_path, lsn) = repair(dir, from.as_deref())?;
             print(format_args!(
                 "rebuilt the KV store of {} from {} (LSN {lsn}); the next startup replays later changes from the \
-                 journal. The corrupt store is kept next to the new one\n",
+                 journal. Any previous store is kept next to the new one\n",
                 dir.display(),
                 dump_path.display()
             ))?;

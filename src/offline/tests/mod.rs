@@ -220,3 +220,17 @@ fn repair_rejects_a_dump_older_than_the_journal() {
     assert!(error.contains("does not reach back that far") && error.contains("Use a newer dump"), "{error}");
     assert!(files(dir.path()) == before, "nothing was changed");
 }
+
+#[test]
+fn repair_rejects_a_dump_newer_than_the_checkpoint() {
+    // Without compaction and with a long interval, no checkpoint covers the last changes.
+    let settings = [("checkpoint.interval.ms", "30000"), ("log.cleaner.backoff.ms", "30000")];
+    let dir = fill(&settings, ShutdownMode::Crash);
+    let parent = temp_dir();
+    let file = parent.path().join("state.dump");
+    fs::write(&file, dump_text(dir.path(), false)).unwrap();
+    let before = files(dir.path());
+    let error = repair(dir.path(), Some(&file)).unwrap_err().to_string();
+    assert!(error.contains("is newer than its last checkpoint"), "{error}");
+    assert!(files(dir.path()) == before, "nothing was changed");
+}
