@@ -123,7 +123,10 @@ pub(super) fn read_archive(
     }
 
     let foreign = || {
-        rejected("was not written by `streamkeeper backup -`; if it contains a backup directory, extract that first")
+        rejected(
+            "was not written by `streamkeeper backup -`; if it contains a backup directory, extract that first. A dump \
+             must be an uncompressed file, not a pipe",
+        )
     };
     if !start.is_empty() && start.iter().all(|byte| *byte == 0) {
         return Err(rejected("is corrupt: it starts with zeros; use another backup"));
