@@ -30,6 +30,11 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     let target = groups.next().flatten();
     session.tool = GroupTool::for_group(&source);
     if let Some(target) = &target {
+        // All types except share groups have committed offsets. A copy of a streams group starts as a classic group.
+        let target_tool = GroupTool::for_group(target);
+        if session.tool != GroupTool::Share && target_tool != GroupTool::Share {
+            session.tool = target_tool;
+        }
         session.check_type(target)?;
     }
     check_inactive(&to, target.as_ref())?;

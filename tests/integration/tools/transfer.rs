@@ -20,7 +20,8 @@ async fn offsets_are_copied_between_groups() {
         ),
         (
             "streamkeeper groups copy-offsets --from a --to app",
-            "err| Group app is not a consumer group. It is a streams group.\nexit code 1",
+            "err| group 'app' has members, so its offsets cannot be changed; stop them first (a killed member stays \
+             until its session times out)\nexit code 1",
         ),
         (
             "streamkeeper groups copy-offsets --from none --to b",
@@ -37,6 +38,25 @@ async fn offsets_are_copied_between_groups() {
         ),
         ("streamkeeper groups copy-offsets --from a", "err| Missing required option(s) --from, --to\nexit code 1"),
     ]);
+}
+
+#[tokio::test]
+async fn offsets_of_a_streams_group_are_saved_twice_and_copied_back() {
+    let broker = Broker::start().await;
+    Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await.leave().await;
+    for command in [
+        "reset-offsets app --topic tour-in:0 --to-offset 3 --execute",
+        "copy-offsets --from app --to saved",
+        "reset-offsets app --topic tour-in:0 --to-offset 5 --execute",
+        "copy-offsets --from app --to saved",
+        "reset-offsets app --topic tour-in:0 --to-offset 9 --execute",
+        "copy-offsets --from saved --to app",
+    ] {
+        let printed = broker.call(&format!("streamkeeper groups {command}"));
+        assert!(printed.ends_with("exit code 0"), "{command}: {printed}");
+    }
+    let exported = broker.call("kafka-streams-groups --export-offsets --group app --all-input-topics --to-current");
+    assert_eq!(exported, "out| tour-in,0,5\nout|\nexit code 0");
 }
 
 #[tokio::test]
