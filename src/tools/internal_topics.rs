@@ -10,7 +10,10 @@ use super::ToolError;
 use super::command::Session;
 use super::exceptions::message;
 use super::reset_scope::input_topics;
-use crate::client::admin::{DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDetails};
+use crate::client::admin::{
+    DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDescription, TopologyDescriptionStatus,
+    TopologyDetails,
+};
 
 /// The endings of the names of changelog, repartition and foreign-key join topics.
 static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
@@ -49,6 +52,8 @@ pub(super) enum Ownership {
     Internal,
     /// The application reads the topic as its input.
     Input,
+    /// The application writes its results to the topic.
+    Output,
     /// The topic belongs to the application with this ID.
     OtherApplication(String),
 }
@@ -57,6 +62,8 @@ pub(super) enum Ownership {
 pub(super) struct Application {
     id: String,
     inputs: BTreeSet<String>,
+    /// The sink topics. Empty without a topology description.
+    outputs: BTreeSet<String>,
     /// The internal topics in the topology. Empty with the classic protocol.
     declared: Vec<String>,
     /// The groups whose topics could be mistaken for this application's, because one ID is a prefix of the other. Each
@@ -80,6 +87,14 @@ impl Application {
             inputs.extend(committed.filter(|topic| topic.ends_with("-changelog")));
         }
 
+        // Only the description has global tables and sinks.
+        let has_topology = details.is_some_and(|details| details.topology.is_some());
+        let description =
+            if has_topology { description_of(session, id).await? } else { TopologyDescription::default() };
+        inputs.extend(description.global_stores.into_iter().flat_map(|(source, _)| source.source_topics));
+        let nodes = description.subtopologies.into_iter().flat_map(|(_, nodes)| nodes);
+        let outputs = nodes.filter_map(|node| node.sink_topic).collect();
+
         let groups = session.admin.list_groups(&ListGroupsOptions::default()).await?;
         let group_ids = groups.iter().map(|group| group.group_id.as_str());
         let similar_ids: Vec<&str> = group_ids.filter(|other| has_prefix(other, id) || has_prefix(id, other)).collect();
@@ -87,7 +102,7 @@ impl Application {
             session.admin.describe_groups_in_detail(&similar_ids, &DescribeGroupsOptions::default()).await?;
         // A group that cannot be described gets an empty list of topics, so `ownership` judges it by its ID alone.
         let similar = described.into_iter().map(|(other, details)| (other, of(details.ok().as_ref()))).collect();
-        Ok(Self { id: id.to_owned(), inputs, declared: of(details), similar })
+        Ok(Self { id: id.to_owned(), inputs, outputs, declared: of(details), similar })
     }
 
     /// Decides whose topic it is. The topic must pass [`is_named_internal`].
@@ -98,6 +113,9 @@ impl Application {
         if self.inputs.contains(topic) {
             return Ownership::Input;
         }
+        if self.outputs.contains(topic) {
+            return Ownership::Output;
+        }
         for (other, declared) in &self.similar {
             // `shop-eu-counts-changelog` fits both `shop` and `shop-eu`. The longer ID is the more likely owner.
             let fits_better = other.len() > self.id.len() || !belongs_to(topic, &self.id);
@@ -106,6 +124,17 @@ impl Application {
             }
         }
         Ownership::Internal
+    }
+}
+
+/// Returns a streams group's topology description, or an empty one if the broker returns none.
+async fn description_of(session: &mut Session, group_id: &str) -> Result<TopologyDescription, ToolError> {
+    let options = DescribeGroupsOptions { include_topology_description: true, ..Default::default() };
+    let described = session.admin.describe_groups_in_detail(&[group_id], &options).await?;
+    let details = described.into_values().next().transpose()?;
+    match details.map(|details| details.topology_description) {
+        Some(TopologyDescriptionStatus::Available(description)) => Ok(description),
+        _ => Ok(TopologyDescription::default()),
     }
 }
 

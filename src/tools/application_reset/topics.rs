@@ -33,6 +33,11 @@ pub(super) async fn select(
                     .output
                     .warning(format_args!("WARN Keeping {topic}, which is an input topic of the application."));
             }
+            Ownership::Output => {
+                session
+                    .output
+                    .warning(format_args!("WARN Keeping {topic}, which is an output topic of the application."));
+            }
             Ownership::OtherApplication(id) => session.output.warning(format_args!(
                 "WARN Keeping {topic}, which appears to belong to the application '{id}'. To delete it, name it in \
                  --internal-topics."

@@ -3,10 +3,14 @@
 use std::collections::BTreeSet;
 
 use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::StreamsGroupTopologyDescriptionUpdateRequest;
 use streamkeeper::protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
+use streamkeeper::protocol::messages::streams_group_topology_description_update_request::{
+    TopologyDescription, TopologyDescriptionGlobalStore, TopologyDescriptionNode, TopologyDescriptionSubtopology,
+};
 
 use super::Broker;
-use crate::support::kafka::{Member, commit_offsets, connect};
+use crate::support::kafka::{Member, call, commit_offsets, connect};
 
 const RESET: &str = "kafka-streams-groups --group app --reset-offsets --to-earliest --execute";
 
@@ -90,6 +94,33 @@ async fn reset_with_the_classic_protocol_keeps_a_changelog_that_the_application_
     let printed = broker.call("streamkeeper groups reset-application app --input-topics tour-in");
     assert!(printed.contains("Keeping app-prices-changelog, which is an input topic"), "{printed}");
     assert_eq!(topics(&broker), "app-prices-changelog");
+}
+
+#[tokio::test]
+async fn reset_keeps_the_global_tables_and_sinks_of_the_topology_description() {
+    let broker = Broker::start().await;
+    broker.call("streamkeeper topics create app-old-changelog app-prices-changelog app-results-changelog");
+    let member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
+    let node =
+        |name: &str, node_type: i8| message!(TopologyDescriptionNode { name: name.into(), node_type: node_type });
+    let mut source = node("read", 1);
+    source.source_topics = vec!["app-prices-changelog".into()];
+    let mut sink = node("write", 3);
+    sink.sink_topic = Some("app-results-changelog".into());
+    let store = message!(TopologyDescriptionGlobalStore { source: source, processor: node("fill", 2) });
+    let subtopology = message!(TopologyDescriptionSubtopology { subtopology_id: "0".into(), nodes: vec![sink] });
+    let description = message!(TopologyDescription { subtopologies: vec![subtopology], global_stores: vec![store] });
+    let update = message!(StreamsGroupTopologyDescriptionUpdateRequest {
+        group_id: "app".into(),
+        member_id: "m1".into(),
+        topology_description: description,
+    });
+    let mut client = connect(broker.server.bootstrap()).await;
+    assert_eq!(call!(client, StreamsGroupTopologyDescriptionUpdate 0, update).error_code, 0);
+    member.leave().await;
+
+    let printed = broker.call("streamkeeper groups reset-application app --input-topics tour-in");
+    assert_eq!(topics(&broker), "app-prices-changelog app-results-changelog", "{printed}");
 }
 
 #[tokio::test]
