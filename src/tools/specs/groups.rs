@@ -245,10 +245,10 @@ A Kafka Streams application keeps its state. To clear that too, use `groups rese
                 OptionSpec::new(
                     "topic",
                     TOPIC,
-                    "Reset this topic, optionally with partitions (orders:0,1). May be repeated [default: the input \
-                     partitions in which the group has an offset].",
+                    "Reset this topic, optionally with partitions (orders:0,1). May be repeated [default: as with \
+                     --all-topics].",
                 ),
-                OptionSpec::flag("all-topics", "Reset the input partitions in which the group has an offset."),
+                OptionSpec::flag("all-topics", "Reset every committed offset, or a streams group's input offsets."),
                 DRY_RUN,
                 EXECUTE,
             ]],
