@@ -108,7 +108,9 @@ impl SuiteRun {
                 TestEvent::Delivery(faults) => log.applicable.extend(faults),
                 TestEvent::ApplicationStarted => log.application_count += 1,
                 TestEvent::ApplicationActive => log.active_application_count += 1,
-                TestEvent::Request(faults) => {
+                TestEvent::Request(mut faults) => {
+                    // In old API versions, two states of a coordinator have the same error.
+                    faults.dedup();
                     log.request_count += usize::from(!faults.is_empty());
                     log.applicable.extend(faults);
                 }
@@ -169,5 +171,26 @@ impl SuiteRun {
     /// The faults that were injected into a test.
     pub(super) fn faults(&self, test: &str) -> Vec<PlannedFault> {
         self.tests.get(test).iter().flat_map(|log| &log.injected).map(|injected| injected.fault).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each event comes from its own broker.
+    fn run_of(events: impl IntoIterator<Item = TestEvent>) -> SuiteRun {
+        let mut run = SuiteRun::default();
+        for event in events {
+            run.add_broker(vec![LogEntry { test: "bills".to_owned(), event }]);
+        }
+        run
+    }
+
+    #[test]
+    fn a_request_has_each_fault_once() {
+        let fault: PlannedFault = "TxnOffsetCommit#1:error=COORDINATOR_NOT_AVAILABLE".parse().unwrap();
+        let run = run_of([TestEvent::Request(vec![fault, fault])]);
+        assert_eq!(run.tests["bills"].applicable, [fault]);
     }
 }
