@@ -133,6 +133,7 @@ impl SuiteRun {
                 TestEvent::Observed(text) => log.observed.push_str(&text),
                 TestEvent::Consequences(consequences) => log.consequences.extend(consequences),
                 TestEvent::Error(_) | TestEvent::Ended(_) if log.outcome == Some(TestOutcome::Failed) => {}
+                TestEvent::Ended(TestOutcome::Skipped) if log.outcome.is_some() => {}
                 TestEvent::Error(error) => log.error = error,
                 TestEvent::Ended(outcome) => log.outcome = Some(outcome),
             }
@@ -192,5 +193,12 @@ mod tests {
         let fault: PlannedFault = "TxnOffsetCommit#1:error=COORDINATOR_NOT_AVAILABLE".parse().unwrap();
         let run = run_of([TestEvent::Request(vec![fault, fault])]);
         assert_eq!(run.tests["bills"].applicable, [fault]);
+    }
+
+    #[test]
+    fn a_skip_does_not_override_a_pass() {
+        for outcomes in [[TestOutcome::Passed, TestOutcome::Skipped], [TestOutcome::Skipped, TestOutcome::Passed]] {
+            assert_eq!(run_of(outcomes.map(TestEvent::Ended)).outcome("bills"), TestOutcome::Passed);
+        }
     }
 }

@@ -60,6 +60,9 @@ def test_wraps(streamkeeper):
     group.exceptions = (pytest.raises(ValueError, parse, "").value, group)
     raise group from KeyError()
 def test_without_a_broker(): assert False
+def test_after_stop(streamkeeper_server):
+    streamkeeper_server.stop()
+    assert False
 """
 
 
@@ -78,8 +81,10 @@ def test_a_failure_is_reported_with_its_check(tmp_path: Path) -> None:
         'Failed at pytest.fail("lost")',
         'JSONDecodeError at parse( "" ) > json.loads(text)\nOSError at raise OSError',
         "JSONDecodeError at json.loads(text)\nKeyError\nRuntimeError at raise group from KeyError()",
+        {"outcome": "passed"},
     ]
     assert ends[0]["failure"].startswith(f"AssertionError: assert {list(range(50))} == []")
-    assert (tmp_path / "other-failures").read_text() == "test_it.py::test_without_a_broker\n"
+    others = (tmp_path / "other-failures").read_text()
+    assert others == "test_it.py::test_without_a_broker\ntest_it.py::test_after_stop\n"
     assert len(ends[1]["failure"]) <= 8000
     assert "test_it.py:22" in ends[1]["failure"]

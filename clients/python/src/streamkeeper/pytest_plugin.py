@@ -176,7 +176,8 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         test.fail(call.excinfo.value)
     elif report.failed or report.when == "call":
         test.record(report.outcome)
-    if report.failed and not test.servers and (directory := os.environ.get("STREAMKEEPER_CHAOS_DIR")):
+    is_known = any(report.when == "teardown" or server._reporter.is_open for server in test.servers)
+    if report.failed and not is_known and (directory := os.environ.get("STREAMKEEPER_CHAOS_DIR")):
         # No broker learns of this failure, and another one would account for the exit code.
         with suppress(FileNotFoundError), Path(directory, "other-failures").open("a", encoding="utf-8") as names:
             print(item.nodeid, file=names)
