@@ -46,6 +46,8 @@ use crate::types::printable::quoted;
 const FAULTS_MAX: usize = 1_000;
 /// The lines of an application's output in a finding of `streamkeeper chaos`.
 const FINDING_LINES_MAX: usize = 15;
+/// How often a wait for a fault checks the applications.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The reason a fault was rejected, or a wait for a fault failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -156,18 +158,23 @@ impl Faults {
     /// # Errors
     /// Returns a [`FaultError`] if the fault does not exist or can never reach `hits`, or if `timeout` elapses first.
     pub async fn wait(&self, id: u64, hits: u32, timeout: Duration) -> Result<u32, FaultError> {
-        let waiting = async {
-            loop {
-                let changed = self.changed.notified();
-                match self.check_hits(id, hits) {
-                    Err(FaultError::TimedOut(_)) => changed.await,
-                    result => return result,
-                }
+        let began = Instant::now();
+        loop {
+            let changed = self.changed.notified();
+            let failure = self.applications.failure();
+            let reason = match self.check_hits(id, hits) {
+                Err(FaultError::TimedOut(reason)) => reason,
+                result => return result,
+            };
+            if let Some(failure) = failure {
+                return Err(FaultError::TimedOut(format!("{failure}, and {reason}")));
             }
-        };
-        match tokio::time::timeout(timeout, waiting).await {
-            Ok(result) => result,
-            Err(_elapsed) => self.check_hits(id, hits),
+            // The timeout starts again after a fault that stops all progress.
+            let left = timeout.saturating_sub(began.max(self.standstill_end().unwrap_or(began)).elapsed());
+            if left.is_zero() {
+                return Err(FaultError::TimedOut(reason));
+            }
+            let _ = tokio::time::timeout(left.min(CHECK_INTERVAL), changed).await;
         }
     }
 

@@ -3,10 +3,10 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::ApiVersionsRequest;
+use streamkeeper::protocol::{ApiKey, message};
 use streamkeeper::types::ErrorCode;
-use streamkeeper::{Config, Fixture, GroupWait, NewApplication, NewTopic, Server};
+use streamkeeper::{Config, Fault, Fixture, GroupWait, NewApplication, NewTopic, Server};
 use tokio::net::TcpStream;
 
 use crate::support::kafka::{Member, TxnProducer, call, connect, produce, produce_request, try_commit_offsets};
@@ -122,6 +122,10 @@ async fn a_failure_ends_waits_until_the_test_has_its_exit_code() {
     let application = kafka.run_application(script(&kafka, r"printf 'no \033[2J config' >&2; exit 3")).await.unwrap();
     let error = kafka.wait_for_group("billing", GroupWait::consuming(), 5 * PATIENCE).await.unwrap_err();
     assert_eq!(error.to_string(), r#"application "sh" exited with code 3, and group billing does not exist"#);
+    let faults = kafka.server().unwrap().faults();
+    let id = faults.add(Fault::of(ApiKey::Produce).disconnect()).unwrap();
+    let error = faults.wait(id, 1, PATIENCE).await.unwrap_err().to_string();
+    assert!(error.starts_with(r#"application "sh" exited with code 3, and fault"#), "{error}");
     assert_eq!(printed(&kafka, "no ").await, r"\u{1b}[2J config");
     assert!(application.stop().await.is_err());
     assert_eq!(application.wait_for_exit(PATIENCE).await.unwrap(), 3);
