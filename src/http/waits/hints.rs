@@ -22,10 +22,11 @@ const TOO_MANY_MEMBERS: &str = "A consumer that stops without being closed stays
 const STREAMS_COMMIT: &str = "The application has fetched all records, and may still be processing them. \
     Kafka Streams commits only every commit.interval.ms (30 s by default). Set it to 100 in tests, or wait for the \
     output records instead.";
-const NOT_COMMITTED: &str = "The consumer has fetched all records but has not committed them. It may still be processing \
+const NOT_COMMITTED: &str = "The consumer is past all records but has not committed them. It may still be processing \
     them, be stuck on one, or commit only every auto.commit.interval.ms (5 s by default) or not at all.";
 const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the records that were produced before its first \
-    fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'.";
+    fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'. Until the \
+    first commit, a rebalance can skip records too.";
 const NOT_FETCHED: &str =
     "The consumer has not fetched past these records. It may be slow, stuck on one, or not polling.";
 const OWNER_LEFT: &str = "The consumer is a static member that has left. It keeps its partitions until it rejoins or its \
