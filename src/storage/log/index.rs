@@ -74,8 +74,8 @@ pub(super) fn floor_of_timestamp(entries: &[IndexEntry], timestamp: TimestampMs)
     entries.get(after.checked_sub(1)?).copied()
 }
 
-/// Reads the batches after those that `info` describes, up to `end`. Returns the updated info, and the index entries of
-/// the batches that were read.
+/// Reads the batches after those that `info` describes, up to `end`. Returns the updated info. The batches that were
+/// read are added to `entries`, even if the scan fails.
 ///
 /// A batch with an invalid checksum is given the highest possible timestamp. A timestamp lookup therefore reaches it
 /// and reports the corruption instead of skipping it. Reads of other batches are unaffected.
@@ -83,20 +83,20 @@ pub(super) fn scan(
     file: Arc<dyn DiskFile>,
     mut info: SegmentInfo,
     end: ScanEnd,
-) -> Result<(SegmentInfo, Vec<IndexEntry>), WalkError> {
-    let mut entries = Vec::new();
+    entries: &mut Vec<IndexEntry>,
+) -> Result<SegmentInfo, WalkError> {
     let mut walk = HeaderWalk::new(file, info.bytes, info.next_offset, end.bytes, WALK_WINDOW_BYTES);
     while walk.offset() < end.offset {
         let Some((position, mut batch)) = walk.next()? else { break };
         if !walk.has_valid_crc(position, &batch)? {
             batch.max_timestamp = TimestampMs(i64::MAX);
         }
-        note_batch(&mut entries, &info, &batch, DEFAULT_INTERVAL_BYTES);
+        note_batch(entries, &info, &batch, DEFAULT_INTERVAL_BYTES);
         info.add(&batch);
     }
 
     if info.next_offset == end.offset {
-        return Ok((info, entries));
+        return Ok(info);
     }
     let reason = if info.next_offset < end.offset {
         "the file ends too early"

@@ -376,8 +376,8 @@ impl PartitionPlan {
 
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let start = checkpointed.unwrap_or(SegmentInfo::empty(name.base_offset));
-        let scanned = index::scan(file, start, end);
-        let (info, entries) = scanned.map_err(|error| error.in_file(&path))?;
+        let mut entries = Vec::new();
+        let info = index::scan(file, start, end, &mut entries).map_err(|error| error.in_file(&path))?;
 
         // Keep the index only for the last segment, which becomes active, and only if the scan began at its start.
         let is_last = end.offset == self.offsets.durable_end;

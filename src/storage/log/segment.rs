@@ -13,7 +13,7 @@ use parking_lot::{Mutex, RwLock};
 use tracing::{debug, warn};
 
 use super::Shared;
-use super::batch::{BatchPosition, BatchSpan, HEADER_BYTES};
+use super::batch::{BatchPosition, BatchSpan, HEADER_BYTES, WalkError};
 use super::error::LogError;
 use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd};
 use super::names::{FileKind, SegmentName};
@@ -34,6 +34,9 @@ pub(super) struct Segment {
     created: Option<TimestampMs>,
     /// Set once the segment is no longer part of its log.
     is_retired: AtomicBool,
+    /// Set if a corrupt header ended a rebuild of the index. Such an index is not stored, because a repair would skip
+    /// the batches that it lacks.
+    has_index_gap: AtomicBool,
     state: RwLock<State>,
     /// Held while an index is loaded or built, so that only one thread does it.
     loading: Mutex<()>,
@@ -92,6 +95,7 @@ impl Segment {
             name: state.info.name(),
             created: None,
             is_retired: AtomicBool::new(false),
+            has_index_gap: AtomicBool::new(false),
             state: RwLock::new(state),
             loading: Mutex::new(()),
             buffer: Arc::default(),
@@ -148,7 +152,8 @@ impl Segment {
     /// Encodes the index file, or returns `None` if the in-memory index is incomplete.
     pub(super) fn encoded_index(&self) -> Option<Vec<u8>> {
         let state = self.state.read();
-        state.is_index_complete().then(|| index::encode(&state.info, &state.entries))
+        let is_complete = state.is_index_complete() && !self.has_index_gap.load(Ordering::SeqCst);
+        is_complete.then(|| index::encode(&state.info, &state.entries))
     }
 
     /// Closes the segment and moves its index, if complete, to the cache. The caller must first try to write the index
@@ -284,16 +289,23 @@ impl Segment {
         // This is normal for a segment that was active across a restart.
         debug!(path = %path.display(), "building the index of a closed segment");
         let entries = self.build_index(location, ScanEnd { offset: info.next_offset, bytes: info.bytes })?;
-        if let Err(error) = write_index_file(location.shared, &path, &index::encode(&info, &entries)) {
+        if !self.has_index_gap.load(Ordering::SeqCst)
+            && let Err(error) = write_index_file(location.shared, &path, &index::encode(&info, &entries))
+        {
             warn!(path = %path.display(), %error, "cannot store a rebuilt index");
         }
         Ok(cache_index(location.shared, self.id, entries.into()))
     }
 
+    /// Indexes the batches up to `end` or the first corrupt header. A read that reaches that header reports it.
     fn build_index(&self, location: SegmentLocation<'_>, end: ScanEnd) -> Result<Vec<IndexEntry>, LogError> {
         let file = self.open(location)?;
-        let scanned = index::scan(file, SegmentInfo::empty(self.base_offset()), end);
-        let (_, entries) = scanned.map_err(|error| error.in_file(&self.log_path(location.dir)))?;
+        let mut entries = Vec::new();
+        match index::scan(file, SegmentInfo::empty(self.base_offset()), end, &mut entries) {
+            Ok(_) => {}
+            Err(WalkError::Corrupt { .. }) => self.has_index_gap.store(true, Ordering::SeqCst),
+            Err(error @ WalkError::Io(_)) => return Err(error.in_file(&self.log_path(location.dir))),
+        }
         Ok(entries)
     }
 

@@ -110,6 +110,24 @@ fn a_flipped_bit_is_never_served() {
     assert!(detected_count >= 6 * (good[0].len() - 4), "{detected_count}");
 }
 
+#[test]
+fn an_index_rebuilt_up_to_a_corrupt_header_is_used_but_not_stored() {
+    let mut fixture = log_of(3);
+    let second_magic_byte = batch(0, &[1000], 20).len() + 16;
+    fixture.disk.corrupt(&log_path(partition(0), 0), |bytes| bytes[second_magic_byte] = 9).unwrap();
+    // The segment is active in the first round and closed in the second.
+    for log_end in [3, 5] {
+        fixture.reopen(&[recovered(partition(0), log_end, 0)]).unwrap();
+        assert_eq!(fixture.read(partition(0), 0, 10_000), [0]);
+        let error = fixture.log(partition(0)).read(Offset(1), at_least_one(1), Offset(i64::MAX)).unwrap_err();
+        assert!(error.to_string().contains("corrupt at offset 1 "), "{error}");
+        fixture.write(partition(0), 1);
+        fixture.write(partition(0), 1);
+        fixture.sync();
+        assert!(!fixture.disk.exists(&index_path(partition(0), 0)).unwrap());
+    }
+}
+
 proptest! {
     #![proptest_config(crate::types::property::seeded(256))]
 
