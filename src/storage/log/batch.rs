@@ -14,6 +14,10 @@ pub(super) const HEADER_BYTES: usize = BatchHeader::LEN;
 /// Read size for a sequential header walk, large enough that small batches do not each cost a system call.
 pub(super) const WALK_WINDOW_BYTES: usize = 64 * 1024;
 
+/// Maximum batch size for which a buffer is allocated right away. A larger batch is verified first,
+/// because its length field may be corrupt.
+pub(super) const TRUSTED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
 const CRC_CHUNK_BYTES: usize = 256 * 1024;
 
 /// The leader epoch of every stored batch. The real epoch is filled in when the batch is fetched.

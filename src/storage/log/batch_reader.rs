@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::batch::{BatchSpan, HEADER_BYTES, crc_in_file_is_valid, crc_is_valid};
+use super::batch::{BatchSpan, HEADER_BYTES, TRUSTED_BYTES_MAX, crc_in_file_is_valid, crc_is_valid};
 use super::error::{LogError, try_alloc_buffer};
 use super::segment_info::SegmentInfo;
 use crate::protocol::batch::BatchHeader;
@@ -13,9 +13,6 @@ use crate::types::{Offset, TimestampMs};
 
 /// The read size, unless a single batch is larger.
 const CHUNK_BYTES: usize = 256 * 1024;
-/// Maximum batch size for which a buffer is allocated right away. A larger batch has its checksum verified first,
-/// because its length field may be corrupt.
-const TRUSTED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// A sequential reader over the batches of one segment.
 pub(super) struct BatchReader {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::batch::{BatchSpan, HEADER_BYTES, HeaderWalk, crc_is_valid};
+use super::batch::{BatchSpan, HEADER_BYTES, HeaderWalk, TRUSTED_BYTES_MAX, crc_in_file_is_valid, crc_is_valid};
 use super::error::{LogError, ReadError, try_alloc_buffer};
 use super::partition::PartitionLog;
 use super::read_limit::{READ_BYTES_MAX, ReadBatches, ReadLimit};
@@ -160,7 +160,13 @@ impl PartitionLog {
             let next = walk.next().map_err(|error| error.in_file(&segment.log_path(self.dir())))?;
             match next {
                 Some((_, span)) if span.next_offset <= offset => {}
-                Some(batch) => return Ok(batch),
+                Some((position, span)) => {
+                    // A valid header after the batch confirms its length, which saves reading the batch twice.
+                    if span.bytes as usize > TRUSTED_BYTES_MAX && walk.next().is_err() {
+                        self.verify_in_file(segment, &**file, position, &span)?;
+                    }
+                    return Ok((position, span));
+                }
                 None => {
                     // Offsets have no gaps, so the walk can only end before `offset` if a corrupt header understates
                     // its batch's offset range.
@@ -173,6 +179,24 @@ impl PartitionLog {
         }
     }
 
+    /// Verifies a batch's checksum without a buffer of its size.
+    fn verify_in_file(
+        &self,
+        segment: &Segment,
+        file: &dyn DiskFile,
+        position: u64,
+        span: &BatchSpan,
+    ) -> Result<(), LogError> {
+        let path = segment.log_path(self.dir());
+        let is_valid =
+            crc_in_file_is_valid(file, position, span.bytes as usize).map_err(LogError::io("read", &path))?;
+        if !is_valid {
+            let reason = "the checksum of the batch is wrong";
+            return Err(LogError::Corrupt { path, offset: span.base_offset, position, reason });
+        }
+        Ok(())
+    }
+
     /// Reads and verifies one complete batch.
     pub(super) fn read_batch(
         &self,
@@ -181,6 +205,9 @@ impl PartitionLog {
         position: u64,
         span: &BatchSpan,
     ) -> Result<Bytes, LogError> {
+        if span.bytes as usize > TRUSTED_BYTES_MAX {
+            self.verify_in_file(segment, &**file, position, span)?;
+        }
         let path = segment.log_path(self.dir());
         let mut batch = try_alloc_buffer(span.bytes as usize, &path)?;
         file.read_exact_at(&mut batch, position).map_err(LogError::io("read", &path))?;

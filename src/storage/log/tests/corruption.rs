@@ -128,6 +128,28 @@ fn an_index_rebuilt_up_to_a_corrupt_header_is_used_but_not_stored() {
     }
 }
 
+#[test]
+fn a_corrupt_length_is_reported_before_memory_is_requested_for_it() {
+    let mut fixture = Fixture::without_tail();
+    fixture.settings.segment_bytes = 10_000_000;
+    let batches = [batch(0, &[1000], 500), batch(1, &[1000], 5_000_000), batch(2, &[1000], 20)];
+    for bytes in &batches {
+        fixture.append(partition(0), bytes);
+    }
+    fixture.publish(partition(0));
+    fixture.sync();
+    // Add 4 MiB to the first batch's length, and change the third batch's magic byte.
+    let path = log_path(partition(0), 0);
+    fixture.disk.corrupt(&path, |bytes| bytes[9] ^= 0x40).unwrap();
+    fixture.disk.corrupt(&path, |bytes| bytes[batches[0].len() + batches[1].len() + 16] = 9).unwrap();
+
+    let log = fixture.log(partition(0));
+    let limit = ReadLimit { at_least_one: false, ..at_least_one(1000) };
+    let error = log.read(Offset(0), limit, Offset(i64::MAX)).unwrap_err();
+    assert_eq!(error.code(), crate::types::ErrorCode::CorruptMessage);
+    assert_eq!(log.read(Offset(1), limit, Offset(i64::MAX)).unwrap().required_bytes, Some(batches[1].len()));
+}
+
 proptest! {
     #![proptest_config(crate::types::property::seeded(256))]
 
