@@ -109,7 +109,7 @@ pub(crate) struct AssignedTasks {
     pub(crate) role: String,
     /// The member id.
     pub(crate) member: String,
-    /// The member epoch at which the tasks were assigned. Set for active tasks only.
+    /// The member epoch at which the tasks were assigned, or 0 after a static leave. Set for active tasks only.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub(crate) since_epoch: Option<i32>,
 }
@@ -121,7 +121,7 @@ pub(crate) struct AssignedPartitions {
     pub(crate) partitions: Vec<i32>,
     /// The member id.
     pub(crate) member: String,
-    /// The epoch at which the partitions were assigned. Set for consumer groups only.
+    /// The epoch at which the partitions were assigned, or 0 after a static leave. Set for consumer groups only.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub(crate) since_epoch: Option<i32>,
 }
@@ -286,7 +286,7 @@ impl fmt::Display for AssignedTasks {
         let tasks: Vec<String> =
             self.partitions.iter().map(|partition| format!("{}_{partition}", self.subtopology)).collect();
         write!(out, "{}: {} on {}", tasks.join(" "), self.role, self.member)?;
-        if let Some(epoch) = self.since_epoch {
+        if let Some(epoch @ 1..) = self.since_epoch {
             write!(out, " since epoch {epoch}")?;
         }
         Ok(())
@@ -298,7 +298,7 @@ impl fmt::Display for AssignedPartitions {
         let partitions: Vec<String> =
             self.partitions.iter().map(|partition| format!("{}-{partition}", self.topic)).collect();
         write!(out, "{}: {}", partitions.join(" "), self.member)?;
-        if let Some(epoch) = self.since_epoch {
+        if let Some(epoch @ 1..) = self.since_epoch {
             write!(out, " since epoch {epoch}")?;
         }
         Ok(())

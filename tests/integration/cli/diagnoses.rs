@@ -320,5 +320,9 @@ async fn lag_is_attributed_to_a_static_member_that_has_left() {
     request.member_epoch = -2;
     assert_eq!(send(&server, &request).await.error_code, 0);
     let explanation = explain(&server, "shop");
-    assert!(explanation.contains("The consumer is a static member that has left."), "{explanation}");
+    assert!(explanation.contains("0_0: active on m\n"), "the leave has reset the epoch: {explanation}");
+    let wait = ["explain", "shop", "--http", server.http(), "--wait", "caught-up", "--timeout", "10ms"];
+    let output = Command::new(BINARY).args(wait).output().expect("the binary starts");
+    let reason = String::from_utf8_lossy(&output.stderr);
+    assert!(reason.contains("The consumer is a static member that has left."), "{reason}");
 }
