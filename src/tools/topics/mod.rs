@@ -161,7 +161,7 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
             // The listing omits the topics that the client may not describe, so it does not prove that one is absent.
             let described = session.admin.describe_topics(&[argument.as_str()]).await?;
             let mut errors = described.into_values().filter_map(Result::err);
-            if let Some(error) = errors.find(|error| error.code() != Some(ErrorCode::UnknownTopicOrPartition)) {
+            if let Some(error) = errors.find(|error| !error.is_unknown_topic()) {
                 return Err(error.into());
             }
         }
