@@ -89,6 +89,12 @@ pub(super) fn scan(
     while walk.offset() < end.offset {
         let Some((position, mut batch)) = walk.next()? else { break };
         if !walk.has_valid_crc(position, &batch)? {
+            // A corrupt header may only appear to reach the end offset, and recovery would truncate the batches after
+            // it. The next header or the end of the file must therefore confirm it.
+            if batch.next_offset == end.offset && walk.next().is_err() {
+                let reason = "the checksum of the batch is wrong";
+                return Err(WalkError::Corrupt { position, offset: batch.base_offset, reason });
+            }
             batch.max_timestamp = TimestampMs(i64::MAX);
         }
         note_batch(entries, &info, &batch, DEFAULT_INTERVAL_BYTES);

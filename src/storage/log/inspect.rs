@@ -168,12 +168,13 @@ impl LogChecker<'_> {
         let path = name.path(dir, FileKind::Log);
         let file = self.disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let mut walk = HeaderWalk::new(file, 0, name.base_offset, bytes, WALK_WINDOW_BYTES);
+        let mut is_valid = true;
         while end.is_none_or(|end| walk.offset() < end) {
             let offset = walk.offset();
             let position = walk.position();
             let message = match walk.next() {
                 Ok(Some((position, span))) => {
-                    let is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
+                    is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
                     if !is_valid {
                         let last = span.next_offset.0 - 1;
                         let details = format!("the checksum of the batch with offsets {offset} to {last} is wrong");
@@ -193,7 +194,8 @@ impl LogChecker<'_> {
             return Ok(());
         }
 
-        if walk.position() < bytes {
+        // After a corrupt batch, the remaining bytes may be acknowledged batches.
+        if is_valid && walk.position() < bytes {
             let message = "the next startup truncates the bytes after the segment's last batch";
             (self.report)(Finding::harmless(&path, Some(walk.position()), message));
         }

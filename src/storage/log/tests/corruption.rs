@@ -112,9 +112,17 @@ fn a_flipped_bit_is_never_served() {
 
 #[test]
 fn an_index_rebuilt_up_to_a_corrupt_header_is_used_but_not_stored() {
+    // The magic byte.
+    check_partial_index(16);
+    // The last offset delta, with which the batch appears to reach the log end offset.
+    check_partial_index(26);
+}
+
+/// Flips a bit in this byte of the second of three batches.
+fn check_partial_index(header_byte: usize) {
     let mut fixture = log_of(3);
-    let second_magic_byte = batch(0, &[1000], 20).len() + 16;
-    fixture.disk.corrupt(&log_path(partition(0), 0), |bytes| bytes[second_magic_byte] = 9).unwrap();
+    let position = batch(0, &[1000], 20).len() + header_byte;
+    fixture.disk.corrupt(&log_path(partition(0), 0), |bytes| bytes[position] ^= 1).unwrap();
     // The segment is active in the first round and closed in the second.
     for log_end in [3, 5] {
         fixture.reopen(&[recovered(partition(0), log_end, 0)]).unwrap();
@@ -148,6 +156,22 @@ fn a_corrupt_length_is_reported_before_memory_is_requested_for_it() {
     let error = log.read(Offset(0), limit, Offset(i64::MAX)).unwrap_err();
     assert_eq!(error.code(), crate::types::ErrorCode::CorruptMessage);
     assert_eq!(log.read(Offset(1), limit, Offset(i64::MAX)).unwrap().required_bytes, Some(batches[1].len()));
+}
+
+#[test]
+fn a_flipped_header_bit_never_makes_recovery_truncate_a_segment() {
+    let fixture = log_of(4);
+    let path = log_path(partition(0), 0);
+    let size = batch(0, &[1000], 20).len();
+    for byte in (0..4 * size).filter(|byte| byte % size < BatchHeader::LEN) {
+        for bit in 0..8 {
+            let disk = fixture.disk.process_kill();
+            disk.flip_bit(&path, u64::try_from(byte).unwrap(), bit).unwrap();
+            // No manifest has this LSN, so recovery scans the segment.
+            drop(Fixture::open_all(disk.clone(), Lsn(0), &[recovered(partition(0), 4, 0)]));
+            assert_eq!(disk.contents().remove(&key_of(&path)).unwrap().len(), 4 * size, "byte {byte}, bit {bit}");
+        }
+    }
 }
 
 proptest! {
