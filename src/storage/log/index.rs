@@ -21,6 +21,8 @@ const CRC_BYTES: usize = 4;
 pub(super) const INDEX_HEADER_BYTES: usize = MAGIC.len() + SEGMENT_INFO_BYTES + 4 + CRC_BYTES;
 /// The entry interval of a rebuilt index, which is Kafka's default `index.interval.bytes`.
 pub(super) const DEFAULT_INTERVAL_BYTES: u32 = 4096;
+/// The timestamp that [`scan`] gives to a batch with an invalid checksum.
+pub(super) const UNKNOWN_TIMESTAMP: TimestampMs = TimestampMs(i64::MAX);
 
 /// The index entry for one batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +97,7 @@ pub(super) fn scan(
                 let reason = "the checksum of the batch is wrong";
                 return Err(WalkError::Corrupt { position, offset: batch.base_offset, reason });
             }
-            batch.max_timestamp = TimestampMs(i64::MAX);
+            batch.max_timestamp = UNKNOWN_TIMESTAMP;
         }
         note_batch(entries, &info, &batch, DEFAULT_INTERVAL_BYTES);
         info.add(&batch);

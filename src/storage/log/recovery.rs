@@ -17,7 +17,7 @@ use tracing::{info, warn};
 use super::bounds::Bounds;
 use super::checkpoint::PendingDelete;
 use super::error::LogError;
-use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd};
+use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd, UNKNOWN_TIMESTAMP};
 use super::manifest::{Manifest, Slot};
 use super::names::{self, DELETE_SUFFIX, FileKind, QUARANTINE, SegmentName, dir_name};
 use super::partition::PartitionLog;
@@ -342,9 +342,10 @@ impl PartitionPlan {
         in_manifest: Option<SegmentInfo>,
         end: ScanEnd,
     ) -> Result<SegmentInfo, LogError> {
-        let matches_file = |info: &SegmentInfo| {
-            info.name() == name && info.next_offset == end.offset && info.matches_file_len(end.bytes)
-        };
+        // A segment that had a corrupt batch is scanned again, because the batch may have been restored.
+        let is_usable = |info: &SegmentInfo| info.name() == name && info.largest_timestamp() != UNKNOWN_TIMESTAMP;
+        let matches_file =
+            |info: &SegmentInfo| is_usable(info) && info.next_offset == end.offset && info.matches_file_len(end.bytes);
         if let Some(info) = in_manifest.filter(matches_file) {
             return Ok(info);
         }
@@ -353,7 +354,7 @@ impl PartitionPlan {
         }
 
         let is_prefix = |info: &SegmentInfo| {
-            info.name() == name && !info.is_compacted() && info.next_offset < end.offset && info.bytes < end.bytes
+            is_usable(info) && !info.is_compacted() && info.next_offset < end.offset && info.bytes < end.bytes
         };
         self.scan(disk, dir, name, in_manifest.filter(is_prefix), end)
     }
@@ -378,6 +379,13 @@ impl PartitionPlan {
         let start = checkpointed.unwrap_or(SegmentInfo::empty(name.base_offset));
         let mut entries = Vec::new();
         let info = index::scan(file, start, end, &mut entries).map_err(|error| error.in_file(&path))?;
+        if info.largest_timestamp() == UNKNOWN_TIMESTAMP {
+            warn!(
+                path = %path.display(),
+                "a batch is corrupt or has the highest possible timestamp, so this segment and later ones do not \
+                 expire by age; stop the broker and run `streamkeeper verify` on its data directory"
+            );
+        }
 
         // Keep the index only for the last segment, which becomes active, and only if the scan began at its start.
         let is_last = end.offset == self.offsets.durable_end;

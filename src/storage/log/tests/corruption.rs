@@ -174,6 +174,30 @@ fn a_flipped_header_bit_never_makes_recovery_truncate_a_segment() {
     }
 }
 
+#[test]
+fn a_restored_batch_gets_its_timestamp_back() {
+    // With 5 batches, the segment is closed and has an index file.
+    for log_end in [3, 5] {
+        let mut fixture = log_of(2);
+        let path = log_path(partition(0), 0);
+        fixture.disk.flip_bit(&path, 70, 0).unwrap();
+        // No manifest has this LSN, so recovery scans the segment.
+        fixture.lsn = fixture.lsn.next();
+        fixture.reopen(&[recovered(partition(0), 2, 0)]).unwrap();
+        for _ in 2..log_end {
+            fixture.write(partition(0), 1);
+        }
+        fixture.sync();
+
+        fixture.disk.flip_bit(&path, 70, 0).unwrap();
+        fixture.reopen(&[recovered(partition(0), log_end, 0)]).unwrap();
+        let log = fixture.log(partition(0));
+        assert_eq!(log.max_timestamp(Offset(i64::MAX)).unwrap().unwrap().offset, Offset(log_end - 1));
+        let retention = Retention { ms: Some(1), bytes: None };
+        assert_eq!(log.expired_below(retention, TimestampMs(2000)), Some(Offset(log_end)));
+    }
+}
+
 proptest! {
     #![proptest_config(crate::types::property::seeded(256))]
 
