@@ -28,8 +28,26 @@ pub(crate) fn write_incomplete(data_dir: &Path) -> io::Result<()> {
 
 /// Records a complete backup. Only one thread may call this at a time.
 pub(crate) fn write(disk: &dyn Disk, data_dir: &Path, began: TimestampMs) -> io::Result<()> {
-    if is_incomplete(data_dir) {
+    let time_file = data_dir.join(TIME_FILE);
+    let written = replace_file(disk, &time_file, format!("{}\n", began.0).as_bytes());
+    // One of the files must remain even on a full disk. Otherwise a restart would turn the backup alerts off.
+    if time_file.exists() && is_incomplete(data_dir) {
         disk.remove_file(&data_dir.join(INCOMPLETE_FILE))?;
     }
-    replace_file(disk, &data_dir.join(TIME_FILE), format!("{}\n", began.0).as_bytes())
+    written
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::disk::RealDisk;
+
+    #[test]
+    fn first_backup_stays_incomplete_if_its_time_cannot_be_written() {
+        let dir = tempfile::tempdir().unwrap();
+        write_incomplete(dir.path()).unwrap();
+        std::fs::create_dir(dir.path().join("LAST_BACKUP.new")).unwrap();
+        write(&RealDisk::new(), dir.path(), TimestampMs(1)).unwrap_err();
+        assert!(is_incomplete(dir.path()));
+    }
 }
