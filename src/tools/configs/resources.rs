@@ -196,5 +196,13 @@ pub(super) async fn alter(
         }
     }
     session.admin.alter_configs(resource_type, name, changes).await?;
+    let is_security =
+        |key: &str| key.starts_with("listener.name.") && (key.contains(".ssl.") || key.contains(".sasl."));
+    if session.options.style == Style::Native && changes.iter().any(|(key, _)| is_security(key)) {
+        session.output.warning(
+            "The change is stored, but may not be in effect. A Streamkeeper broker ignores unusable TLS and SASL \
+             settings, so check its log for 'cannot reload'.",
+        );
+    }
     Ok(None)
 }
