@@ -87,6 +87,9 @@ fn interrupted_restore_does_not_leave_a_data_directory() {
     fs::remove_file(copy.join("FORMAT")).unwrap();
     let error = observe(&copy).unwrap_err();
     assert!(error.contains("is not a data directory"), "{error}");
+    let verify_error = |path: &Path| verify(path, &mut io::sink()).unwrap_err().to_string();
+    assert!(verify_error(&copy).contains("If a restore into it was interrupted, restore again"));
+    assert!(!verify_error(&file).contains("FORMAT"));
 
     // A truncated or corrupt dump creates nothing.
     let text = fs::read_to_string(&file).unwrap();

@@ -21,9 +21,9 @@ pub(crate) enum StoreError {
     InUse { path: PathBuf, holder: String },
     /// The directory contains unrelated files.
     #[error(
-        "{} is not a data directory: it has no FORMAT file and is not empty; use an empty or new directory, or \
-         if this was a data directory, {FORMAT_ADVICE}",
-        path.display()
+        "{} is not a data directory: it has no FORMAT file and is not empty; use an empty or new directory{}",
+        path.display(),
+        missing_format_advice(path)
     )]
     NotADataDirectory { path: PathBuf },
     /// The directory is an Apache Kafka log directory.
@@ -41,9 +41,9 @@ pub(crate) enum StoreError {
     NotEmpty { path: PathBuf },
     /// The operation needs an existing data directory, and there is none at this path.
     #[error(
-        "there is no data directory in {}; specify the directory that the broker was started with. If the path \
-         is correct, its FORMAT file is missing: {FORMAT_ADVICE}",
-        path.display()
+        "there is no data directory in {}; specify the directory that the broker was started with{}",
+        path.display(),
+        missing_format_advice(path)
     )]
     NoDataDirectory { path: PathBuf },
     /// The path exists but is not a directory.
@@ -109,6 +109,17 @@ pub(crate) enum StoreError {
     /// The callback passed to `load` returned an error.
     #[error(transparent)]
     Visitor(Box<dyn Error + Send + Sync>),
+}
+
+/// The advice for a path without `FORMAT`, if it has data. An interrupted restore looks the same as a lost `FORMAT`.
+fn missing_format_advice(path: &Path) -> String {
+    if !["journal", "state", "logs"].iter().any(|name| path.join(name).is_dir()) {
+        return String::new();
+    }
+    format!(
+        ". If a restore into it was interrupted, restore again into an empty directory. If a broker has run in it, \
+         {FORMAT_ADVICE}"
+    )
 }
 
 /// The data directory that contains `store_dir`.
