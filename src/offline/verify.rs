@@ -23,6 +23,11 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
         }
         Err(error) => return Err(error.into()),
     };
+    if dir.has_been_emptied()? {
+        let description = "the journal, the KV store and the logs have been removed since the last backup";
+        findings.report(&Finding::corruption(path, None, description, "put them back, or restore a backup"));
+        return findings.finish(path, "a broker would start without data");
+    }
     match check_store(&dir, &mut |finding| findings.report(&finding)) {
         Ok(checkpoint) => {
             let count_before = findings.corruption_count;

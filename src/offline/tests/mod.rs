@@ -237,3 +237,14 @@ fn repair_rejects_a_dump_newer_than_the_checkpoint() {
     assert!(error.contains("is newer than its last checkpoint"), "{error}");
     assert!(files(dir.path()) == before, "nothing was changed");
 }
+
+#[test]
+fn directory_emptied_since_its_backup_is_not_intact() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    fs::write(dir.path().join("LAST_BACKUP"), "1\n").unwrap();
+    for name in ["journal", "state", "logs"] {
+        fs::remove_dir_all(dir.path().join(name)).unwrap();
+    }
+    let (corruption_count, output) = run_verify(dir.path());
+    assert!(corruption_count == 1 && output.contains("removed since the last backup"), "{output}");
+}

@@ -117,18 +117,26 @@ impl DataDir {
         Ok(dir)
     }
 
-    /// Removes `LAST_BACKUP` if all data is gone. `backup` takes that file as proof that the broker continues the history
-    /// of its backups, and would replace them with backups of the emptied broker.
-    fn forget_backup_of_lost_data(&self, disk: &dyn Disk) -> Result<(), StoreError> {
-        let file = self.path.join(last_backup::TIME_FILE);
-        if !file.exists() {
-            return Ok(());
+    /// Whether the directory has been backed up, but has no KV store, journal or logs.
+    pub(crate) fn has_been_emptied(&self) -> Result<bool, StoreError> {
+        if !self.path.join(last_backup::TIME_FILE).exists() {
+            return Ok(false);
         }
         for dir in [self.store_dir(), self.journal_dir(), self.logs_dir()] {
             if entry_names(&dir)?.is_some_and(|names| !names.is_empty()) {
-                return Ok(());
+                return Ok(false);
             }
         }
+        Ok(true)
+    }
+
+    /// Removes `LAST_BACKUP` if all data is gone. `backup` takes that file as proof that the broker continues the history
+    /// of its backups, and would replace them with backups of the emptied broker.
+    fn forget_backup_of_lost_data(&self, disk: &dyn Disk) -> Result<(), StoreError> {
+        if !self.has_been_emptied()? {
+            return Ok(());
+        }
+        let file = self.path.join(last_backup::TIME_FILE);
         tracing::warn!(dir = %self.path.display(), "the data directory has been emptied since its last backup");
         platform::fs::remove_file(&file).map_err(StoreError::io("remove", &file))?;
         disk.sync_dir(&self.path).map_err(StoreError::io("sync", &self.path))
