@@ -91,7 +91,6 @@ pub(crate) enum OfflineCommand {
         #[arg(default_value = "./data")]
         dir: PathBuf,
         /// Use this dump instead of the newest one. It must come from the same data directory, after its last restore.
-        /// A dump of a crashed broker is safe to use only after the broker's next checkpoint.
         #[arg(long, value_name = "FILE")]
         from: Option<PathBuf>,
         /// Discard the unreadable records of this partition so that it can be used again. Does not rebuild the KV

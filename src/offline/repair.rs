@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::OfflineError;
 use crate::runtime::dump::{DumpHeader, DumpItem, read_dump};
-use crate::runtime::{check_store, dumps_in, has_journal_after};
+use crate::runtime::{dump_mismatch, dumps_in, has_journal_after};
 use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::store::{DataDir, StoreBuilder};
 use crate::types::Lsn;
@@ -26,17 +26,19 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     let mut first_error = None;
     for file in dumps {
         match check_dump(&disk, &dir, path, &file) {
-            // Automatic dumps are taken at checkpoints. `streamkeeper dump` also includes the journal's changes, whose
-            // records may not be in the segments yet. A store at the dump's LSN would never replay them.
-            Ok(header) if from.is_some() && intact_checkpoint(&dir).is_some_and(|lsn| lsn < header.lsn) => {
-                return Err(OfflineError::Rejected(format!(
-                    "the KV store of {} needs no repair. {} is newer than its last checkpoint, so a repair could lose \
-                     records. Nothing has been changed",
-                    path.display(),
-                    file.display()
-                )));
-            }
             Ok(header) => {
+                // Automatic dumps are checkpoints of this directory.
+                if from.is_some()
+                    && let Some(reason) = dump_mismatch(&dir, &file, header.lsn)?
+                {
+                    return Err(OfflineError::Rejected(format!(
+                        "{} does not match {}: {reason}. The dump may have been taken after a crash or before a \
+                         restore. Nothing has been changed. If `streamkeeper verify` reports a corrupt KV store, use \
+                         another dump, or restore a backup or a full dump into a new directory",
+                        file.display(),
+                        path.display()
+                    )));
+                }
                 rebuild_store(&disk, &dir, &file, &header)?;
                 return Ok((file, header.lsn));
             }
@@ -52,14 +54,6 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
             dir.dumps_dir().display()
         ))
     }))
-}
-
-/// The KV store's checkpoint, if the store is readable and the journal has every later change.
-fn intact_checkpoint(dir: &DataDir) -> Option<Lsn> {
-    let mut is_corrupt = false;
-    let checkpoint = check_store(dir, &mut |finding| is_corrupt |= finding.is_corruption).ok()?;
-    let has_journal = has_journal_after(dir, checkpoint).ok()?;
-    (has_journal && !is_corrupt).then_some(checkpoint)
 }
 
 /// Checks that the dump is intact and belongs to this cluster, and that the journal has every later change.

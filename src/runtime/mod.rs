@@ -86,6 +86,7 @@ pub use options::Loaded;
 pub(crate) use options::{Durability, Options, PredecessorState};
 pub(crate) use persist::dump;
 pub(crate) use persist::text::to_line as record_line;
+pub(crate) use recovery::dump_check::dump_mismatch;
 use recovery::loader::OpenedDataDir;
 pub(crate) use recovery::read_only::{
     ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store, has_journal_after,

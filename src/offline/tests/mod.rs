@@ -224,18 +224,73 @@ fn repair_rejects_a_dump_older_than_the_journal() {
     assert!(files(dir.path()) == before, "nothing was changed");
 }
 
+fn assert_repair_is_rejected(dir: &Path, file: &Path, reason: &str) {
+    let before = files(dir);
+    let error = repair(dir, Some(file)).unwrap_err().to_string();
+    assert!(error.contains(reason), "{error}");
+    assert!(files(dir) == before, "nothing was changed");
+}
+
 #[test]
-fn repair_rejects_a_dump_newer_than_the_checkpoint() {
-    // Without compaction and with a long interval, no checkpoint covers the last changes.
-    let settings = [("checkpoint.interval.ms", "30000"), ("log.cleaner.backoff.ms", "30000")];
-    let dir = fill(&settings, ShutdownMode::Crash);
+fn repair_accepts_a_dump_only_if_the_segments_have_its_records() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    let expected = observe(dir.path()).unwrap();
     let parent = temp_dir();
     let file = parent.path().join("state.dump");
     fs::write(&file, dump_text(dir.path(), false)).unwrap();
-    let before = files(dir.path());
-    let error = repair(dir.path(), Some(&file)).unwrap_err().to_string();
-    assert!(error.contains("is newer than its last checkpoint"), "{error}");
-    assert!(files(dir.path()) == before, "nothing was changed");
+    corrupt_kv_store(dir.path());
+
+    let mut segments = files(dir.path());
+    segments.retain(|path, _| path.extension().is_some_and(|kind| kind == "log"));
+    for path in segments.keys() {
+        fs::write(dir.path().join(path), b"").unwrap();
+    }
+    assert_repair_is_rejected(dir.path(), &file, "the segments lack records");
+
+    for (path, bytes) in &segments {
+        fs::write(dir.path().join(path), bytes).unwrap();
+    }
+    repair(dir.path(), Some(&file)).unwrap();
+    assert_eq!(observe(dir.path()).unwrap(), expected);
+}
+
+#[test]
+fn repair_rejects_a_dump_of_another_history() {
+    use crate::runtime::journal_options;
+    use crate::storage::disk::{Disk, RealDisk};
+    use crate::storage::journal::{Entry, Item, Journal};
+    use crate::storage::store::DataDir;
+
+    let dir = fill(&[], ShutdownMode::Stop);
+    let parent = temp_dir();
+    let [file, kept, discarded] = ["all.dump", "kept", "discarded"].map(|name| parent.path().join(name));
+    fs::write(&file, dump_text(dir.path(), true)).unwrap();
+    let data = ReadOnlyDataDir::open(dir.path()).unwrap();
+    let lsn = data.lsn();
+    let mut offset_keys = Vec::new();
+    let visited = data.visit_records(&mut |key, value| {
+        if crate::runtime::record_line(key, value)?.starts_with("{\"record\":\"OffsetCommit\"") {
+            offset_keys.push(bytes::Bytes::copy_from_slice(key));
+        }
+        Ok(())
+    });
+    visited.unwrap();
+
+    // Each copy deletes another offset under the same LSN.
+    let disk: std::sync::Arc<dyn Disk> = std::sync::Arc::new(RealDisk::new());
+    for copy in [&kept, &discarded] {
+        restore(&file, copy, Config::default()).unwrap();
+        assert_repair_is_rejected(copy, &file, "neither the dump's last change nor a later one");
+        let mut options = journal_options(&DataDir::open_existing(copy).unwrap(), &disk);
+        options.file_bytes = 1 << 20;
+        let (mut journal, _) = Journal::open(&options, lsn, &mut |_| Ok(())).unwrap();
+        let items = vec![Item::Delete { key: offset_keys.pop().unwrap() }];
+        journal.write(&[Entry { lsn: lsn.next(), items }]).unwrap();
+        journal.sync().unwrap();
+    }
+    fs::write(&file, dump_text(&discarded, false)).unwrap();
+    assert_repair_is_rejected(&kept, &file, "another change at the dump's LSN");
+    repair(&discarded, Some(&file)).unwrap();
 }
 
 #[test]

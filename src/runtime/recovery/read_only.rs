@@ -51,7 +51,7 @@ pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::O
     journal::Options { disk: Arc::clone(disk), dir: dir.journal_dir(), file_bytes: 0, batches }
 }
 
-fn empty_engine(config: Arc<Config>) -> Engine {
+pub(super) fn empty_engine(config: Arc<Config>) -> Engine {
     let now = Clock::system().now();
     let rng = Rng::from_seed(0);
     Engine::new(Env::new(config, rng, now))
