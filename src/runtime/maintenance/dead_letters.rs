@@ -15,7 +15,7 @@ use crate::runtime::blocking::run_blocking;
 use crate::runtime::{Call, Handle, Input, Unavailable};
 use crate::state::share_partitions::{DeadLetters, RecordState};
 use crate::state::{metadata, partitions};
-use crate::storage::log::{PartitionLog, ReadLimit};
+use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
 use crate::types::{GroupId, Offset, TimestampMs, TopicImage, TopicName, TopicPartition};
 
 /// The topic config that allows a topic to receive dead letters.
@@ -221,7 +221,14 @@ impl DeadLetterBuilder {
     fn read_source_batch(&self, offset: i64, letters: &DeadLetters) -> Option<(BTreeMap<i64, KeyValue>, i64)> {
         let one_batch = ReadLimit { max_bytes: 0, at_least_one: true, allow_partial: false };
         let log = self.log.as_ref()?;
-        let read = log.read(Offset(offset), one_batch, Offset(i64::MAX)).ok()?;
+        let read = match log.read(Offset(offset), one_batch, Offset(i64::MAX)) {
+            Ok(read) => read,
+            Err(ReadError::OffsetOutOfRange(_) | ReadError::Deleted) => return None,
+            Err(ReadError::Log(error)) => {
+                tracing::warn!(topic = ?self.source_topic, offset, %error, "a dead letter is written without key and value");
+                return None;
+            }
+        };
         let header = BatchHeader::parse(&read.bytes).ok()?;
         if header.attributes.is_control() {
             return None;
