@@ -4,10 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::types::TimestampMs;
 
+/// The settings with which a session timer was armed. They apply until the next heartbeat, even if the config changes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SessionTiming {
+    pub(super) timeout_ms: i32,
+    pub(super) heartbeat_interval_ms: i32,
+}
+
 /// Deadlines by key.
 #[derive(Clone, Debug)]
 pub struct Timers<K> {
-    by_key: BTreeMap<K, TimestampMs>,
+    by_key: BTreeMap<K, (TimestampMs, Option<SessionTiming>)>,
     by_time: BTreeSet<(TimestampMs, K)>,
 }
 
@@ -20,12 +27,22 @@ impl<K: Ord + Clone> Default for Timers<K> {
 impl<K: Ord + Clone> Timers<K> {
     /// Arms `key`, replacing any existing deadline.
     pub fn set(&mut self, key: K, deadline: TimestampMs) {
+        self.insert(key, deadline, None);
+    }
+
+    /// Arms `key` for a session that starts or is renewed at `now`.
+    pub(super) fn set_session(&mut self, key: K, now: TimestampMs, timeout_ms: i32, heartbeat_interval_ms: i32) {
+        let timing = SessionTiming { timeout_ms, heartbeat_interval_ms };
+        self.insert(key, now.plus_ms(i64::from(timeout_ms)), Some(timing));
+    }
+
+    fn insert(&mut self, key: K, deadline: TimestampMs, timing: Option<SessionTiming>) {
         let Some(armed) = self.by_key.get_mut(&key) else {
-            self.by_key.insert(key.clone(), deadline);
+            self.by_key.insert(key.clone(), (deadline, timing));
             self.by_time.insert((deadline, key));
             return;
         };
-        let old_deadline = std::mem::replace(armed, deadline);
+        let (old_deadline, _) = std::mem::replace(armed, (deadline, timing));
         let old_entry = (old_deadline, key);
         self.by_time.remove(&old_entry);
         let (_, key) = old_entry;
@@ -34,7 +51,7 @@ impl<K: Ord + Clone> Timers<K> {
 
     /// Disarms `key`. Returns whether it was armed.
     pub fn cancel(&mut self, key: &K) -> bool {
-        let Some(deadline) = self.by_key.remove(key) else { return false };
+        let Some((deadline, _)) = self.by_key.remove(key) else { return false };
         self.by_time.remove(&(deadline, key.clone()));
         true
     }
@@ -42,7 +59,13 @@ impl<K: Ord + Clone> Timers<K> {
     /// The deadline of `key`, if it is armed.
     #[must_use]
     pub fn deadline(&self, key: &K) -> Option<TimestampMs> {
-        self.by_key.get(key).copied()
+        self.by_key.get(key).map(|(deadline, _)| *deadline)
+    }
+
+    /// The deadline and the timing of `key`, if it was armed with `set_session`.
+    pub(super) fn session(&self, key: &K) -> Option<(TimestampMs, SessionTiming)> {
+        let (deadline, timing) = *self.by_key.get(key)?;
+        Some((deadline, timing?))
     }
 
     /// The earliest deadline.

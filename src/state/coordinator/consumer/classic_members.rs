@@ -290,7 +290,8 @@ fn renew_session(
     member_id: &MemberId,
     classic: &ClassicMemberMetadata,
 ) {
-    timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, classic.session_timeout_ms);
+    let interval_ms = classic.session_timeout_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION;
+    soft.timers.set_session(timers::session(group_id, member_id), env.now, classic.session_timeout_ms, interval_ms);
 }
 
 /// Starts the rebalance timeout within which the member must rejoin, unless it is already running.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::reconcile::MemberState;
 use super::records::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
-use super::{ConsumerGroup, ConsumerGroupState, member};
+use super::{ConsumerGroup, ConsumerGroupState};
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::Env;
@@ -164,7 +164,7 @@ impl Explainer<'_> {
         {
             waits.push(MemberWait::Regex);
         }
-        waits.extend(self.session_wait(member_id, metadata));
+        waits.extend(self.session_wait(member_id));
 
         ExplainedMember {
             member_id: member_id.clone(),
@@ -206,19 +206,12 @@ impl Explainer<'_> {
     }
 
     /// Reports a member that has left temporarily or missed its recent heartbeats.
-    fn session_wait(&self, member_id: &MemberId, metadata: &ConsumerGroupMemberMetadataValue) -> Option<MemberWait> {
-        let fenced_at = self.soft.timers.deadline(&timers::session(self.group_id, member_id))?;
+    fn session_wait(&self, member_id: &MemberId) -> Option<MemberWait> {
+        let session = timers::session(self.group_id, member_id);
         if self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
-            return Some(MemberWait::LeftTemporarily { fenced_at });
+            return Some(MemberWait::LeftTemporarily { fenced_at: self.soft.timers.deadline(&session)? });
         }
-
-        let session_ms = member::session_timeout_ms(metadata, &self.config);
-        let heartbeat_ms = if metadata.classic_member_metadata.is_some() {
-            session_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION
-        } else {
-            self.config.consumer_heartbeat_interval_ms
-        };
-        let last_heartbeat_at = timers::last_heartbeat_if_overdue(self.env.now, fenced_at, session_ms, heartbeat_ms)?;
+        let (last_heartbeat_at, fenced_at) = timers::missed_heartbeats(&self.soft.timers, &session, self.env.now)?;
         Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
     }
 

@@ -12,6 +12,7 @@ use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::protocol::topic_id;
 use crate::state::RequestContext;
 use crate::state::coordinator::Record;
+use crate::state::coordinator::members::timers::CLASSIC_HEARTBEATS_PER_SESSION;
 use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 use crate::types::{Authorizer, GroupId, MemberId, TopicName};
 
@@ -143,10 +144,13 @@ pub(super) fn updated_metadata(
     }
 }
 
-/// The member's session timeout. A classic member chooses its own, and all others use the group's setting.
-pub(super) fn session_timeout_ms(metadata: &ConsumerGroupMemberMetadataValue, config: &GroupConfig) -> i32 {
-    let classic_timeout_ms = metadata.classic_member_metadata.as_ref().map(|classic| classic.session_timeout_ms);
-    classic_timeout_ms.unwrap_or(config.consumer_session_timeout_ms)
+/// The member's session timeout and heartbeat interval. A classic member chooses its own, and all others use the
+/// group's settings.
+pub(super) fn session_timing_ms(metadata: &ConsumerGroupMemberMetadataValue, config: &GroupConfig) -> (i32, i32) {
+    match &metadata.classic_member_metadata {
+        Some(classic) => (classic.session_timeout_ms, classic.session_timeout_ms / CLASSIC_HEARTBEATS_PER_SESSION),
+        None => (config.consumer_session_timeout_ms, config.consumer_heartbeat_interval_ms),
+    }
 }
 
 /// Whether the member's subscribed topic names or subscription regex changed.

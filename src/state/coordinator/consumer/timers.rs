@@ -1,7 +1,7 @@
 //! The session and rebalance timeouts of consumer group members. Timers are soft state and restart in full after a
 //! load.
 
-use super::member::session_timeout_ms;
+use super::member::session_timing_ms;
 use super::{ConsumerGroup, leave};
 use crate::state::coordinator::members::config::group_config;
 use crate::state::coordinator::members::timers::{arm, cancel_member, rebalance, session};
@@ -13,7 +13,8 @@ use crate::types::GroupId;
 pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ConsumerGroup) {
     let config = group_config(env, group_id);
     for (member_id, metadata) in &group.members {
-        arm(&mut soft.timers, session(group_id, member_id), env.now, session_timeout_ms(metadata, &config));
+        let (timeout_ms, interval_ms) = session_timing_ms(metadata, &config);
+        soft.timers.set_session(session(group_id, member_id), env.now, timeout_ms, interval_ms);
         if group.is_revoking(member_id) {
             arm(&mut soft.timers, rebalance(group_id, member_id), env.now, metadata.rebalance_timeout_ms);
         }

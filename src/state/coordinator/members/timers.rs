@@ -24,6 +24,18 @@ pub(in crate::state::coordinator) fn last_heartbeat_if_overdue(
     is_overdue.then_some(last_heartbeat_at)
 }
 
+/// If a member of a consumer, share or streams group is overdue, returns when its session was last renewed and when it
+/// expires.
+pub(in crate::state::coordinator) fn missed_heartbeats(
+    timers: &Timers<TimerKey>,
+    key: &TimerKey,
+    now: TimestampMs,
+) -> Option<(TimestampMs, TimestampMs)> {
+    let (fenced_at, timing) = timers.session(key)?;
+    let renewed_at = last_heartbeat_if_overdue(now, fenced_at, timing.timeout_ms, timing.heartbeat_interval_ms)?;
+    Some((renewed_at, fenced_at))
+}
+
 /// The key of a member's session timer.
 pub(in crate::state::coordinator) fn session(group_id: &GroupId, member_id: &MemberId) -> TimerKey {
     TimerKey::Session(group_id.clone(), member_id.clone())

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::group::subscribed_topics;
 use super::{ShareGroup, ShareGroupState};
-use crate::config::GroupConfig;
 use crate::state::Env;
 use crate::state::coordinator::Soft;
 use crate::state::coordinator::members::config::group_config;
@@ -88,7 +87,7 @@ pub(in crate::state::coordinator) fn group(
             epoch: current.member_epoch,
             partitions: partitions.map(|(topic, partitions)| (topic.name.clone(), partitions)).collect(),
             is_behind: current.member_epoch < assignment_epoch,
-            missed_heartbeats: missed_heartbeats(soft, env, &config, id, member_id),
+            missed_heartbeats: timers::missed_heartbeats(&soft.timers, &timers::session(id, member_id), env.now),
         }
     });
     let subscriptions = group.subscriptions();
@@ -103,19 +102,4 @@ pub(in crate::state::coordinator) fn group(
         progress: Vec::new(),
         history: soft.shares.get(id).map(|soft| soft.history.clone()).unwrap_or_default(),
     }
-}
-
-/// If the member's heartbeat is overdue, the time of its last heartbeat and the time it will be fenced.
-fn missed_heartbeats(
-    soft: &Soft,
-    env: &Env,
-    config: &GroupConfig,
-    group_id: &GroupId,
-    member_id: &MemberId,
-) -> Option<(TimestampMs, TimestampMs)> {
-    let fenced_at = soft.timers.deadline(&timers::session(group_id, member_id))?;
-    let session_ms = config.share_session_timeout_ms;
-    let heartbeat_ms = config.share_heartbeat_interval_ms;
-    let last_heartbeat_at = timers::last_heartbeat_if_overdue(env.now, fenced_at, session_ms, heartbeat_ms)?;
-    Some((last_heartbeat_at, fenced_at))
 }

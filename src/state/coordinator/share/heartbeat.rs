@@ -95,7 +95,8 @@ fn handle(
     let next = heartbeat.run(current, config.share_assignment_interval_ms);
     capacity::check_fits(coordinator, env, &heartbeat.decision.records)?;
 
-    timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, config.share_session_timeout_ms);
+    let session = timers::session(group_id, member_id);
+    soft.timers.set_session(session, env.now, config.share_session_timeout_ms, config.share_heartbeat_interval_ms);
     let soft_group = soft.shares.entry(group_id.clone()).or_default();
     soft_group.hash_check = heartbeat.hash_check;
     if let Some(entry) = heartbeat.history_entry {

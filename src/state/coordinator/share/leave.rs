@@ -13,9 +13,10 @@ use crate::types::{GroupId, MemberId, TimestampMs};
 
 /// Starts the session timers of a group that was just loaded.
 pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ShareGroup) {
-    let timeout_ms = group_config(env, group_id).share_session_timeout_ms;
+    let config = group_config(env, group_id);
     for member_id in group.members.keys() {
-        timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, timeout_ms);
+        let session = timers::session(group_id, member_id);
+        soft.timers.set_session(session, env.now, config.share_session_timeout_ms, config.share_heartbeat_interval_ms);
     }
 }
 

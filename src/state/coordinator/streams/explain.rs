@@ -230,13 +230,7 @@ impl Explainer<'_> {
         {
             waits.push(MemberWait::StaleTopology { own: metadata.topology_epoch, group: topology.epoch });
         }
-        waits.extend(session_wait(
-            &self.soft.timers,
-            self.config,
-            (self.group_id, self.group),
-            member_id,
-            self.env.now,
-        ));
+        waits.extend(session_wait(&self.soft.timers, (self.group_id, self.group), member_id, self.env.now));
 
         ExplainedMember {
             member_id: member_id.clone(),
@@ -314,17 +308,15 @@ impl Explainer<'_> {
 /// Returns why the member is unresponsive, if it has missed heartbeats or has left temporarily.
 pub(super) fn session_wait(
     timers: &Timers<TimerKey>,
-    config: &GroupConfig,
     (group_id, group): (&GroupId, &StreamsGroup),
     member_id: &MemberId,
     now: TimestampMs,
 ) -> Option<MemberWait> {
-    let fenced_at = timers.deadline(&timers::session(group_id, member_id))?;
+    let session = timers::session(group_id, member_id);
     if group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
-        return Some(MemberWait::LeftTemporarily { fenced_at });
+        return Some(MemberWait::LeftTemporarily { fenced_at: timers.deadline(&session)? });
     }
-    let (session_ms, heartbeat_ms) = (config.streams_session_timeout_ms, config.streams_heartbeat_interval_ms);
-    let last_heartbeat_at = timers::last_heartbeat_if_overdue(now, fenced_at, session_ms, heartbeat_ms)?;
+    let (last_heartbeat_at, fenced_at) = timers::missed_heartbeats(timers, &session, now)?;
     Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
 }
 

@@ -14,9 +14,10 @@ use crate::types::{GroupId, MemberId};
 
 /// Arms the timers of a group that was just loaded.
 pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {
-    let session_timeout_ms = config::group_config(env, group_id).streams_session_timeout_ms;
+    let config = config::group_config(env, group_id);
     for (member_id, metadata) in &group.members {
-        arm(&mut soft.timers, session(group_id, member_id), env.now, session_timeout_ms);
+        let key = session(group_id, member_id);
+        soft.timers.set_session(key, env.now, config.streams_session_timeout_ms, config.streams_heartbeat_interval_ms);
         let Some(current) = group.current.get(member_id) else { continue };
         if MemberState::from_byte(current.state) == MemberState::UnrevokedTasks {
             arm(&mut soft.timers, rebalance(group_id, member_id), env.now, metadata.rebalance_timeout_ms);

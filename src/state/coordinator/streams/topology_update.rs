@@ -27,7 +27,7 @@ use super::status::Status;
 use super::topology::diff::TopologyDiff;
 use super::topology::finding::Severity;
 use super::{StreamsGroup, config, topology};
-use crate::config::{GroupConfig, TopologyUpdates};
+use crate::config::TopologyUpdates;
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::shortened;
@@ -197,7 +197,7 @@ fn check_members(
     }
 
     let config = config::effective(env, group_id, group);
-    let is_running = live.iter().any(|member_id| !is_overdue(soft, env, &config, group_id, member_id));
+    let is_running = live.iter().any(|member_id| !is_overdue(soft, env, group_id, member_id));
     let timeout_ms = i64::from(config.streams_session_timeout_ms);
     let waiting = &mut soft.streams.entry(group_id.clone()).or_default().waiting_joins;
     let has_timed_out = waiting.record_attempt(joining_id, env.now, timeout_ms);
@@ -209,10 +209,9 @@ fn check_members(
 }
 
 /// Whether a member has missed its recent heartbeats.
-fn is_overdue(soft: &Soft, env: &Env, config: &GroupConfig, group_id: &GroupId, member_id: &MemberId) -> bool {
-    let Some(fenced_at) = soft.timers.deadline(&timers::session(group_id, member_id)) else { return true };
-    let session_ms = config.streams_session_timeout_ms;
-    timers::last_heartbeat_if_overdue(env.now, fenced_at, session_ms, config.streams_heartbeat_interval_ms).is_some()
+fn is_overdue(soft: &Soft, env: &Env, group_id: &GroupId, member_id: &MemberId) -> bool {
+    let session = timers::session(group_id, member_id);
+    soft.timers.deadline(&session).is_none() || timers::missed_heartbeats(&soft.timers, &session, env.now).is_some()
 }
 
 fn next_group(group: &StreamsGroup, topology: StreamsGroupTopologyValue) -> StreamsGroup {

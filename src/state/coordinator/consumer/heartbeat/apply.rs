@@ -5,7 +5,7 @@ use super::plan::HeartbeatPlan;
 use crate::config::GroupConfig;
 use crate::state::Env;
 use crate::state::coordinator::Soft;
-use crate::state::coordinator::consumer::member::session_timeout_ms;
+use crate::state::coordinator::consumer::member::session_timing_ms;
 use crate::state::coordinator::consumer::reconcile::MemberState;
 use crate::state::coordinator::consumer::soft::SoftGroup;
 use crate::state::coordinator::members::timers;
@@ -50,5 +50,6 @@ pub(super) fn update_soft_state(
         }
     }
     let session = timers::session(group_id, member_id);
-    timers::arm(&mut soft.timers, session, env.now, session_timeout_ms(plan.metadata(), config));
+    let (timeout_ms, interval_ms) = session_timing_ms(plan.metadata(), config);
+    soft.timers.set_session(session, env.now, timeout_ms, interval_ms);
 }

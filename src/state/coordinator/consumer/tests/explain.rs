@@ -68,6 +68,7 @@ fn members_report_what_they_wait_for_and_their_deadlines() {
     script.command("H B 3");
     script.command("wait 11000");
     script.command("H A 3");
+    script.command("config consumer.session.timeout.ms=60000");
     let missed = MemberWait::MissedHeartbeats { last_heartbeat_at: now, fenced_at: now.plus_ms(45_000) };
     assert_eq!(waits(&script), [("A".into(), vec![]), ("B".into(), vec![missed])]);
 }

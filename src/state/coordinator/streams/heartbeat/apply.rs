@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::plan::HeartbeatPlan;
-use super::report;
+use super::{report, response};
 use crate::config::GroupConfig;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::streams::reconcile::MemberState;
@@ -61,7 +61,9 @@ pub(super) fn update_soft_state(
     }
     update_rebalance_timeout(&mut soft.timers, env, group, group_id, plan);
     let session = members::timers::session(group_id, member_id);
-    members::timers::arm(&mut soft.timers, session, env.now, config.streams_session_timeout_ms);
+    // The short interval of a handover does not make a member overdue sooner.
+    let interval_ms = response::heartbeat_interval_ms(plan, config).max(config.streams_heartbeat_interval_ms);
+    soft.timers.set_session(session, env.now, config.streams_session_timeout_ms, interval_ms);
 
     let effect = group.creations.request(group_id, &plan.configured.missing_internal, &context.authorizer, env.now);
     if plan.offsets.offsets.is_some() || plan.offsets.end_offsets.is_some() {

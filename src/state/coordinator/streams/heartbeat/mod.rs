@@ -70,8 +70,7 @@ impl<'s> HeartbeatView<'_, 's> {
 
     /// Whether the member has missed heartbeats or has left temporarily.
     fn is_unresponsive(&self, member_id: &MemberId) -> bool {
-        explain::session_wait(self.timers, &self.config, (&self.group_id, self.group), member_id, self.env.now)
-            .is_some()
+        explain::session_wait(self.timers, (&self.group_id, self.group), member_id, self.env.now).is_some()
     }
 }
 

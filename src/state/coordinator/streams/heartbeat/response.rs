@@ -98,7 +98,7 @@ pub(super) fn from_plan(
 ///
 /// With `highly_available`, a member that is waiting for a task gets a shorter interval, because a released task is not
 /// processed until its new owner's next heartbeat. While source topics are missing, members get a longer interval.
-fn heartbeat_interval_ms(plan: &HeartbeatPlan<'_>, config: &GroupConfig) -> i32 {
+pub(super) fn heartbeat_interval_ms(plan: &HeartbeatPlan<'_>, config: &GroupConfig) -> i32 {
     let awaits_release = MemberState::from_byte(plan.current().state) == MemberState::UnreleasedTasks;
     let interval_ms = config.streams_heartbeat_interval_ms;
     if awaits_release && assignor_name(config) == HIGHLY_AVAILABLE {

@@ -55,7 +55,8 @@ pub(in crate::state::coordinator) fn try_decide(
     let mut response =
         response::with_settings(request.member_id.clone(), request.member_epoch, config, context.version);
     response.endpoint_information_epoch = soft_group.endpoint_epoch;
-    timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, config.streams_session_timeout_ms);
+    let session = timers::session(group_id, member_id);
+    soft.timers.set_session(session, env.now, config.streams_session_timeout_ms, config.streams_heartbeat_interval_ms);
     let lsn = stored.lsn.max(env.image.lsn);
     if IS_CHECKED_BUILD {
         assert_eq!(lsn, required_lsn(coordinator, env, group_id));

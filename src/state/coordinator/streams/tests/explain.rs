@@ -72,6 +72,20 @@ fn temporarily_absent_static_member_keeps_its_tasks_until_its_session_expires() 
 }
 
 #[test]
+fn member_is_overdue_by_the_settings_of_its_last_heartbeat() {
+    for setting in ["streams.session.timeout.ms=60000", "streams.heartbeat.interval.ms=5000"] {
+        let mut script = Script::new();
+        run(&mut script, "topic in 2\nconfig streams.heartbeat.interval.ms=15000\nJ A pA");
+        let now = script.harness.env.now;
+        run(&mut script, &format!("config {setting}\nwait 30000"));
+        assert!(explain(&script).members[0].waits.is_empty(), "{setting}");
+        run(&mut script, "wait 1");
+        let missed = MemberWait::MissedHeartbeats { last_heartbeat_at: now, fenced_at: now.plus_ms(45_000) };
+        assert_eq!(explain(&script).members[0].waits, [missed]);
+    }
+}
+
+#[test]
 fn history_keeps_the_last_64_decisions_and_is_deleted_with_the_group() {
     let mut script = Script::new();
     run(&mut script, "topic in 2\nJ first pA");
