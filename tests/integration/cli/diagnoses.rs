@@ -190,6 +190,19 @@ async fn printed_commands_deploy_a_changed_topology() {
 }
 
 #[tokio::test]
+async fn gateway_does_not_deny_the_groups_of_its_cluster() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let cluster = gateway::cluster(dir.path()).start();
+    let gateway = gateway::active(&mut gateway::command("g", cluster.bootstrap(), 0));
+    for command in ["explain", "top", "explain --wait empty", "explain --wait stable --timeout 100ms"] {
+        let output =
+            Command::new(BINARY).args(command.split(' ')).args(["g-gateway", "--http", gateway.http()]).output();
+        let stderr = String::from_utf8(output.expect("the binary starts").stderr).expect("UTF-8 output");
+        assert!(stderr.contains("this gateway has no streams group g-gateway"), "{command}: {stderr}");
+    }
+}
+
+#[tokio::test]
 async fn printed_commands_deploy_a_changed_topology_through_the_gateway() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let cluster = gateway::cluster(dir.path()).start();
