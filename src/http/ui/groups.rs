@@ -221,7 +221,7 @@ fn state_summary(group: &GroupSample, history: &SampleHistory) -> String {
     } else if stats.label.is_stable() && stats.health.has_pending_moves {
         "Task moves are pending".to_owned()
     } else if stats.label.is_stable() && stats.label.group_type() == GroupType::Share {
-        "Members are consuming records".to_owned()
+        "Members are subscribed".to_owned()
     } else if stats.label.is_stable() {
         "All members have their assignment".to_owned()
     } else {

@@ -74,7 +74,7 @@ async fn explanation_lists_what_the_group_waits_for_in_each_state() {
 
     server.clock().advance(Duration::from_secs(44));
     second.heartbeat().await;
-    let overdue = "a heartbeat from first: the last one was 44 s ago, and its session times out in 1 s";
+    let overdue = "a heartbeat from first: the last one was at least 44 s ago, and its session times out in 1 s";
     assert_eq!(state_and_waits(&server), status("Stable", &[overdue]));
     server.stop().await.expect("a clean shutdown");
 }

@@ -25,7 +25,7 @@ pub(super) fn diagnosis(
     let (verdict, steps) = match change.outcome {
         Outcome::Accepted => ("accepted", Vec::new()),
         Outcome::Waiting => {
-            let text = "Stop the instances that run the old topology, if any. The new ones retry their join.";
+            let text = "If the new instances are still running, stop any old ones. The new ones retry their join.";
             ("waiting", remedies(change, group).chain(risk_step(change)).chain([Step::new(text, None)]).collect())
         }
         Outcome::Disabled | Outcome::Unusable | Outcome::Unsafe | Outcome::StillRunning => {
@@ -89,7 +89,7 @@ fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) ->
             "The group accepted it and kept its offsets. It has risks that the broker cannot check."
         }
         Outcome::Accepted => "The group accepted it and kept its offsets.",
-        Outcome::Waiting => "The group decides once all live members have left or their sessions have expired.",
+        Outcome::Waiting => "The group decides at the first retry after all live members have left or timed out.",
         Outcome::Disabled => "Nothing was changed, because streams.topology.updates was reject.",
         Outcome::Unusable => "Nothing was changed, because it cannot run on the existing topics.",
         Outcome::Unsafe => "Nothing was changed, because it may lose or mix data.",

@@ -173,9 +173,12 @@ fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
 }
 
 fn missed_heartbeats(member: &str, last_heartbeat: TimestampMs, fenced_at: TimestampMs, now: TimestampMs) -> String {
+    // A restart or a gateway failover also renews the session.
     let elapsed = format_span(last_heartbeat, now);
     let remaining = format_span(now, fenced_at);
-    format!("a heartbeat from {member}: the last one was {elapsed} ago, and its session times out in {remaining}")
+    format!(
+        "a heartbeat from {member}: the last one was at least {elapsed} ago, and its session times out in {remaining}"
+    )
 }
 
 /// Describes a decision. `resources` names what the group assigns, such as "tasks".
