@@ -57,16 +57,25 @@ impl Screen {
                 },
                 result = &mut next_fetch => {
                     match result {
-                        Ok(view) => {
-                            self.view = view;
-                            self.failure = None;
-                        }
+                        Ok(view) => self.show(view),
                         Err(error) => self.failure = Some(error),
                     }
                     next_fetch.set(self.fetch_after(self.arguments.interval));
                 }
             }
         }
+    }
+
+    /// Replaces the view. A selection below the first row follows its group when the rows move.
+    fn show(&mut self, view: View) {
+        if self.cursor > 0
+            && let (View::Groups(old), View::Groups(new)) = (&self.view, &view)
+            && let Some(selected) = old.groups.rows.get(self.cursor)
+        {
+            self.cursor = new.groups.rows.iter().position(|row| row.id == selected.id).unwrap_or(self.cursor);
+        }
+        self.view = view;
+        self.failure = None;
     }
 
     fn fetch_after(&self, delay: Duration) -> impl Future<Output = Result<View, String>> + use<> {
