@@ -101,7 +101,7 @@ async fn lag_cause(
     if members.is_empty() {
         return Ok(Some(NO_MEMBERS.to_owned()));
     }
-    if matches!(explained, GroupExplanation::Share(_)) {
+    if matches!(explained, GroupExplanation::Share(_)) || members.iter().all(|member| member.partitions.is_empty()) {
         return Ok(None);
     }
     let offsets = committed_offsets(handle, group, explained).await?;
