@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::ChaosError;
+use super::search::is_write;
 use crate::faults::chaos::exploration::{
     Consequence, Language, LogEntry, RunPlan, TestError, TestEvent, TestOutcome, WHOLE_COMMAND,
 };
@@ -63,6 +64,8 @@ pub(super) struct SuiteRun {
 pub(super) struct TestLog {
     pub(super) language: Option<Language>,
     pub(super) has_overlapped: bool,
+    /// Whether a write arrived after one of its subtests. The fixture ends a test when the first of those begins.
+    pub(super) has_late_writes: bool,
     /// The faults that apply to the recorded requests.
     pub(super) applicable: Vec<PlannedFault>,
     pub(super) request_count: usize,
@@ -92,6 +95,7 @@ impl SuiteRun {
     /// Adds the log of one broker.
     pub(super) fn add_broker(&mut self, entries: Vec<LogEntry>) {
         self.broker_count += 1;
+        self.note_late_writes(&entries);
         let has_tests = entries.iter().any(|entry| entry.test != WHOLE_COMMAND);
         for LogEntry { test, event } in entries {
             let is_between_tests = has_tests && test == WHOLE_COMMAND;
@@ -140,6 +144,22 @@ impl SuiteRun {
         }
     }
 
+    fn note_late_writes(&mut self, entries: &[LogEntry]) {
+        // The latest test, after its parents.
+        let mut nesting: Vec<&str> = Vec::new();
+        for LogEntry { test, event } in entries {
+            if matches!(event, TestEvent::Began(_)) {
+                nesting.retain(|parent| is_subtest(test, parent));
+                nesting.push(test);
+            } else if let (TestEvent::Request(faults), [.., parent, _]) = (event, nesting.as_slice())
+                && test == WHOLE_COMMAND
+                && faults.iter().any(|planned| is_write(planned.api))
+            {
+                self.tests.entry((*parent).to_owned()).or_default().has_late_writes = true;
+            }
+        }
+    }
+
     /// A test's outcome. It is `Skipped` if the run does not tell.
     pub(super) fn outcome(&self, test: &str) -> TestOutcome {
         let of_command = if self.exit == Exit::Success { TestOutcome::Passed } else { TestOutcome::Failed };
@@ -175,6 +195,12 @@ impl SuiteRun {
     }
 }
 
+/// Go and `node:test` name a subtest after its parent.
+fn is_subtest(test: &str, parent: &str) -> bool {
+    parent != WHOLE_COMMAND
+        && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/') || rest.starts_with(" > "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -200,5 +226,23 @@ mod tests {
         for outcomes in [[TestOutcome::Passed, TestOutcome::Skipped], [TestOutcome::Skipped, TestOutcome::Passed]] {
             assert_eq!(run_of(outcomes.map(TestEvent::Ended)).outcome("bills"), TestOutcome::Passed);
         }
+    }
+
+    #[test]
+    fn a_write_after_a_subtest_is_noted_for_the_parent() {
+        let is_noted = |second_test: &str, fault: &str| {
+            let entry = |test: &str, event| LogEntry { test: test.to_owned(), event };
+            let mut run = SuiteRun::default();
+            run.add_broker(vec![
+                entry("bills", TestEvent::Began(None)),
+                entry(second_test, TestEvent::Began(None)),
+                entry(WHOLE_COMMAND, TestEvent::Request(vec![fault.parse().unwrap()])),
+            ]);
+            run.tests["bills"].has_late_writes
+        };
+        assert!(is_noted("bills/one", "Produce#1:disconnect"));
+        assert!(is_noted("bills > one", "Produce#1:disconnect"));
+        assert!(!is_noted("bills/one", "Fetch#1:disconnect"));
+        assert!(!is_noted("bills twice", "Produce#1:disconnect"));
     }
 }

@@ -58,6 +58,8 @@ pub(super) enum Gap {
     IdleApplication,
     /// The broker processed a request that the test's own fault had hit.
     Preempted,
+    /// See [`TestLog::has_late_writes`].
+    LateWrites,
 }
 
 /// What the search has tried.
@@ -236,6 +238,7 @@ impl Search {
             gaps.push(Gap::IdleApplication);
         }
         gaps.extend((self.recording.processed_preempted_count > 0).then_some(Gap::Preempted));
+        gaps.extend(self.recording.has_late_writes.then_some(Gap::LateWrites));
         gaps.extend(has_joint_faults.then_some(Gap::JointFaults));
         gaps
     }
@@ -251,7 +254,7 @@ impl Search {
         } else if self.has(Standing::Unconfirmed) || self.is_absent() {
             Verdict::Undecided
         } else if self.recording.request_count == 0 && self.recording.preempted_count == 0 {
-            return None;
+            return self.recording.has_late_writes.then_some(Verdict::Incomplete);
         } else if is_complete && self.coverage.is_partial {
             Verdict::Partial
         } else if !has_injected {

@@ -19,6 +19,8 @@ const IDLE_APPLICATION: &str = "An application was never restarted, because it s
     spared or paused. Pass the fixture's bootstrap address unchanged in an argument or a variable.";
 const PREEMPTED: &str =
     "The broker processed requests that got only the test's own faults. To cover them, search without those faults.";
+const LATE_WRITES: &str =
+    "Writes after one of its subtests got no faults. Move them before the subtests, or into a test of their own.";
 /// How librdkafka and its bindings spell this error.
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
@@ -245,6 +247,7 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
         Gap::IdleApplication => IDLE_APPLICATION.to_owned(),
         Gap::Preempted => PREEMPTED.to_owned(),
+        Gap::LateWrites => LATE_WRITES.to_owned(),
         Gap::JointFaults => JOINT_FAULTS.to_owned(),
     }));
     lines
