@@ -28,6 +28,8 @@ pub(crate) struct BegunTest {
 pub(super) struct Controller {
     /// `None` if chaos is off and no test is running.
     pub(super) run: Option<Run>,
+    /// The seed that a replay has replaced until the end of its test.
+    replaced_seed: Option<Chaos>,
     last_test_id: u64,
     /// The names of the running tests, by id.
     tests: BTreeMap<u64, String>,
@@ -57,7 +59,11 @@ impl Controller {
             tracing::info!(seed = chaos.seed, "the seed is not used, because `streamkeeper chaos` chooses the faults");
             return;
         }
-        self.run = Some(Run::seeded(chaos));
+        // A fixture sends its seed again after each reset, which must not end a replay.
+        if self.replaced_seed.as_ref() != Some(&chaos) {
+            self.replaced_seed = None;
+            self.run = Some(Run::seeded(chaos));
+        }
     }
 
     /// Returns to the broker's own chaos options after a reset. A plan continues, because it covers a whole test.
@@ -85,7 +91,13 @@ impl Controller {
             tracing::info!("the faults are not replayed, because `streamkeeper chaos` chooses the faults");
             return Ok(());
         }
-        self.run.get_or_insert_with(Run::counting).replay(faults)
+        let run = self.run.get_or_insert_with(Run::counting);
+        let seed = run.report.options.clone();
+        run.replay(faults)?;
+        if seed.is_some() && !self.tests.is_empty() {
+            self.replaced_seed = seed;
+        }
+        Ok(())
     }
 
     pub(super) fn begin_test(&mut self, name: String, language: Option<Language>) -> BegunTest {
@@ -127,7 +139,7 @@ impl Controller {
         if self.tests.is_empty() {
             self.run = match &self.exploration {
                 Some(_) => Some(Run::planned(Vec::new())),
-                None => self.run.take().filter(Run::is_seeded),
+                None => self.run.take().filter(Run::is_seeded).or_else(|| self.replaced_seed.take().map(Run::seeded)),
             };
         }
         true

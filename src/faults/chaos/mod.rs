@@ -85,7 +85,8 @@ enum Due {
 }
 
 impl ChaosControl {
-    /// Starts chaos from the beginning of its schedule, with an empty report.
+    /// Starts chaos from the beginning of its schedule, with an empty report. Options that a test's replay has replaced
+    /// start only at the end of that test.
     pub fn start(&self, chaos: Chaos) {
         self.update(|controller| controller.start(chaos));
     }

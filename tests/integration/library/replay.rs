@@ -61,12 +61,15 @@ async fn a_replay_replaces_a_seed_and_ends_with_its_test() -> Result<(), Fixture
     let kafka = start(Server::builder().chaos(Chaos::new(7))).await;
     let test = async {
         kafka.replay_chaos("Produce#200:disconnect").await?;
+        kafka.server()?.reset().await?;
+        kafka.server()?.chaos().start(Chaos::new(7));
         assert_eq!(errors(&kafka, 100).await, [0; 100]);
         assert_eq!(kafka.server()?.chaos().report().planned, ["Produce#200:disconnect"]);
         Ok::<_, FixtureError>(())
     };
     kafka.run(test).await?;
     assert!(kafka.server()?.chaos().report().planned.is_empty());
+    assert_eq!(kafka.server()?.chaos().report().state, ChaosState::Running);
     Ok(())
 }
 
