@@ -254,7 +254,7 @@ impl Faults {
 
     /// The end of the last fault during which an application can make no progress.
     pub(crate) fn standstill_end(&self) -> Option<Instant> {
-        self.chaos.outage_end().max(self.recovery_end()).max(self.revocations.end(None))
+        self.chaos.outage_end().max(self.chaos.refusal_end()).max(self.recovery_end()).max(self.revocations.end(None))
     }
 
     /// Waits until the clients have had time to react to the latest fault. A stop before that would hide its effect.

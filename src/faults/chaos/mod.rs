@@ -174,6 +174,19 @@ impl ChaosControl {
         self.controller.lock().run.as_ref()?.outage_end
     }
 
+    /// When the broker last stopped refusing connections. This lies ahead while a refusal is due or in progress.
+    pub(super) fn refusal_end(&self) -> Option<Instant> {
+        if let Some(downtime) = self.refusal() {
+            return Some(Instant::now() + downtime.length);
+        }
+        self.controller.lock().run.as_ref()?.refusal_end
+    }
+
+    fn refusal(&self) -> Option<Downtime> {
+        let crash = *self.crash.borrow();
+        crash.filter(|downtime| downtime.refuses)
+    }
+
     pub(super) fn reaction_end(&self) -> Option<Instant> {
         self.controller.lock().run.as_ref()?.reaction_end
     }
@@ -237,6 +250,11 @@ impl ChaosControl {
     }
 
     pub(crate) fn end_crash(&self) {
+        if self.refusal().is_some()
+            && let Some(run) = &mut self.controller.lock().run
+        {
+            run.refusal_end = Some(Instant::now());
+        }
         self.crash.send_replace(None);
     }
 

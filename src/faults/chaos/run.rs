@@ -39,6 +39,8 @@ pub(super) struct Run {
     pub(super) reaction_end: Option<Instant>,
     /// The end of the latest outage.
     pub(super) outage_end: Option<Instant>,
+    /// The time at which the broker last stopped refusing connections.
+    pub(super) refusal_end: Option<Instant>,
     /// While the state is [`ChaosState::Off`], the run only counts requests.
     pub(super) report: ChaosReport,
 }
@@ -59,6 +61,7 @@ impl Run {
             spared: Vec::new(),
             reaction_end: None,
             outage_end: None,
+            refusal_end: None,
             report: ChaosReport::default(),
         }
     }

@@ -174,6 +174,7 @@ async fn connections_are_refused_only_to_clients_that_tolerate_it() {
     let hello =
         message!(ApiVersionsRequest { client_software_name: "librdkafka".into(), client_software_version: "2".into() });
     assert_eq!(call!(client, ApiVersions 3, hello).error_code, 0);
+    let began = tokio::time::Instant::now();
     assert!(client.send(produce_request("orders", 0, 1), 9).await.is_err());
     let refusal = async {
         while !TcpStream::connect(kafka.bootstrap())
@@ -187,6 +188,11 @@ async fn connections_are_refused_only_to_clients_that_tolerate_it() {
     if cfg!(target_os = "linux") {
         tokio::time::timeout(PATIENCE, refusal).await.unwrap();
     }
-    kafka.records("orders").await.unwrap();
+    let wait = async {
+        assert!(kafka.wait_for_records("orders", 2, Duration::from_millis(1)).await.is_err());
+        assert!(began.elapsed() >= Duration::from_secs(3), "a wait outlasts the downtime");
+    };
+    let (records, ()) = tokio::join!(kafka.records("orders"), wait);
+    records.unwrap();
     assert_eq!(produce(&mut connect(kafka.bootstrap()).await, "orders", 0, 1).await.0, 0);
 }
