@@ -4,6 +4,8 @@
  * as one test, named after the first.
  */
 
+const { appendFileSync } = require('node:fs');
+const { join } = require('node:path');
 const { failureFields } = require('./failure.js');
 
 /**
@@ -33,6 +35,8 @@ class RunningTests {
   #tests = new Set();
   /** The tests that have created a unique topic themselves, rather than in a subtest. @type {WeakSet<Test>} */
   #withData = new WeakSet();
+  /** The explored tests whose broker has stopped before their end. @type {WeakSet<Test>} */
+  #withoutBroker = new WeakSet();
   /**
    * The test that the broker knows to be running. It has `failures` only if the broker accepts them.
    * @type {{ id: number, outcome: Outcome, failures?: Failure[] } | undefined}
@@ -83,11 +87,23 @@ class RunningTests {
     const outcome = test.outcome();
     return this.#enqueue(async () => {
       this.#tests.delete(test);
+      const directory = process.env.STREAMKEEPER_CHAOS_DIR;
+      if (directory && outcome === 'failed' && this.#withoutBroker.has(test)) {
+        appendFileSync(join(directory, 'other-failures'), `${test.name}\n`);
+      }
       if (outcome === 'failed') this.#reported?.failures?.push(...(test.failures?.() ?? []));
       if (!this.#isAlone(test)) return this.#record(outcome);
       await this.#report(outcome);
       if (!test.keepsData) await this.#broker.cleanUp();
     });
+  }
+
+  /** Reports an explored test as passed so far. Without an outcome, it would take that of the whole command. */
+  async beforeStop() {
+    if (!this.#reported?.failures) return;
+    for (const test of this.#leaves()) this.#withoutBroker.add(test);
+    // The broker may have exited already.
+    await this.#report('passed').catch(() => undefined);
   }
 
   /** @param {Test} test */

@@ -178,6 +178,7 @@ class Streamkeeper {
       if (this.#chaos !== undefined && !this.isShared) await this.pauseChaos();
       await this.#cleanUp();
     }
+    await this.#tests.beforeStop();
     await this.#closeApplications();
     this.#isStarted = false;
     const child = this.#process;

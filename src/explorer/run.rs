@@ -178,11 +178,23 @@ impl SuiteRun {
         if self.named_tests().any(|(_, log)| explains_exit(log)) { TestOutcome::Skipped } else { of_command }
     }
 
-    /// Records that these tests failed, one per line. No broker knows them, so they count as the rest of the command.
+    /// Records that these tests failed, one per line. Those that no broker knows count as the rest of the command.
     pub(super) fn add_other_failures(&mut self, names: &str) {
+        let mut others = Vec::new();
+        for name in names.lines().collect::<BTreeSet<_>>() {
+            if let Some(log) = self.tests.get_mut(name).filter(|log| log.outcome == Some(TestOutcome::Passed)) {
+                log.outcome = Some(TestOutcome::Failed);
+                log.error.check = Some("after its broker stopped".to_owned());
+            } else {
+                others.push(name);
+            }
+        }
+        if others.is_empty() {
+            return;
+        }
         let log = self.tests.entry(WHOLE_COMMAND.to_owned()).or_default();
         log.outcome = Some(TestOutcome::Failed);
-        log.error.check = Some(Vec::from_iter(names.lines().collect::<BTreeSet<_>>()).join("\n"));
+        log.error.check = Some(others.join("\n"));
     }
 
     pub(super) fn named_tests(&self) -> impl Iterator<Item = (&String, &TestLog)> {
@@ -244,5 +256,14 @@ mod tests {
         assert!(is_noted("bills > one", "Produce#1:disconnect"));
         assert!(!is_noted("bills/one", "Fetch#1:disconnect"));
         assert!(!is_noted("bills twice", "Produce#1:disconnect"));
+    }
+
+    #[test]
+    fn a_failure_after_the_broker_has_stopped_belongs_to_its_test() {
+        let mut run = SuiteRun { exit: Exit::Failure, ..run_of([TestEvent::Ended(TestOutcome::Passed)]) };
+        run.add_other_failures("bills\n");
+        assert_eq!([run.outcome("bills"), run.outcome(WHOLE_COMMAND)], [TestOutcome::Failed, TestOutcome::Skipped]);
+        run.add_other_failures("orders\n");
+        assert_eq!(run.outcome(WHOLE_COMMAND), TestOutcome::Failed);
     }
 }

@@ -9,7 +9,7 @@
 //! | `passed-N`, `failed-N` | Fixture | Round N has ended, and its brokers have stopped. |
 //! | `next-N` | This module | The plan for the round after N is in place. |
 //!
-//! A fixture can also name the failed tests that no broker knows, one per line of `other-failures`.
+//! A fixture can also name the tests whose failure no broker knows, one per line of `other-failures`.
 
 use std::ffi::OsString;
 use std::fs::{self, File};

@@ -34,6 +34,9 @@ public class Streamkeeper implements AutoCloseable {
     /** Several fixtures can attach to one broker, and by different addresses, so all exclusive ones share a lock. */
     private static final ReentrantLock EXCLUSIVE_BROKER = new ReentrantLock(true);
 
+    /** The running tests whose outcome {@code streamkeeper chaos} awaits. */
+    final Set<TestRun> exploredRuns = ConcurrentHashMap.newKeySet();
+
     private final ReentrantLock ownLock = new ReentrantLock(true);
     private final List<String> arguments = new ArrayList<>(List.of(
             "serve", "--ephemeral", "--dev", "--test-control", "--until-stdin-ends", "--http=127.0.0.1:0"));
@@ -190,6 +193,7 @@ public class Streamkeeper implements AutoCloseable {
             }
             cleanUp();
         } else {
+            exploredRuns.forEach(TestRun::beforeStop);
             closeApplications();
             Brokers.remove(this);
             process.stop();

@@ -1,5 +1,10 @@
 package streamkeeper;
 
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.Collections;
 import java.util.Map;
 import java.util.Set;
@@ -93,9 +98,29 @@ public final class TestRun {
         }
     }
 
-    /** Whether a broker was told that a test failed with this. */
-    static boolean isKnownToBroker(Throwable thrown) {
+    /** Whether a run has reported that its test failed with this. */
+    static boolean isKnown(Throwable thrown) {
         return KNOWN_FAILURES.contains(thrown);
+    }
+
+    /** Names a test whose failure no broker knows, in the directory of {@code streamkeeper chaos}. */
+    static void addOtherFailure(Path directory, String name) {
+        Path file = directory.resolve("other-failures");
+        try {
+            Files.writeString(file, name + "\n", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
+    }
+
+    /** Reports the test as passed so far. Without an outcome, it would take that of the whole command. */
+    void beforeStop() {
+        kafka.exploredRuns.remove(this);
+        try {
+            kafka.request("POST", "/test/v1/tests/" + id + "/end", result(null));
+        } catch (UncheckedIOException | IllegalStateException exited) {
+            // The fixture must close even if its broker is gone.
+        }
     }
 
     private void announce() {
@@ -106,6 +131,9 @@ public final class TestRun {
             var response = kafka.request("POST", "/test/v1/tests", Map.of("name", test.name, "language", "java"));
             id = (Long) response.get("id");
             isExplored = Boolean.TRUE.equals(response.get("explored"));
+            if (isExplored) {
+                kafka.exploredRuns.add(this);
+            }
         } catch (Connection.NotFoundException olderBroker) {
             // Only `streamkeeper chaos` needs the route, and a binary that lacks it also lacks that command.
         }
@@ -113,8 +141,12 @@ public final class TestRun {
 
     private void finish(Throwable thrown) {
         try {
-            if (id != null && kafka.isRunning()) {
+            boolean hasStopped = isExplored && !kafka.exploredRuns.remove(this);
+            if (id != null && !hasStopped && kafka.isRunning()) {
                 kafka.request("POST", "/test/v1/tests/" + id + "/end", result(thrown));
+                KNOWN_FAILURES.add(thrown);
+            } else if (id != null && hasStopped && outcome(thrown).equals("failed")) {
+                addOtherFailure(Path.of(System.getenv("STREAMKEEPER_CHAOS_DIR")), test.name);
                 KNOWN_FAILURES.add(thrown);
             }
         } finally {

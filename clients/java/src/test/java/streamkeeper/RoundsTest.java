@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInfo;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.platform.engine.discovery.DiscoverySelectors;
 import org.junit.platform.launcher.TagFilter;
@@ -126,6 +127,27 @@ class RoundsTest {
         assertEquals(Collections.nCopies(3, "> closed"), events());
         assertEquals(0, build.children().count());
         finish();
+    }
+
+    static class Stops {
+        @RegisterExtension
+        static final StreamkeeperExtension kafka = new StreamkeeperExtension();
+
+        @Test
+        void fails() {
+            kafka.close();
+            throw new AssertionError();
+        }
+    }
+
+    @Test
+    void aFailureAfterTheBrokerHasStoppedIsNamed() throws Exception {
+        Files.writeString(
+                directory.resolve("plan.json"), "{\"is_recording\":true,\"is_one_test\":false,\"trials\":{}}");
+        start(Stops.class);
+        build.waitFor();
+        List<String> otherFailures = Files.readAllLines(directory.resolve("other-failures"));
+        assertEquals(List.of(Stops.class.getName() + "#fails"), otherFailures);
     }
 
     static class Varied {
