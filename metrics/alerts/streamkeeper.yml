@@ -285,8 +285,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has corrupt records"
           description: >-
-            Consumers cannot read past the corrupt records. The server log names the file. Run `streamkeeper verify` to
-            find all corruption and get repair instructions.
+            Consumers cannot read past the corrupt records. The server log names the file. Stop the broker and run
+            `streamkeeper verify` to find all corruption and get repair instructions.
 
       - alert: StreamkeeperMalformedRequests
         expr: rate(streamkeeper_malformed_requests_total[5m]) > 0

@@ -66,7 +66,7 @@ enum Command {
     Backup(backup::BackupArguments),
     #[command(flatten)]
     Offline(offline::OfflineCommand),
-    /// Run a test suite with each fault at each request, and find the fewest faults that break it.
+    /// Repeat a test suite with faults, request by request, and name those that break it.
     ///
     /// Exit codes: 0 if no fault that was tried broke a test, 1 if one did or the suite cannot be explored, 2 for a usage
     /// error, and 3 if a test fails without faults or has no verdict.
