@@ -11,7 +11,7 @@ use super::OfflineError;
 use crate::config::Config;
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::dump::{DumpError, DumpItem, DumpTrailer, DumpWriter, read_dump};
-use crate::runtime::{Clock, ReadOnlyDataDir, SegmentSettingsResolver, journal_options};
+use crate::runtime::{Clock, OpenError, ReadOnlyDataDir, SegmentSettingsResolver, journal_options};
 use crate::state::partitions::LogEndOffsetValue;
 use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::journal::Journal;
@@ -59,7 +59,10 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
     let (_, trailer) = expected.finish()?;
     logs.finish(header.lsn)?;
     drop(store.finish(header.lsn)?);
-    Journal::create(&journal_options(&dir, &disk)).map_err(|error| OfflineError::Open(error.into()))?;
+    let options = journal_options(&dir, &disk);
+    Journal::create(&options).map_err(OpenError::from)?;
+    // Opening the journal writes the LSN to its sync marker. Without it, a lost KV store would look like a new one.
+    Journal::open(&options, header.lsn, &mut |_| Ok(())).map_err(OpenError::from)?;
 
     let dir = Arc::new(dir);
     let (_, restored_trailer) = ReadOnlyDataDir::from_locked(Arc::clone(&dir))?.dump(std::io::sink(), true)?;

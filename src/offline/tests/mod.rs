@@ -255,6 +255,19 @@ fn repair_accepts_a_dump_only_if_the_segments_have_its_records() {
 }
 
 #[test]
+fn kv_store_lost_right_after_a_restore_is_detected_and_repaired() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    let parent = temp_dir();
+    let [file, copy] = ["all.dump", "copy"].map(|name| parent.path().join(name));
+    fs::write(&file, dump_text(dir.path(), true)).unwrap();
+    restore(&file, &copy, Config::default()).unwrap();
+    fs::remove_dir_all(copy.join("state")).unwrap();
+    assert_eq!(run_verify(&copy).0, 1);
+    repair(&copy, Some(&file)).unwrap();
+    assert_eq!(observe(&copy).unwrap(), observe(dir.path()).unwrap());
+}
+
+#[test]
 fn repair_rejects_a_dump_of_another_history() {
     use crate::runtime::journal_options;
     use crate::storage::disk::{Disk, RealDisk};
@@ -280,6 +293,8 @@ fn repair_rejects_a_dump_of_another_history() {
     let disk: std::sync::Arc<dyn Disk> = std::sync::Arc::new(RealDisk::new());
     for copy in [&kept, &discarded] {
         restore(&file, copy, Config::default()).unwrap();
+        // Version 0.3.0 restored a dump without a sync marker.
+        fs::remove_file(copy.join("journal/synced")).unwrap();
         assert_repair_is_rejected(copy, &file, "neither the dump's last change nor a later one");
         let mut options = journal_options(&DataDir::open_existing(copy).unwrap(), &disk);
         options.file_bytes = 1 << 20;

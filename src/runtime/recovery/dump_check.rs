@@ -32,9 +32,9 @@ pub(crate) fn dump_mismatch(dir: &DataDir, file: &Path, lsn: Lsn) -> Result<Opti
         Ok(())
     })?;
 
-    // There is nothing to compare if the journal starts right after the dump.
+    // There is nothing to compare if the journal starts right after the dump, or has never been written.
     let previous = Lsn(lsn.0.saturating_sub(1));
-    if has_journal_after(dir, previous)? {
+    if Journal::exists(&options)? && has_journal_after(dir, previous)? {
         let mut last_change = DirtyState::default();
         let replayed = Journal::replay_read_only(&options, previous, &mut |entry| {
             if entry.lsn == lsn {
