@@ -36,6 +36,9 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
             if let Err(error) = checked
                 && findings.corruption_count == count_before
             {
+                if is_environment_error(&error) {
+                    return Err(error.into());
+                }
                 findings.report_error(&error);
             }
         }

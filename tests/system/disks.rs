@@ -83,6 +83,28 @@ fn startup_on_a_read_only_data_directory_names_it_and_changes_nothing() {
 }
 
 #[test]
+fn file_without_read_permission_is_not_reported_as_corrupt() {
+    require(&["unshare"]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let shell = |script: &str| {
+        let mut command = Command::new("sh");
+        command.args(["-ec", script, env!("CARGO_BIN_EXE_streamkeeper")]).current_dir(dir.path());
+        command
+    };
+    let server = Launcher::on(&dir.path().join("data")).start();
+    let fill = format!(r#"echo a | "$0" produce orders -b {}; "$0" backup backups"#, server.bootstrap());
+    assert!(shell(&fill).output().expect("the shell starts").status.success());
+    assert_eq!(server.terminate(), Some(0));
+
+    for arguments in ["verify data", "verify backups", "restore backups restored"] {
+        // In a user namespace without a mapping, the permissions also apply to root.
+        let script = format!(r#"chmod 0 data/journal/synced backups/logs/*/*.log; unshare -U "$0" {arguments}"#);
+        let error = expect_failure(&mut shell(&script));
+        assert!(error.ends_with("change its owner or permissions"), "{error}");
+    }
+}
+
+#[test]
 fn data_directory_on_overlayfs_survives_a_topic_deletion_and_a_crash() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| dir.path().join(name);

@@ -144,7 +144,12 @@ fn read_directory(
     for file in &manifest.files {
         let kind = FileKind::of(&file.path).expect("decoding the manifest has checked its paths");
         assert_eq!(state.is_some(), kind == FileKind::State, "the KV store is restored first, and once");
-        let read_error = |error: io::Error| unusable(&file.path, &format!("cannot be read: {error}"));
+        let read_error = |error: io::Error| {
+            if error.kind() == io::ErrorKind::PermissionDenied {
+                return BackupError::io("read", &backups.path().join(&file.path))(error);
+            }
+            unusable(&file.path, &format!("cannot be read: {error}"))
+        };
         let input: Box<dyn Read> = match state.take() {
             Some(state) => Box::new(state),
             None if !gives_up => Box::new(backups.read(&file.path).map_err(read_error)?),

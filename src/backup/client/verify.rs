@@ -65,6 +65,11 @@ fn verify_directory(dir: &BackupDir, progress: &mut dyn Progress) -> Result<Veri
     let mut problems = check_manifests(dir, &manifests);
     problems.extend(check_files(dir, &manifests, &|_| true, progress));
     for problem in problems {
+        if let Err(error) = dir.read(&problem.path)
+            && error.kind() == io::ErrorKind::PermissionDenied
+        {
+            return Err(BackupError::io("open", &dir.path().join(&problem.path))(error));
+        }
         verified.intact.retain(|manifest| !problem.numbers.contains(&manifest.number));
         verified.problems.push(format!("{problem}; {}", problem.consequence()));
     }
