@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
@@ -17,6 +18,8 @@ pub(crate) struct Reloadable<T> {
     load: Loader<T>,
     settings: Mutex<Settings>,
     current: RwLock<Arc<T>>,
+    /// Whether `refresh` has been called. Its first call applies the stored dynamic settings.
+    has_refreshed: AtomicBool,
 }
 
 impl<T> Reloadable<T> {
@@ -26,7 +29,13 @@ impl<T> Reloadable<T> {
         load: impl Fn(&Settings) -> Result<T, ConfigError> + Send + Sync + 'static,
     ) -> Result<Self, ConfigError> {
         let current = RwLock::new(Arc::new(load(&settings)?));
-        Ok(Self { description, load: Box::new(load), settings: Mutex::new(settings), current })
+        Ok(Self {
+            description,
+            load: Box::new(load),
+            settings: Mutex::new(settings),
+            current,
+            has_refreshed: AtomicBool::new(false),
+        })
     }
 
     pub(crate) fn get(&self) -> Arc<T> {
@@ -37,6 +46,7 @@ impl<T> Reloadable<T> {
     /// settings. This method blocks, but concurrent calls to `get` do not wait for the load.
     pub(crate) fn refresh(&self, dynamic: &BTreeMap<String, String>) {
         let mut settings = self.settings.lock();
+        let is_first = !self.has_refreshed.swap(true, Ordering::Relaxed);
         if !settings.update(dynamic) {
             return;
         }
@@ -44,6 +54,9 @@ impl<T> Reloadable<T> {
             Ok(loaded) => {
                 *self.current.write() = Arc::new(loaded);
                 tracing::info!("reloaded {}", self.description);
+            }
+            Err(error) if is_first && !dynamic.is_empty() => {
+                tracing::error!("cannot reload {}, using only the static settings: {error}", self.description);
             }
             Err(error) => tracing::error!("cannot reload {}, keeping the previous version: {error}", self.description),
         }

@@ -119,6 +119,18 @@ async fn dynamically_configured_trust_store_survives_a_restart() {
 }
 
 #[test]
+fn unusable_dynamic_key_store_falls_back_to_the_static_one_after_a_restart() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("");
+    let set = "configs set broker 1 listener.name.ssl.ssl.keystore.location=gone";
+    secrets.run(&mut secrets.cli(&format!("{set} -b {}", server.listener("PLAINTEXT")))).unwrap();
+    server.kill();
+    let server = secrets.start("");
+    wait_until(|| secrets.read("log").contains("using only the static settings"));
+    assert_accepted(list_topics(&secrets, server.listener("SSL"), MTLS_CONFIG));
+}
+
+#[test]
 fn large_records_round_trip_over_tls() {
     let secrets = SecretsDir::new();
     let server = secrets.start("");
