@@ -173,6 +173,7 @@ pub(super) struct Connection {
     runtime: tokio::runtime::Runtime,
     address: Endpoint,
     token: Option<String>,
+    is_tls: bool,
     inner: http::Connection,
 }
 
@@ -190,6 +191,7 @@ impl Connection {
             runtime: runtime.map_err(|error| failed(error.to_string()))?,
             address: address.clone(),
             token: credentials.token,
+            is_tls: tls.is_some(),
             inner: http::Connection::new(address.to_string(), tls, response_bytes_max),
         })
     }
@@ -202,7 +204,7 @@ impl Connection {
         path: &str,
         timeout: Duration,
     ) -> Result<(StatusCode, Bytes), RequestFailed> {
-        let Self { runtime, address, token, inner } = self;
+        let Self { runtime, address, token, is_tls, inner } = self;
         let mut request = Request::builder().method(method).uri(path).header(TOOL_HEADER, "1");
         if let Some(token) = token {
             request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
@@ -227,6 +229,11 @@ impl Connection {
             ),
             Err(error) => match http::describe_tls_failure(&error) {
                 Some(reason) => failed(reason),
+                // In TLS 1.3, the client's handshake ends before its certificate is checked, and the alert can be lost.
+                None if *is_tls && error.is::<hyper::Error>() => failed(format!(
+                    "the connection ended after the TLS handshake ({error}); if a client certificate is set, check \
+                     that the server trusts it"
+                )),
                 None => Err(RequestFailed::new(address, &error.to_string())),
             },
         }
