@@ -24,6 +24,12 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
         Err(error) => return Err(error.into()),
     };
     if dir.has_been_emptied()? {
+        // A broker that has never stored anything also leaves an empty journal directory.
+        if dir.journal_dir().exists() {
+            findings.print_line(&format!("{} has no data; if it had any, restore a backup", path.display()));
+            findings.write_result?;
+            return Ok(0);
+        }
         let description = "the journal, the KV store and the logs have been removed since the last backup";
         findings.report(&Finding::corruption(path, None, description, "put them back, or restore a backup"));
         return findings.finish(path, "a broker would start without data");

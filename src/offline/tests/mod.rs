@@ -317,4 +317,11 @@ fn directory_emptied_since_its_backup_is_not_intact() {
     }
     let (corruption_count, output) = run_verify(dir.path());
     assert!(corruption_count == 1 && output.contains("removed since the last backup"), "{output}");
+
+    // The backup of a new broker leaves the same files.
+    for name in ["journal", "state", "logs"] {
+        fs::create_dir_all(dir.path().join(name)).unwrap();
+    }
+    let (corruption_count, output) = run_verify(dir.path());
+    assert!(corruption_count == 0 && output.contains("has no data; if it had any"), "{output}");
 }

@@ -137,7 +137,7 @@ impl DataDir {
             return Ok(());
         }
         let file = self.path.join(last_backup::TIME_FILE);
-        tracing::warn!(dir = %self.path.display(), "the data directory has been emptied since its last backup");
+        tracing::warn!(dir = %self.path.display(), "the data directory has no data; if it had any, restore a backup");
         platform::fs::remove_file(&file).map_err(StoreError::io("remove", &file))?;
         disk.sync_dir(&self.path).map_err(StoreError::io("sync", &self.path))
     }
