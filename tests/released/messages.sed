@@ -7,7 +7,6 @@ s|to send a heartbeat, which brings its new tasks|to send a heartbeat and receiv
 s|to give up task 0_1, which second is to have|to revoke task 0_1 for reassignment to second|
 s|to give up task 0_1; it is fenced in 60 s otherwise|to revoke task 0_1 (or be fenced in 60 s)|
 s|first to be heard again: it has been silent for 44 s and is fenced in|a heartbeat from first: the last one was 44 s ago, and its session times out in|
-s|the last one was 44 s ago|the last one was at least 44 s ago|
 s|tasks were given out anew|tasks were assigned|
 s|was fenced, since it was silent for too long|was fenced because its session timed out|
 s|the wait for more members was over|the initial rebalance delay ended|

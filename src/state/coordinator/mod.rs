@@ -144,6 +144,8 @@ impl Coordinator {
 #[derive(Debug, Default)]
 pub(crate) struct Soft {
     timers: Timers<TimerKey>,
+    /// When any group was last loaded, which renews its sessions without a heartbeat.
+    loaded_at: Option<TimestampMs>,
     classic: classic::LiveGroups,
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     held_joins: streams::held_joins::HeldJoins,
@@ -645,6 +647,7 @@ impl Coordinator {
 
     /// Rebuilds a group's soft state after a load or a panic. All member timeouts restart in full.
     fn rebuild_soft_state(&self, soft: &mut Soft, env: &mut Env, group_id: &GroupId, kind: &GroupKind) {
+        soft.loaded_at = Some(env.now);
         match kind {
             GroupKind::Simple => {}
             GroupKind::Classic(_) => classic::groups::load(self, soft, env, group_id),

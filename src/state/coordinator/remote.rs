@@ -113,6 +113,7 @@ impl Coordinator {
     pub(crate) fn reset_sessions(&self, soft: &mut Soft, env: &Env, id: &GroupId) {
         if let Some(group) = self.streams_group(id) {
             timers::arm_all(soft, env, id, group);
+            soft.loaded_at = Some(env.now);
         }
     }
 

@@ -74,7 +74,22 @@ async fn explanation_lists_what_the_group_waits_for_in_each_state() {
 
     server.clock().advance(Duration::from_secs(44));
     second.heartbeat().await;
-    let overdue = "a heartbeat from first: the last one was at least 44 s ago, and its session times out in 1 s";
+    let overdue = "a heartbeat from first: the last one was 44 s ago, and its session times out in 1 s";
+    assert_eq!(state_and_waits(&server), status("Stable", &[overdue]));
+    server.stop().await.expect("a clean shutdown");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_does_not_count_as_a_heartbeat() {
+    let server = start().await;
+    create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
+    let mut first = Member::join(server.bootstrap(), "counting", "first", "orders").await;
+    server.clock().advance(Duration::from_secs(3));
+    first.heartbeat().await;
+    server.clock().advance(Duration::from_secs(5));
+    let server = server.crash_and_restart().await.expect("the server restarts");
+    server.clock().advance(Duration::from_secs(20));
+    let overdue = "a heartbeat from first: the last one was at least 20 s ago, and its session times out in 25 s";
     assert_eq!(state_and_waits(&server), status("Stable", &[overdue]));
     server.stop().await.expect("a clean shutdown");
 }

@@ -24,7 +24,7 @@ pub(super) fn explanation(
         group_type: GroupType::Classic.name().to_owned(),
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
-        waits: explained.waits.iter().map(|wait| wait_text(wait, now)).collect(),
+        waits: explained.waits.iter().map(|wait| wait_text(wait, explained.loaded_at, now)).collect(),
         members: members.collect(),
         partitions: explained.members.iter().flat_map(assigned_partitions).collect(),
         ..from_history(&explained.history, resources, now, wall)
@@ -73,7 +73,7 @@ fn assigned_partitions(member: &ExplainedClassicMember) -> impl Iterator<Item = 
     })
 }
 
-fn wait_text(wait: &ClassicWait, now: TimestampMs) -> String {
+fn wait_text(wait: &ClassicWait, loaded_at: Option<TimestampMs>, now: TimestampMs) -> String {
     match wait {
         ClassicWait::InitialDelay { until } => {
             let remaining = format_span(now, *until);
@@ -96,7 +96,7 @@ fn wait_text(wait: &ClassicWait, now: TimestampMs) -> String {
             format!("{member} to fetch its assignment with SyncGroup (or be removed in {remaining})")
         }
         ClassicWait::MissedHeartbeats { member, last_heartbeat_at, until } => {
-            missed_heartbeats(member, *last_heartbeat_at, *until, now)
+            missed_heartbeats(member, *last_heartbeat_at, *until, loaded_at, now)
         }
     }
 }

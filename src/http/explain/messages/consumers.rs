@@ -12,7 +12,7 @@ use crate::types::TimestampMs;
 pub(super) fn explanation(group: &str, explained: &ExplainedGroup, now: TimestampMs, wall: TimestampMs) -> Explanation {
     let mut waits: Vec<String> = explained.wait.iter().map(|wait| group_wait(wait, now)).collect();
     for member in &explained.members {
-        waits.extend(member.waits.iter().map(|wait| member_wait(&member.member_id, wait, now)));
+        waits.extend(member.waits.iter().map(|wait| member_wait(&member.member_id, wait, explained.loaded_at, now)));
     }
     let members = explained
         .members
@@ -67,7 +67,7 @@ fn group_wait(wait: &AssignmentWait, now: TimestampMs) -> String {
     }
 }
 
-fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
+fn member_wait(member: &str, wait: &MemberWait, loaded_at: Option<TimestampMs>, now: TimestampMs) -> String {
     let list = |partitions| format_partitions(partitions, "partition", '-');
     match wait {
         MemberWait::Revocation { partitions, fenced_at } => {
@@ -90,7 +90,7 @@ fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
             )
         }
         MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at } => {
-            missed_heartbeats(member, *last_heartbeat_at, *fenced_at, now)
+            missed_heartbeats(member, *last_heartbeat_at, *fenced_at, loaded_at, now)
         }
     }
 }

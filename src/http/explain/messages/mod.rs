@@ -46,7 +46,7 @@ pub(super) fn explanation(
 fn streams_explanation(group: &str, explained: &ExplainedGroup, now: TimestampMs, wall: TimestampMs) -> Explanation {
     let mut waits: Vec<String> = explained.waits.iter().map(|wait| group_wait(wait, now)).collect();
     for member in &explained.members {
-        waits.extend(member.waits.iter().map(|wait| member_wait(&member.member_id, wait, now)));
+        waits.extend(member.waits.iter().map(|wait| member_wait(&member.member_id, wait, explained.loaded_at, now)));
     }
     waits.extend(moves::waits(&explained.moves, now));
     let members = explained
@@ -140,7 +140,7 @@ fn group_wait(wait: &StreamsGroupWait, now: TimestampMs) -> String {
     }
 }
 
-fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
+fn member_wait(member: &str, wait: &MemberWait, loaded_at: Option<TimestampMs>, now: TimestampMs) -> String {
     let list = |tasks| format_partitions(tasks, "task", '_');
     match wait {
         MemberWait::Revocation { tasks, fenced_at } => {
@@ -167,17 +167,23 @@ fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
             format!("static member {member} to rejoin: it left temporarily and keeps its tasks for another {remaining}")
         }
         MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at } => {
-            missed_heartbeats(member, *last_heartbeat_at, *fenced_at, now)
+            missed_heartbeats(member, *last_heartbeat_at, *fenced_at, loaded_at, now)
         }
     }
 }
 
-fn missed_heartbeats(member: &str, last_heartbeat: TimestampMs, fenced_at: TimestampMs, now: TimestampMs) -> String {
-    // A restart or a gateway failover also renews the session.
+fn missed_heartbeats(
+    member: &str,
+    last_heartbeat: TimestampMs,
+    fenced_at: TimestampMs,
+    loaded_at: Option<TimestampMs>,
+    now: TimestampMs,
+) -> String {
+    let bound = if loaded_at.is_some_and(|at| last_heartbeat <= at) { "at least " } else { "" };
     let elapsed = format_span(last_heartbeat, now);
     let remaining = format_span(now, fenced_at);
     format!(
-        "a heartbeat from {member}: the last one was at least {elapsed} ago, and its session times out in {remaining}"
+        "a heartbeat from {member}: the last one was {bound}{elapsed} ago, and its session times out in {remaining}"
     )
 }
 

@@ -74,7 +74,7 @@ fn waits(explained: &ExplainedShareGroup, now: TimestampMs) -> Vec<String> {
             waits.push(format!("{id} to send a heartbeat and receive its new partitions"));
         }
         if let Some((last_heartbeat_at, fenced_at)) = member.missed_heartbeats {
-            waits.push(missed_heartbeats(id, last_heartbeat_at, fenced_at, now));
+            waits.push(missed_heartbeats(id, last_heartbeat_at, fenced_at, explained.loaded_at, now));
         }
     }
 

@@ -35,6 +35,8 @@ pub(crate) struct ExplainedClassicGroup {
     pub(crate) is_revoking: bool,
     pub(crate) waits: Vec<ClassicWait>,
     pub(crate) history: History,
+    /// A session that was renewed no later than this may have been renewed by a load.
+    pub(crate) loaded_at: Option<TimestampMs>,
 }
 
 /// A member of a classic group.
@@ -127,6 +129,7 @@ pub(in crate::state::coordinator) fn group(
         uses_consumer_protocol: soft.classic.protocol_type(group_id, stored) == CONSUMER,
         joined_count: live.map_or(0, LiveGroup::awaiting_join_count),
         waits: live.map(|live| waits(group_id, live, soft, env)).unwrap_or_default(),
+        loaded_at: soft.loaded_at,
         history: soft.classic.history(group_id).cloned().unwrap_or_default(),
     }
 }

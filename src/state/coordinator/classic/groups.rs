@@ -194,6 +194,7 @@ pub(in crate::state::coordinator) fn load_downgraded(
     if stored.leader.is_none() {
         group.member_epochs = member_epochs;
     }
+    soft.loaded_at = Some(env.now);
     soft.classic.groups.insert(group_id.clone(), group);
     decide(coordinator, soft, env, group_id, &|update| rebalance::resume(update, stored));
 }

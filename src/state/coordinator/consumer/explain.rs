@@ -31,6 +31,8 @@ pub(crate) struct ExplainedGroup {
     pub(crate) wait: Option<AssignmentWait>,
     pub(crate) members: Vec<ExplainedMember>,
     pub(crate) history: History,
+    /// A session that was renewed no later than this may have been renewed by a load.
+    pub(crate) loaded_at: Option<TimestampMs>,
 }
 
 /// The reason a new target assignment has not been computed yet.
@@ -118,6 +120,7 @@ pub(in crate::state::coordinator) fn group(
         assignment_epoch: group.assignment_epoch(),
         wait: explainer.assignment_wait(),
         members: group.members.iter().map(|(member_id, metadata)| explainer.member(member_id, metadata)).collect(),
+        loaded_at: soft.loaded_at,
         history: soft.consumers.get(group_id).map(|soft| soft.history.clone()).unwrap_or_default(),
     }
 }

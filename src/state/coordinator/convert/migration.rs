@@ -53,6 +53,7 @@ pub(super) fn upgrade(
     // Fail the parked requests of the classic group, so that their members rejoin and reach the consumer group.
     decision.replies.extend(classic::groups::unload_for_conversion(soft, &group_id));
     consumer::timers::arm_all(soft, env, &group_id, &group);
+    soft.loaded_at = Some(env.now);
     decision
 }
 

@@ -27,6 +27,8 @@ pub(crate) struct ExplainedShareGroup {
     /// Filled in by the runtime from the share partitions.
     pub(crate) progress: Vec<ShareProgress>,
     pub(crate) history: History,
+    /// A session that was renewed no later than this may have been renewed by a load.
+    pub(crate) loaded_at: Option<TimestampMs>,
 }
 
 /// The explanation of one member.
@@ -100,6 +102,7 @@ pub(in crate::state::coordinator) fn group(
         members: members.collect(),
         offset_reset: config.share_auto_offset_reset,
         progress: Vec::new(),
+        loaded_at: soft.loaded_at,
         history: soft.shares.get(id).map(|soft| soft.history.clone()).unwrap_or_default(),
     }
 }

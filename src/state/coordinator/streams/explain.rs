@@ -41,6 +41,8 @@ pub(crate) struct ExplainedGroup {
     /// The input topics of each subtopology.
     pub(crate) sources: BTreeMap<SubtopologyId, Vec<TopicName>>,
     pub(crate) history: History,
+    /// A session that was renewed no later than this may have been renewed by a load.
+    pub(crate) loaded_at: Option<TimestampMs>,
     /// The recent attempts to change the topology, newest first.
     pub(crate) topology_changes: Vec<Arc<TopologyChange>>,
     /// Whether the existing topics allow the stored topology to run.
@@ -120,6 +122,7 @@ pub(in crate::state::coordinator) fn group(
         moves: moves::explain(group, soft_group, &config, env.now),
         members: explainer.members(),
         sources: explainer.sources(),
+        loaded_at: soft.loaded_at,
         history: soft_group.map(|soft| soft.history.clone()).unwrap_or_default(),
         topology_changes: soft_group.map(|soft| soft.topology_changes.recent(env.now)).unwrap_or_default(),
         can_run: obstacle.is_none(),
