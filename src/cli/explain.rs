@@ -16,7 +16,7 @@ use super::print;
 use super::values::{Output, parse_timeout};
 use crate::config::ConfigError;
 use crate::http::GroupWait;
-use crate::http::explain::{Explanation, unknown_group, with_suggestion};
+use crate::http::explain::{Explanation, with_suggestion};
 use crate::state::coordinator::ClassicGroupState;
 use crate::types::printable::{printable, printable_json};
 
@@ -69,6 +69,7 @@ struct WaitResponse {
     state: Option<String>,
     members: Option<usize>,
     nearest: Option<String>,
+    warning: Option<String>,
     reason: Option<String>,
     error: Option<String>,
 }
@@ -119,29 +120,19 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
     let (status, body) = http::get(http, &arguments.access.read()?, &path, timeout.saturating_add(TIMEOUT))?;
     let response: WaitResponse = parse_response(arguments, &body)?;
     match response {
-        WaitResponse { state: Some(state), members: Some(members), nearest, .. } if status == StatusCode::OK => {
+        WaitResponse { state: Some(state), members: Some(members), nearest, warning, .. }
+            if status == StatusCode::OK =>
+        {
             if state == ClassicGroupState::Dead.name() {
-                let hint = with_suggestion(unknown_group(&group, is_gateway(arguments)), nearest.as_deref());
+                let warning = warning.unwrap_or_else(|| format!("group {group} does not exist"));
+                let hint = with_suggestion(warning, nearest.as_deref());
                 let _ = writeln!(io::stderr(), "streamkeeper: warning: {hint}");
             }
             let noun = if members == 1 { "member" } else { "members" };
             print_result(arguments, format!("{group} is {state} and has {members} {noun}\n"), &body)
         }
-        WaitResponse { reason: Some(reason), .. }
-            if reason.starts_with(&unknown_group(&group, false)) && is_gateway(arguments) =>
-        {
-            Err(ExplainError::Server(unknown_group(&group, true)))
-        }
         WaitResponse { reason, error, .. } => Err(ExplainError::Server(reason.or(error).unwrap_or_default())),
     }
-}
-
-/// Whether the server reports that it is a gateway.
-fn is_gateway(arguments: &ExplainArguments) -> bool {
-    let Ok(credentials) = arguments.access.read() else { return false };
-    let Ok((_, body)) = http::get(&arguments.http, &credentials, "/api/features", TIMEOUT) else { return false };
-    let features = serde_json::from_slice::<serde_json::Value>(&body).unwrap_or_default();
-    features.get("is_gateway") == Some(&serde_json::Value::Bool(true))
 }
 
 fn parse_response<T: DeserializeOwned>(arguments: &ExplainArguments, body: &[u8]) -> Result<T, RequestFailed> {

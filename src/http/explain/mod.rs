@@ -173,9 +173,14 @@ pub(super) async fn query_group(handle: &Handle, group: &str) -> Result<GroupExp
     handle.call(|to| runtime::Call::explain(to, group)).await
 }
 
+/// Whether this is the runtime of a gateway, which has no data directory.
+pub(super) fn is_gateway(handle: &Handle) -> bool {
+    handle.disk().is_none()
+}
+
 /// The message for an unknown group. A gateway does not know the groups that its cluster coordinates.
-pub(crate) fn unknown_group(group: &str, is_gateway: bool) -> String {
-    if is_gateway {
+pub(super) fn unknown_group(handle: &Handle, group: &str) -> String {
+    if is_gateway(handle) {
         format!("this gateway has no streams group {group}, but the cluster may have another group with that id")
     } else {
         format!("group {group} does not exist")
@@ -184,21 +189,12 @@ pub(crate) fn unknown_group(group: &str, is_gateway: bool) -> String {
 
 /// Queries a group's statistics and details, and suggests a similar id if the group does not exist.
 pub(super) async fn find_group(handle: &Handle, group: &str) -> Result<(GroupStats, GroupDetails), HttpError> {
-    find_group_or(handle, group, unknown_group(group, false)).await
-}
-
-/// Like [`find_group`], with `message` as the error for an unknown group.
-pub(super) async fn find_group_or(
-    handle: &Handle,
-    group: &str,
-    message: String,
-) -> Result<(GroupStats, GroupDetails), HttpError> {
     let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
     if let (Some(stats), Some(details)) = (page.groups.pop(), page.details) {
         return Ok((stats, details));
     }
     let nearest = nearest_group(handle, group).await?;
-    Err(HttpError::not_found(with_suggestion(message, nearest.as_deref())))
+    Err(HttpError::not_found(with_suggestion(unknown_group(handle, group), nearest.as_deref())))
 }
 
 /// Builds the explanation, without warnings and diagnoses. Returns `None` if the group does not exist.
@@ -215,7 +211,7 @@ pub(super) async fn explain(call: &Call<'_>, running: &Running, group: &str) -> 
     let explained = query_group(handle, group).await?;
     let Some(mut explanation) = to_explanation(handle, group, &explained) else {
         let similar_group = nearest_group(handle, group).await?;
-        let message = with_suggestion(unknown_group(group, ui.sampler.is_without_logs), similar_group.as_deref());
+        let message = with_suggestion(unknown_group(handle, group), similar_group.as_deref());
         let hints = warnings::absent_consumer_hints(&lookups, &image).join(" ");
         return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
     };

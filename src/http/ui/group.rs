@@ -11,7 +11,7 @@ use super::listing::{ListQuery, Listing};
 pub(crate) use super::streams::StreamsView;
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{Commands, Explanation, diagnoses, find_group_or, to_explanation, unknown_group, warnings};
+use crate::http::explain::{Commands, Explanation, diagnoses, find_group, to_explanation, warnings};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample};
@@ -80,8 +80,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let running = call.running()?;
     let handle = &running.handle;
-    let if_unknown = unknown_group(&id, ui.sampler.is_without_logs);
-    let (mut stats, GroupDetails { explained, streams }) = find_group_or(handle, &id, if_unknown).await?;
+    let (mut stats, GroupDetails { explained, streams }) = find_group(handle, &id).await?;
     ui.sampler.mark_viewed(&stats.id);
     let mut explanation = to_explanation(handle, &id, &explained).ok_or(Unavailable::Panicked)?;
     let owners = partition_owners(&explained, &explanation);

@@ -8,7 +8,7 @@ use super::inputs::InputTopics;
 use super::lists::format_list;
 use super::records::has_records_from;
 use super::{CheckResult, Goal, GroupWait, WaitOutcome, changelogs};
-use crate::http::explain::{Explanation, nearest_group, query_group, to_explanation};
+use crate::http::explain::{Explanation, is_gateway, nearest_group, query_group, to_explanation, unknown_group};
 use crate::http::members::{PartitionKey, members_of};
 use crate::http::requests::submit;
 use crate::protocol::messages::OffsetFetchRequest;
@@ -34,11 +34,13 @@ pub(super) async fn check(
     let explained = query_group(handle, group).await?;
     let Some(explanation) = to_explanation(handle, group, &explained) else {
         if goal != Goal::Empty {
-            return Ok(CheckResult::NotMet(format!("group {group} does not exist")));
+            return Ok(CheckResult::NotMet(unknown_group(handle, group)));
         }
         let nearest = nearest_group(handle, group).await?;
         let state = ClassicGroupState::Dead.name().to_owned();
-        return Ok(CheckResult::Met(WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest }));
+        let warning = is_gateway(handle).then(|| unknown_group(handle, group));
+        let outcome = WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest, warning };
+        return Ok(CheckResult::Met(outcome));
     };
 
     let unmet_reason = match goal {
@@ -65,6 +67,7 @@ pub(super) async fn check(
         state: explanation.state,
         members: explanation.members.len(),
         nearest: None,
+        warning: None,
     }))
 }
 

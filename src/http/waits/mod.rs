@@ -62,6 +62,9 @@ pub(crate) enum WaitOutcome {
         /// If the group does not exist, the most similar group id.
         #[serde(skip_serializing_if = "Option::is_none")]
         nearest: Option<String>,
+        /// Set if a gateway does not know the group, which its cluster may have.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
     },
     /// The number of records counted. For a large topic this may be less than the total.
     Records { topic: String, records: u64 },
