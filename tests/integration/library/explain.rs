@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use streamkeeper::Server;
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::OffsetCommitRequest;
 use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper::types::ErrorCode;
+use streamkeeper::{GroupGoal, Server};
 
 use crate::support::http;
 use crate::support::kafka::{Member, call, connect, create_topic};
@@ -91,6 +91,22 @@ async fn restart_does_not_count_as_a_heartbeat() {
     server.clock().advance(Duration::from_secs(20));
     let overdue = "a heartbeat from first: the last one was at least 20 s ago, and its session times out in 25 s";
     assert_eq!(state_and_waits(&server), status("Stable", &[overdue]));
+    server.stop().await.expect("a clean shutdown");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lag_is_not_blamed_on_empty_partitions_before_the_first_assignment() {
+    let server = start().await;
+    create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
+    let mut first = Member::join(server.bootstrap(), "counting", "first", "orders").await;
+    let waited = server.wait_for_group("counting", GroupGoal::CaughtUp, Duration::ZERO).await;
+    assert_eq!(waited.expect_err("a timeout").to_string(), "counting has no committed offsets");
+
+    server.clock().advance(Duration::from_secs(3));
+    first.heartbeat().await;
+    let waited = server.wait_for_group("counting", GroupGoal::CaughtUp, Duration::ZERO).await;
+    let reason = waited.expect_err("a timeout").to_string();
+    assert!(reason.contains("Its partitions have no records"), "{reason}");
     server.stop().await.expect("a clean shutdown");
 }
 
