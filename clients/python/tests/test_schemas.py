@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import date
 from decimal import Decimal
+from enum import Enum
 
 import pytest
 
@@ -79,3 +80,11 @@ def test_without_a_registry_data_is_json_text(streamkeeper: Streamkeeper) -> Non
         _ = text.data
     with pytest.raises(TypeError, match="its own argument"):
         streamkeeper.produce("orders", ["a", "b"])  # type: ignore[arg-type]
+
+
+def test_mapping_keys_are_written_as_in_json() -> None:
+    class Color(str, Enum):
+        RED = "red"
+
+    record = Record({Color.RED: Color.RED, True: 0, None: 0, 7: 0, date(2030, 1, 2): 0})
+    assert record.text == '{"red":"red","true":0,"null":0,"7":0,"2030-01-02":0}'

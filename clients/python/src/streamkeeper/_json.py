@@ -52,7 +52,7 @@ def from_json_text(text: str, decimal_mask: str) -> Any:  # noqa: ANN401
 def to_json_text(data: object) -> str:
     """Like `json.dumps`, but keep decimals exact, and accept dates, times and UUIDs."""
     if isinstance(data, Mapping):
-        fields = (f"{json.dumps(str(name))}:{to_json_text(value)}" for name, value in data.items())
+        fields = (f"{json.dumps(_field_name(name))}:{to_json_text(value)}" for name, value in data.items())
         return "{" + ",".join(fields) + "}"
     if isinstance(data, (list, tuple)):
         return "[" + ",".join(to_json_text(item) for item in data) + "]"
@@ -63,3 +63,10 @@ def to_json_text(data: object) -> str:
     if isinstance(data, UUID):
         return json.dumps(str(data))
     return json.dumps(data, allow_nan=False, ensure_ascii=False)
+
+
+def _field_name(key: object) -> str:
+    """Convert a mapping's key. `str` would give an enum's name, and Python's spelling of True and None."""
+    if isinstance(key, str):
+        return key
+    return json.dumps(key) if key is None or isinstance(key, int) else str(key)
