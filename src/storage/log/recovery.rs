@@ -344,12 +344,15 @@ impl PartitionPlan {
     ) -> Result<SegmentInfo, LogError> {
         // A segment that had a corrupt batch is scanned again, because the batch may have been restored.
         let is_usable = |info: &SegmentInfo| info.name() == name && info.largest_timestamp() != UNKNOWN_TIMESTAMP;
-        let matches_file =
+        let fits_file =
             |info: &SegmentInfo| is_usable(info) && info.next_offset == end.offset && info.matches_file_len(end.bytes);
-        if let Some(info) = in_manifest.filter(matches_file) {
+        // Only the last segment normally outgrows the manifest. Any other info that is too short may describe another
+        // version of the file, so only a scan can tell where to truncate it.
+        let is_last = end.offset == self.offsets.durable_end;
+        if let Some(info) = in_manifest.filter(|info| fits_file(info) && (is_last || info.bytes == end.bytes)) {
             return Ok(info);
         }
-        if let Some(info) = info_from_index(disk, dir, name).filter(matches_file) {
+        if let Some(info) = info_from_index(disk, dir, name).filter(|info| fits_file(info) && info.bytes == end.bytes) {
             return Ok(info);
         }
 

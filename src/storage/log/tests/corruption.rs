@@ -198,6 +198,18 @@ fn a_restored_batch_gets_its_timestamp_back() {
     }
 }
 
+#[test]
+fn a_stale_index_or_manifest_does_not_truncate_a_closed_segment() {
+    // Only LSN 1 has a manifest.
+    for lsn in [Lsn(0), Lsn(1)] {
+        let disk = log_of(10).disk.process_kill();
+        let longer = [0, 1, 2, 3].map(|offset| batch(offset, &[1000], 50)).concat();
+        disk.corrupt(&log_path(partition(0), 0), |bytes| *bytes = longer).unwrap();
+        let after = Fixture::open_all(disk, lsn, &[recovered(partition(0), 10, 0)]).unwrap();
+        assert_eq!(after.read_all(partition(0), 0), (0..10).collect::<Vec<_>>());
+    }
+}
+
 proptest! {
     #![proptest_config(crate::types::property::seeded(256))]
 
