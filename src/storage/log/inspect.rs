@@ -180,7 +180,10 @@ impl LogChecker<'_> {
                         let details = format!("the checksum of the batch with offsets {offset} to {last} is wrong");
                         self.report_corruption(&path, Some(position), details + "; the batch is not served");
                     }
-                    continue;
+                    if !is_valid || end.is_none_or(|end| span.next_offset <= end) {
+                        continue;
+                    }
+                    "a batch extends past the segment's end offset"
                 }
                 Ok(None) => "the file ends here",
                 Err(WalkError::Corrupt { reason, .. }) => reason,

@@ -210,6 +210,32 @@ fn a_stale_index_or_manifest_does_not_truncate_a_closed_segment() {
     }
 }
 
+/// Whether each finding of `check_logs` is corruption.
+fn verdicts(fixture: &Fixture, log_end: i64) -> Vec<bool> {
+    let offsets = [(partition(0), recovered(partition(0), log_end, 0))];
+    let expected = ExpectedLogs { recovered: offsets.into(), dir_status: &|_| DirStatus::Live };
+    let mut found = Vec::new();
+    check_logs(&fixture.options.disk, Path::new(ROOT), Some(expected), &mut |it| found.push(it.is_corruption)).unwrap();
+    found
+}
+
+#[test]
+fn verify_calls_trailing_bytes_harmless_only_after_an_intact_batch() {
+    let fixture = log_of(3);
+    assert_eq!(verdicts(&fixture, 2), [false]);
+    // With this last offset delta, the first batch appears to reach the log end offset.
+    fixture.disk.corrupt(&log_path(partition(0), 0), |bytes| bytes[26] = 2).unwrap();
+    assert_eq!(verdicts(&fixture, 3), [true]);
+}
+
+#[test]
+fn verify_reports_a_batch_that_crosses_the_log_end_offset() {
+    let mut fixture = log_of(1);
+    fixture.write(partition(0), 2);
+    assert!(verdicts(&fixture, 3).is_empty());
+    assert_eq!(verdicts(&fixture, 2), [true]);
+}
+
 proptest! {
     #![proptest_config(crate::types::property::seeded(256))]
 
