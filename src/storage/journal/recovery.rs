@@ -246,7 +246,8 @@ impl Recovery {
     }
 
     /// Checks that the file sequence numbers have no gap, starting at the first file with an entry at or after the
-    /// checkpoint. Files are recycled oldest first, so such a gap is corruption.
+    /// checkpoint. Files are recycled oldest first, so such a gap is corruption unless the LSNs continue across it. A
+    /// spare file with a higher number than the files in use makes the journal skip numbers.
     ///
     /// A needed file may also be missing before the file where this check starts. Replay reports that case as
     /// corruption, because a file's first frame records that all earlier files were synced. The exception is an earlier
@@ -258,9 +259,14 @@ impl Recovery {
         let (_, needed_files) = self.files.split_at(first_needed.file_index);
         for pair in needed_files.windows(2) {
             let [previous, file] = pair else { continue };
-            if previous.sequence.checked_add(1) != Some(file.sequence) {
+            if previous.sequence.checked_add(1) == Some(file.sequence) {
+                continue;
+            }
+            let gap = self.frames.partition_point(|frame| frame.header.generation < file.sequence);
+            let (before, after) = self.frames.split_at(gap);
+            let lsn = before.last().expect("the first needed frame precedes the gap").header.last.next();
+            if after.first().is_none_or(|frame| frame.header.first != lsn) {
                 let file = file.path.clone();
-                let lsn = first_needed.header.first.max(checkpoint.next());
                 let problem = "the journal file before it is missing";
                 return Err(JournalError::Corrupt { file, offset: 0, lsn, problem });
             }

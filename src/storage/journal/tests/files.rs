@@ -118,6 +118,21 @@ fn missing_file_before_an_empty_file_is_corruption() {
 }
 
 #[test]
+fn skipped_file_numbers_are_corruption_only_if_entries_are_missing() {
+    let disk = new_disk();
+    let options = options(&disk, 2 * 4096);
+    write(&mut open(&options, 0).unwrap().0, 1..=2);
+    disk.open(&file_path(7).with_extension("spare"), crate::storage::disk::OpenMode::CreateNew).unwrap();
+    write(&mut open(&options, 0).unwrap().0, 3..=5);
+    let (_, _, entries) = open(&options, 0).unwrap();
+    assert_eq!(lsns(&entries), [1, 2, 3, 4, 5]);
+
+    disk.remove_file(&file_path(8)).unwrap();
+    let error = open(&options, 0).err().unwrap();
+    assert!(matches!(error, JournalError::Corrupt { lsn: Lsn(3), .. }), "{error}");
+}
+
+#[test]
 fn reused_spare_file_does_not_resurrect_old_frames() {
     let disk = new_disk();
     let (mut journal, _, _) = open(&options(&disk, 2 * 4096), 0).unwrap();
