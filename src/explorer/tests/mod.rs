@@ -251,8 +251,8 @@ fn a_request_with_the_tests_own_fault_is_reported_and_prevents_a_pass_if_it_is_p
         let test = Test { name: "a".to_owned(), request_count, preempted: vec![is_processed], ..Test::default() };
         let explorer = explore(&Model { tests: vec![test], ..Model::default() }, options(), 1).unwrap();
         assert_eq!(explorer.tests["a"].verdict(), Some(verdict));
-        let text = Report::new(&explorer, true).text();
-        assert!(text.contains("own faults hit: 1 in a.") && !text.contains("the test's requests."), "{text}");
+        let report = Report::new(&explorer, true).text();
+        assert!(report.contains("own faults hit: 1 in a.") && !report.contains("the test's requests."), "{report}");
     }
 }
 

@@ -304,7 +304,7 @@ async fn deleted_changelog_gets_a_warning_unless_the_group_is_empty() {
     assert_eq!(server.terminate(), Some(0));
     let log = std::fs::read_to_string(log).expect("the log");
     let warnings: Vec<&str> = log.lines().filter(|line| line.contains("a deleted changelog")).collect();
-    assert!(matches!(warnings.as_slice(), [line] if line.contains("live-s-changelog")), "{log}");
+    assert!(matches!(warnings.as_slice(), [warning] if warning.contains("live-s-changelog")), "{log}");
 }
 
 #[tokio::test]
