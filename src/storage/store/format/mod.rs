@@ -130,15 +130,15 @@ impl DataDir {
         Ok(true)
     }
 
-    /// Removes `LAST_BACKUP` if all data is gone. `backup` takes that file as proof that the broker continues the history
-    /// of its backups, and would replace them with backups of the emptied broker.
+    /// Sets `LAST_BACKUP` to 0 if all data is gone. `backup` takes its time as proof that the broker continues the history
+    /// of its backups, and would replace them with backups of the emptied broker. The file keeps the backup alerts on.
     fn forget_backup_of_lost_data(&self, disk: &dyn Disk) -> Result<(), StoreError> {
         if !self.has_been_emptied()? {
             return Ok(());
         }
         let file = self.path.join(last_backup::TIME_FILE);
         tracing::warn!(dir = %self.path.display(), "the data directory has no data; if it had any, restore a backup");
-        platform::fs::remove_file(&file).map_err(StoreError::io("remove", &file))?;
+        replace_file(disk, &file, b"0\n").map_err(StoreError::io("write", &file))?;
         disk.sync_dir(&self.path).map_err(StoreError::io("sync", &self.path))
     }
 

@@ -73,11 +73,11 @@ fn last_backup_is_forgotten_only_if_all_data_is_gone() {
         let data = dir.path().join(name).join("1");
         fs::create_dir_all(&data).unwrap();
         drop(open(dir.path()).unwrap());
-        assert!(last_backup::read(dir.path()).is_some(), "{name}");
+        assert_eq!(last_backup::read(dir.path()).map(|time| time.0), Some(10), "{name}");
 
         fs::remove_dir(&data).unwrap();
         drop(open(dir.path()).unwrap());
-        assert_eq!(last_backup::read(dir.path()), None, "{name}");
+        assert_eq!(last_backup::read(dir.path()).map(|time| time.0), Some(0), "{name}");
     }
 }
 
