@@ -69,7 +69,6 @@ struct WaitResponse {
     state: Option<String>,
     members: Option<usize>,
     nearest: Option<String>,
-    warning: Option<String>,
     reason: Option<String>,
     error: Option<String>,
 }
@@ -120,12 +119,9 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
     let (status, body) = http::get(http, &arguments.access.read()?, &path, timeout.saturating_add(TIMEOUT))?;
     let response: WaitResponse = parse_response(arguments, &body)?;
     match response {
-        WaitResponse { state: Some(state), members: Some(members), nearest, warning, .. }
-            if status == StatusCode::OK =>
-        {
+        WaitResponse { state: Some(state), members: Some(members), nearest, .. } if status == StatusCode::OK => {
             if state == ClassicGroupState::Dead.name() {
-                let warning = warning.unwrap_or_else(|| format!("group {group} does not exist"));
-                let hint = with_suggestion(warning, nearest.as_deref());
+                let hint = with_suggestion(format!("group {group} does not exist"), nearest.as_deref());
                 let _ = writeln!(io::stderr(), "streamkeeper: warning: {hint}");
             }
             let noun = if members == 1 { "member" } else { "members" };

@@ -438,6 +438,7 @@ impl Host {
             ready_after,
             data_dir,
             bootstrap,
+            upstream: None,
         }));
         Ok(ActiveServer {
             listeners,

@@ -80,6 +80,7 @@ pub(super) async fn serve(
         ready_after: started.elapsed(),
         data_dir: PathBuf::new(),
         bootstrap: bootstrap.to_string().into(),
+        upstream: Some(Arc::new(upstream.admin.fork())),
     };
     options.state.send_replace(ServerState::Running(running));
     (options.on_role_change)(Role::Active { bootstrap, loaded });

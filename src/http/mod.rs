@@ -315,6 +315,7 @@ mod tests {
             ready_after: Duration::ZERO,
             data_dir: std::path::PathBuf::new(),
             bootstrap: Arc::default(),
+            upstream: None,
         })
     }
 

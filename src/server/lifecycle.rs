@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::spool::Spool;
+use crate::client::Admin;
 use crate::metrics::Metrics;
 use crate::runtime::{Handle, Loaded, Status};
 
@@ -34,6 +35,8 @@ pub(crate) struct Running {
     pub(crate) data_dir: PathBuf,
     /// The address that the first listener advertises to Kafka clients.
     pub(crate) bootstrap: Arc<str>,
+    /// In a gateway, a template for clients of the upstream cluster.
+    pub(crate) upstream: Option<Arc<Admin>>,
 }
 
 impl ServerState {

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::consuming::ConsumingCheck;
 use super::inputs::InputTopics;
 use super::lists::format_list;
 use super::records::has_records_from;
 use super::{CheckResult, Goal, GroupWait, WaitOutcome, changelogs};
-use crate::http::explain::{Explanation, is_gateway, nearest_group, query_group, to_explanation, unknown_group};
+use crate::client::admin::{Admin, DescribeGroupsOptions, GroupState};
+use crate::http::explain::{Explanation, nearest_group, query_group, to_explanation, unknown_group};
 use crate::http::members::{PartitionKey, members_of};
 use crate::http::requests::submit;
 use crate::protocol::messages::OffsetFetchRequest;
@@ -22,6 +24,8 @@ use crate::types::{ErrorCode, Offset, TopicPartition};
 
 /// An `OffsetFetch` version that takes a list of groups and identifies topics by name.
 const OFFSET_FETCH_VERSION: i16 = 9;
+/// How long one check waits for a gateway's upstream cluster.
+const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn check(
     handle: &Handle,
@@ -38,8 +42,7 @@ pub(super) async fn check(
         }
         let nearest = nearest_group(handle, group).await?;
         let state = ClassicGroupState::Dead.name().to_owned();
-        let warning = is_gateway(handle).then(|| unknown_group(handle, group));
-        let outcome = WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest, warning };
+        let outcome = WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest };
         return Ok(CheckResult::Met(outcome));
     };
 
@@ -67,8 +70,34 @@ pub(super) async fn check(
         state: explanation.state,
         members: explanation.members.len(),
         nearest: None,
-        warning: None,
     }))
+}
+
+/// Checks that the group has no members in a gateway's upstream cluster, which coordinates the other group types.
+/// Returns `None` if the cluster has no such group.
+pub(super) async fn check_empty_upstream(admin: &mut Admin, group: &str) -> Option<CheckResult> {
+    let ids = [group];
+    let options = DescribeGroupsOptions::default();
+    let described = match tokio::time::timeout(UPSTREAM_TIMEOUT, admin.describe_groups_in_detail(&ids, &options)).await
+    {
+        Ok(Ok(mut groups)) => groups.remove(group)?,
+        Ok(Err(error)) => Err(error),
+        Err(_) => return Some(CheckResult::NotMet("the upstream cluster does not respond".to_owned())),
+    };
+    let reason = match described {
+        Ok(details) if details.group.state == GroupState::Dead => return None,
+        Ok(details) if details.members.is_empty() => {
+            let state = details.group.state.to_string();
+            let outcome = WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest: None };
+            return Some(CheckResult::Met(outcome));
+        }
+        Ok(details) => {
+            format!("{group} still has {} in the upstream cluster", pluralize(details.members.len(), "member"))
+        }
+        Err(error) if error.is_group_not_found() => return None,
+        Err(error) => format!("the gateway cannot describe {group} in the upstream cluster: {error}"),
+    };
+    Some(CheckResult::NotMet(reason))
 }
 
 fn list_members(explanation: &Explanation) -> String {

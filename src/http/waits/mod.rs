@@ -28,6 +28,7 @@ pub use goals::{GroupGoal, GroupWait};
 use inputs::InputTopics;
 use records::RecordCounter;
 
+use crate::client::Admin;
 use crate::faults::Faults;
 use crate::runtime::Unavailable;
 use crate::server::{ConnectionRegistry, Running, ServerState};
@@ -62,9 +63,6 @@ pub(crate) enum WaitOutcome {
         /// If the group does not exist, the most similar group id.
         #[serde(skip_serializing_if = "Option::is_none")]
         nearest: Option<String>,
-        /// Set if a gateway does not know the group, which its cluster may have.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        warning: Option<String>,
     },
     /// The number of records counted. For a large topic this may be less than the total.
     Records { topic: String, records: u64 },
@@ -125,6 +123,7 @@ impl Waiter {
         let mut counter = RecordCounter::default();
         let mut consuming = ConsumingCheck::new(Arc::clone(&self.connections));
         let mut inputs = InputTopics::new(Arc::clone(&self.connections));
+        let mut upstream = None;
         let began = Instant::now();
         let mut reason = "the server is starting".to_owned();
         let mut backoff = PAUSE_MIN;
@@ -139,7 +138,7 @@ impl Waiter {
                 receiver.mark_unchanged();
                 changes = Some(receiver);
                 let was_recovering = self.is_recovering(condition);
-                match check(running, condition, &mut counter, &mut consuming, &mut inputs).await {
+                match check(running, condition, &mut counter, &mut consuming, &mut inputs, &mut upstream).await {
                     Ok(CheckResult::Met(_)) if was_recovering || self.is_recovering(condition) => {
                         tokio::time::sleep(PAUSE_MIN.max(started.elapsed() * PAUSE_FACTOR)).await;
                         continue;
@@ -197,9 +196,20 @@ async fn check(
     counter: &mut RecordCounter,
     consuming: &mut ConsumingCheck,
     inputs: &mut InputTopics,
+    upstream: &mut Option<Box<Admin>>,
 ) -> Result<CheckResult, Unavailable> {
     match condition {
-        WaitCondition::Group { group, wait } => groups::check(&running.handle, group, *wait, consuming, inputs).await,
+        WaitCondition::Group { group, wait } => {
+            let result = groups::check(&running.handle, group, *wait, consuming, inputs).await?;
+            if wait.goal == Goal::Empty
+                && matches!(result, CheckResult::Met(_))
+                && let Some(template) = &running.upstream
+            {
+                let admin = upstream.get_or_insert_with(|| Box::new(template.fork()));
+                return Ok(Box::pin(groups::check_empty_upstream(admin, group)).await.unwrap_or(result));
+            }
+            Ok(result)
+        }
         WaitCondition::Records { topic, count } => {
             let image = running.handle.image();
             let total = counter.count(running.handle.logs(), &image, topic, *count).await;

@@ -194,11 +194,22 @@ async fn gateway_does_not_deny_the_groups_of_its_cluster() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let cluster = gateway::cluster(dir.path()).start();
     let gateway = gateway::active(&mut gateway::command("g", cluster.bootstrap(), 0));
-    for command in ["explain", "top", "explain --wait empty", "explain --wait stable --timeout 100ms"] {
+    for command in ["explain", "top", "explain --wait stable --timeout 100ms"] {
         let output =
             Command::new(BINARY).args(command.split(' ')).args(["g-gateway", "--http", gateway.http()]).output();
         let stderr = String::from_utf8(output.expect("the binary starts").stderr).expect("UTF-8 output");
         assert!(stderr.contains("this gateway has no streams group g-gateway"), "{command}: {stderr}");
+    }
+
+    create_topics(&cluster, &[("orders", 1)]).await;
+    commit_offsets(&mut connect(cluster.bootstrap()).await, "stopped", "orders", &[0]).await;
+    for (group, key, expected) in [
+        ("g-gateway", "reason", "g-gateway still has 1 member in the upstream cluster"),
+        ("stopped", "state", "Empty"),
+        ("nobody", "state", "Dead"),
+    ] {
+        let (_, body) = http::json(gateway.http(), "GET", &format!("/groups/{group}/wait?for=empty&timeout_ms=0"), "");
+        assert_eq!(body.get(key).and_then(serde_json::Value::as_str), Some(expected), "{body}");
     }
 }
 
