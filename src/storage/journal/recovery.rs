@@ -232,17 +232,27 @@ impl Recovery {
     /// Returns the journal's first LSN if the entries between the checkpoint and that LSN were recycled. Entries are
     /// recycled only after a checkpoint covers them, so such a gap means that the KV store is missing or has reverted
     /// to an older checkpoint. After corruption, sled can revert silently.
+    ///
+    /// The journal of a restored directory starts after the restored LSN, so it has the same gap without its KV store.
     pub(super) fn first_lsn_after_gap(&self, checkpoint: Lsn) -> Option<Lsn> {
-        if self.files.first()?.sequence == FIRST_SEQUENCE {
-            return None;
-        }
-        let Frame { file_index, position, header } = self.frames.first()?;
+        let first_file = self.files.first()?;
+        let is_store_empty = checkpoint == Lsn(0);
+        let Some(Frame { file_index, position, header }) = self.frames.first() else {
+            let is_unwritten = first_file.len().is_ok_and(|len| len == 0);
+            let first = Lsn(self.synced.0.saturating_add(1));
+            return (is_store_empty && is_unwritten && self.synced > checkpoint).then_some(first);
+        };
         // The entries were recycled if the first frame is at the very start of the first file, or if the KV store is
-        // empty. In any other case the gap comes from a corrupt or torn frame before the first readable frame.
+        // empty. If no file has been recycled, both together indicate a restore.
+        // In any other case the gap comes from a corrupt or torn frame before the first readable frame.
         let is_at_start = *file_index == 0 && *position == 0;
-        let was_recycled = checkpoint == Lsn(0) || is_at_start;
+        let starts_here = if first_file.sequence == FIRST_SEQUENCE {
+            is_store_empty && is_at_start
+        } else {
+            is_store_empty || is_at_start
+        };
         let has_gap = header.first > checkpoint.next();
-        (was_recycled && has_gap).then_some(header.first)
+        (starts_here && has_gap).then_some(header.first)
     }
 
     /// Checks that the file sequence numbers have no gap, starting at the first file with an entry at or after the

@@ -160,6 +160,21 @@ fn reverted_kv_store_is_detected_even_if_the_newest_file_is_torn() {
 }
 
 #[test]
+fn restored_journal_without_its_kv_store_is_not_corrupt() {
+    for has_entries in [false, true] {
+        let disk = new_disk();
+        Journal::create(&options(&disk, FILE_BYTES)).unwrap();
+        let (mut journal, _, _) = open(&options(&disk, FILE_BYTES), 7).unwrap();
+        if has_entries {
+            write(&mut journal, 8..=9);
+        }
+        drop(journal);
+        let error = open(&options(&disk, FILE_BYTES), 0).err().unwrap();
+        assert!(matches!(error, JournalError::StaleStore { first: Lsn(8), checkpoint: Lsn(0), .. }), "{error}");
+    }
+}
+
+#[test]
 fn with_relaxed_durability_unsynced_entries_are_a_torn_tail() {
     let disk = new_disk();
     let (mut journal, _, _) = open(&options(&disk, FILE_BYTES), 0).unwrap();
