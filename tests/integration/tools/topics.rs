@@ -71,6 +71,15 @@ async fn alter_with_a_rejected_config_adds_no_partitions() {
 }
 
 #[tokio::test]
+async fn empty_topic_name_is_an_error() {
+    let broker = Broker::start().await;
+    for command in ["delete ,", "describe ,", "alter , --partitions 9"] {
+        let printed = broker.call(&format!("streamkeeper topics {command}"));
+        assert!(printed.contains("The topic name is empty") && printed.ends_with("exit code 1"), "{printed}");
+    }
+}
+
+#[tokio::test]
 async fn topics_accepts_a_positional_action_and_topics() {
     let broker = Broker::start().await;
     broker.check(&[
