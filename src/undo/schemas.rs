@@ -54,9 +54,29 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// The address of the broker's own registry, on the broker's advertised host.
+/// The URL of the broker's own registry, on the broker's advertised host.
 fn own_registry(admin: &Admin, broker: &BrokerSettings) -> Option<String> {
     let (_, port) = broker.0.get("schema.registry.listen")?.rsplit_once(':')?;
     let port = port.parse().ok().filter(|port| *port != 0)?;
-    Some(Node { port, ..admin.nodes().values().next()?.clone() }.address())
+    let address = Node { port, ..admin.nodes().values().next()?.clone() }.address();
+    Some(format!("{}://{address}", url_scheme(broker)))
+}
+
+/// The registry uses TLS if the HTTP server does.
+fn url_scheme(broker: &BrokerSettings) -> &'static str {
+    let has_tls = broker.0.get("http.ssl.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+    if has_tls { "https" } else { "http" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn own_registry_uses_tls_if_the_http_server_does() {
+        for (value, expected) in [("true", "https"), ("TRUE", "https"), ("false", "http")] {
+            let broker = BrokerSettings([("http.ssl.enable".to_owned(), value.to_owned())].into());
+            assert_eq!(url_scheme(&broker), expected);
+        }
+    }
 }
