@@ -128,7 +128,10 @@ fn check_updates(changes: &[AlterableConfig], is_default: bool) -> Result<(), Me
     let updated_names: Vec<&str> = updates.map(|change| &*change.name).collect();
     let keys: Vec<&Key> = updated_names.iter().copied().filter_map(describe::broker_key).collect();
 
-    let read_only: Vec<&str> = keys.iter().filter(|key| !key.is_dynamic).map(|key| key.name).collect();
+    // The HTTP server reads only static settings, and most of its TLS settings have no definition of their own.
+    let is_read_only =
+        |name: &&str| name.starts_with("http.ssl.") || describe::broker_key(name).is_some_and(|key| !key.is_dynamic);
+    let read_only: Vec<&str> = updated_names.iter().copied().filter(is_read_only).collect();
     if !read_only.is_empty() {
         let names = read_only.join(", ");
         return Err(MetadataError::invalid_request(format!("Cannot update these configs dynamically: [{names}]")));

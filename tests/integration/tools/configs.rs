@@ -140,6 +140,8 @@ async fn configs_has_short_forms_and_prints_tables() {
     ]);
     let printed = broker.call("streamkeeper configs set broker 1 listener.name.ssl.ssl.keystore.location=gone");
     assert!(printed.contains("err| The change is stored, but may not be in effect."), "{printed}");
+    let printed = broker.call("streamkeeper configs set broker 1 http.ssl.keystore.location=new.pem");
+    assert!(printed.contains("Cannot update these configs dynamically: [http.ssl.keystore.location]"), "{printed}");
     let printed = broker.call("streamkeeper configs describe users --output json").replace("out| ", "");
     let rows: serde_json::Value =
         serde_json::from_str(printed.trim_end_matches("exit code 0")).expect("the output is JSON");
