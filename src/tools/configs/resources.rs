@@ -200,8 +200,8 @@ pub(super) async fn alter(
         |key: &str| key.starts_with("listener.name.") && (key.contains(".ssl.") || key.contains(".sasl."));
     if session.options.style == Style::Native && changes.iter().any(|(key, _)| is_security(key)) {
         session.output.warning(
-            "The change is stored, but may not be in effect. A Streamkeeper broker ignores unusable TLS and SASL \
-             settings, so check its log for 'cannot reload'.",
+            "The change is stored, but may not be in effect. A Streamkeeper broker ignores TLS and SASL settings \
+             that are unusable, not dynamic, or lack the listener's lowercase name. Test a new connection.",
         );
     }
     Ok(None)
