@@ -218,6 +218,8 @@ fn state_summary(group: &GroupSample, history: &SampleHistory) -> String {
         format!("Restoring the state of {}", pluralize(restoring, "task"))
     } else if let Some(warning) = warnings::summary(stats, history.lag_rise(&stats.id)) {
         warning
+    } else if stats.findings.overdue_count > 0 {
+        format!("{} missed heartbeats", pluralize(stats.findings.overdue_count, "member"))
     } else if stats.label.is_stable() && stats.health.has_pending_moves {
         "Task moves are pending".to_owned()
     } else if stats.label.is_stable() && stats.label.group_type() == GroupType::Share {
@@ -240,6 +242,7 @@ fn needs_attention(group: &GroupSample, history: &SampleHistory) -> bool {
     stats.label.is_unstable()
         || health.has_rejected_join
         || health.stale_member_count > 0
+        || stats.findings.overdue_count > 0
         || restoring_count(group) > 0
         || warnings::summary(stats, history.lag_rise(&stats.id)).is_some()
 }

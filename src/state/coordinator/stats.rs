@@ -150,9 +150,9 @@ fn group_stats(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progre
     };
     let findings = match &group.kind {
         GroupKind::Simple => Findings::default(),
-        GroupKind::Share(group) => share::explain::findings(group, env),
+        GroupKind::Share(group) => share::explain::findings(id, group, soft, env),
         GroupKind::Classic(_) => classic::explain::findings(id, soft, env),
-        GroupKind::Consumer(group) => consumer::explain::findings(group, env),
+        GroupKind::Consumer(group) => consumer::explain::findings(id, group, soft, env),
         GroupKind::Streams(group) => streams::stats::findings(id, group, soft, env),
     };
     let health = match group.kind.as_streams() {

@@ -268,9 +268,22 @@ async fn caught_up_skips_faust_and_quix_changelogs_but_not_similarly_named_topic
 }
 
 #[tokio::test]
+async fn stable_group_with_an_overdue_member_needs_attention() {
+    let (_dir, server, mut client) = start().await;
+    join_consumer(&mut client, "modern", "m1", &["orders"], None).await;
+    Member::join(server.bootstrap(), "streams", "m2", "orders").await;
+    for group in ["modern", "streams"] {
+        wait_until_flagged(&server, group, "1 member missed heartbeats").await;
+    }
+}
+
+#[tokio::test]
 async fn group_list_names_the_pending_moves_of_a_stable_group() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=in:2").argument("--topic=log:2");
+    // The members must not become overdue before the next sample.
+    let launcher =
+        launcher.set("group.streams.heartbeat.interval.ms", "15000").set("group.streams.session.timeout.ms", "60000");
     let server = launcher.set("group.streams.assignor", "highly_available").start();
     let mut members = Vec::new();
     for name in ["old", "new"] {

@@ -82,13 +82,19 @@ pub(in crate::state::coordinator) fn membership(group: &ConsumerGroup) -> Member
     Membership::new(group.members.len(), group.assignment_timestamp())
 }
 
-/// Reports missing topics, regexes that match no topic, and idle members.
-pub(in crate::state::coordinator) fn findings(group: &ConsumerGroup, env: &Env) -> Findings {
+/// Reports missing topics, regexes that match no topic, and idle or overdue members.
+pub(in crate::state::coordinator) fn findings(
+    group_id: &GroupId,
+    group: &ConsumerGroup,
+    soft: &Soft,
+    env: &Env,
+) -> Findings {
     let topics = group.name_subscribers.keys().map(TopicName::as_str);
     let unmatched = group.resolved_regexes.iter().filter(|(_, resolved)| resolved.topics.is_empty());
     let mut findings = Findings {
         missing_topics: NameSample::missing(topics.clone(), &env.image),
         unmatched_regexes: unmatched.map(|(pattern, _)| &**pattern).collect(),
+        overdue_count: timers::overdue_count(&soft.timers, group_id, group.members.keys(), env.now),
         ..Findings::default()
     };
     if group.classic_member_count > 0 {

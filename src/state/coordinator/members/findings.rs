@@ -12,7 +12,7 @@ const CLIENTS_MAX: usize = 64;
 /// The maximum length of a collected client id. Clients with a longer id are skipped.
 const CLIENT_ID_BYTES_MAX: usize = 256;
 
-/// Likely configuration mistakes in a group.
+/// Likely problems in a group.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     /// Subscribed topics that do not exist.
@@ -21,6 +21,8 @@ pub(crate) struct Findings {
     pub(crate) unmatched_regexes: NameSample,
     /// Members of a stable group without any partition or task.
     pub(crate) idle_members: NameSample,
+    /// The number of members that have missed their recent heartbeats.
+    pub(crate) overdue_count: usize,
     /// The number of partitions or active tasks across all members. May be 0 if no member is idle.
     pub(crate) assigned_count: usize,
     /// Set if the group has classic consumers. Such a consumer may leave a missing topic out of its subscription, so

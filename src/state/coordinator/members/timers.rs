@@ -36,6 +36,16 @@ pub(in crate::state::coordinator) fn missed_heartbeats(
     Some((renewed_at, fenced_at))
 }
 
+/// Counts the overdue members of a consumer, share or streams group.
+pub(in crate::state::coordinator) fn overdue_count<'a>(
+    timers: &Timers<TimerKey>,
+    group_id: &GroupId,
+    members: impl Iterator<Item = &'a MemberId>,
+    now: TimestampMs,
+) -> usize {
+    members.filter_map(|member_id| missed_heartbeats(timers, &session(group_id, member_id), now)).count()
+}
+
 /// The key of a member's session timer.
 pub(in crate::state::coordinator) fn session(group_id: &GroupId, member_id: &MemberId) -> TimerKey {
     TimerKey::Session(group_id.clone(), member_id.clone())

@@ -63,11 +63,20 @@ pub(in crate::state::coordinator) fn membership(group: &ShareGroup) -> Membershi
     Membership::new(group.members.len(), group.target.assignment_timestamp)
 }
 
-/// Reports missing topics. Members share partitions, so a group never has idle members to report.
-pub(in crate::state::coordinator) fn findings(group: &ShareGroup, env: &Env) -> Findings {
+/// Reports missing topics and overdue members. Members share partitions, so none is idle.
+pub(in crate::state::coordinator) fn findings(
+    group_id: &GroupId,
+    group: &ShareGroup,
+    soft: &Soft,
+    env: &Env,
+) -> Findings {
     let topics = group.members.values().flat_map(|member| &member.subscribed_topic_names);
     let topics: BTreeSet<&str> = topics.map(TopicName::as_str).collect();
-    Findings { missing_topics: NameSample::missing(topics.into_iter(), &env.image), ..Findings::default() }
+    Findings {
+        missing_topics: NameSample::missing(topics.into_iter(), &env.image),
+        overdue_count: timers::overdue_count(&soft.timers, group_id, group.members.keys(), env.now),
+        ..Findings::default()
+    }
 }
 
 /// Explains a group.

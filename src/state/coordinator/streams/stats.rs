@@ -16,6 +16,7 @@ use crate::state::Env;
 use crate::state::coordinator::Soft;
 use crate::state::coordinator::members::findings::{Findings, NameSample};
 use crate::state::coordinator::members::membership::Membership;
+use crate::state::coordinator::members::timers;
 use crate::types::{CollectMap, GroupId, MemberId, ProcessId, TopicName};
 
 /// How long a rejected join counts as recent, in milliseconds.
@@ -87,14 +88,17 @@ pub(in crate::state::coordinator) fn membership(group: &StreamsGroup) -> Members
     Membership::new(group.members.len(), group.assignment_timestamp())
 }
 
-/// Finds missing source topics and members that have no tasks in any role.
+/// Finds missing source topics, overdue members, and members that have no tasks in any role.
 pub(in crate::state::coordinator) fn findings(
     group_id: &GroupId,
     group: &StreamsGroup,
     soft: &Soft,
     env: &Env,
 ) -> Findings {
-    let mut findings = Findings::default();
+    let mut findings = Findings {
+        overdue_count: timers::overdue_count(&soft.timers, group_id, group.members.keys(), env.now),
+        ..Findings::default()
+    };
     if group.state() == StreamsGroupState::NotReady {
         let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
         let sources: BTreeSet<&str> = subtopologies.flat_map(Subtopology::sources).map(TopicName::as_str).collect();
