@@ -3,11 +3,12 @@
 //! Unlike a reset, these commands never clamp an offset. An out-of-range offset is an error, and no offsets are
 //! changed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, read_offsets};
 use super::group_lookup::{check_inactive, not_found};
+use super::internal_topics::is_named_internal;
 use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::parse_topics;
@@ -43,7 +44,9 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     let mut offsets = session.admin.group_offsets(&from, is_share_group).await?;
     let mut kept = session.admin.group_offsets(&to, is_share_group).await?;
     kept.retain(|partition, _| !offsets.contains_key(partition));
-    if !topics.is_empty() {
+    if topics.is_empty() {
+        warn_repartition_topics(session, &offsets, [from.as_str(), to.as_str()]);
+    } else {
         let selected = session.partitions_of(&topics).await?;
         offsets.retain(|partition, _| selected.contains(partition));
         kept.retain(|partition, _| selected.contains(partition));
@@ -57,6 +60,21 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
         session.output.warning(format_args!("WARN {partition}: {from} has no offset, so {to} keeps offset {offset}."));
     }
     apply(session, &[OffsetChange { group_id: to, is_share_group, set: offsets, delete: Vec::new() }]).await
+}
+
+/// Warns about the repartition topics of either group. Their offsets are still copied, because a deleted group that is
+/// restored without them would repeat records.
+fn warn_repartition_topics(session: &mut Session, offsets: &Offsets, group_ids: [&str; 2]) {
+    let topics: BTreeSet<&str> = offsets.keys().map(|partition| partition.topic.as_str()).collect();
+    for topic in topics {
+        // A changelog with a committed offset is an input.
+        if !topic.ends_with("-changelog") && group_ids.iter().any(|id| is_named_internal(topic, id)) {
+            session.output.warning(format_args!(
+                "WARN {topic} looks like a repartition topic. Rewinding it with the input repeats records twice, and \
+                 a new application.id does not read it. To copy only the input topics, use --topic."
+            ));
+        }
+    }
 }
 
 /// Imports offsets from a file.

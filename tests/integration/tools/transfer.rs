@@ -60,6 +60,22 @@ async fn offsets_of_a_streams_group_are_saved_twice_and_copied_back() {
 }
 
 #[tokio::test]
+async fn copy_warns_about_repartition_topics_unless_topics_are_selected() {
+    let broker = Broker::start().await;
+    broker.call("streamkeeper topics create app-by-repartition:1");
+    broker.call("kafka-consumer-groups --reset-offsets --group app --topic app-by-repartition --to-latest --execute");
+    for (options, has_warning) in [
+        ("--from app --to saved", true),
+        ("--from saved --to app", true),
+        ("--from saved --to app --topic app-by-repartition", false),
+    ] {
+        let printed = broker.call(&format!("streamkeeper groups copy-offsets {options}"));
+        assert!(printed.ends_with("exit code 0"), "{printed}");
+        assert_eq!(printed.contains("err| WARN app-by-repartition looks like"), has_warning, "{printed}");
+    }
+}
+
+#[tokio::test]
 async fn import_is_all_or_nothing() {
     let broker = Broker::start().await;
     let dir = tempfile::tempdir().expect("a temporary directory");
