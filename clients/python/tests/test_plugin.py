@@ -94,6 +94,29 @@ def test_each_test_is_reported_with_its_outcome(tmp_path: Path) -> None:
     assert run.stdout.count("seed 7") == 3, run.stdout
 
 
+TIMER = """
+class Hooks:
+    @pytest.hookspec
+    def pytest_timeout_cancel_timer(self, item): pass
+
+def pytest_addhooks(pluginmanager):
+    pluginmanager.add_hookspecs(Hooks)
+
+def pytest_timeout_cancel_timer(item):
+    with open("events", "a") as events:
+        print("cancel", file=events)
+"""
+
+
+def test_the_end_of_an_explored_test_does_not_count_against_its_timeout(tmp_path: Path) -> None:
+    (tmp_path / "conftest.py").write_text("import pytest" + SPY + TIMER)
+    (tmp_path / "test_it.py").write_text("def test_first(streamkeeper): pass\ndef test_last(streamkeeper): pass")
+    (tmp_path / "plan.json").write_text('{"is_recording":true,"is_one_test":false,"trials":{}}')
+    variables = {**os.environ, "STREAMKEEPER_CHAOS_DIR": str(tmp_path)}
+    subprocess.run([sys.executable, "-m", "pytest", "-p", "no:timeout"], cwd=tmp_path, env=variables, check=True)
+    assert (tmp_path / "events").read_text().count("cancel\npassed") == 2
+
+
 def run_fixture(server: Streamkeeper) -> Iterator[Streamkeeper]:
     """Set up the `streamkeeper` fixture, as a plugin for threads or asyncio does. `next` tears it down."""
     fixture: Any = pytest_plugin.streamkeeper

@@ -81,6 +81,18 @@ class _Test:
             for text in self.explain():
                 self.item.add_report_section("teardown", "Streamkeeper", text)
 
+    def before_stop(self) -> None:
+        """Prepare for a server that stops in the teardown."""
+        self.notice_teardown_error()
+        # A search has its own time limit for the rest of the teardown.
+        if os.environ.get("STREAMKEEPER_CHAOS_DIR"):
+            self.cancel_timeout()
+
+    def cancel_timeout(self) -> None:
+        """Stop the timer of pytest-timeout. A broker ends a test only after any revocation, which can take 15 s."""
+        if cancel := getattr(self.item.config.hook, "pytest_timeout_cancel_timer", None):
+            cancel(item=self.item)
+
     def explain(self) -> list[str]:
         """Return the report of each server."""
         self.is_explained = True
@@ -143,7 +155,7 @@ def pytest_runtest_teardown(item: pytest.Item) -> None:
     """Notice if a server stops because of an error in its own fixture, as at the end of a `with` block."""
     if (test := _tests.get(item)) is not None:
         for server in test.servers:
-            server._reporter.before_stop = test.notice_teardown_error
+            server._reporter.before_stop = test.before_stop
 
 
 def _test_of(request: pytest.FixtureRequest) -> _Test | None:
@@ -184,6 +196,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     if report.when == "teardown":
         _tests.pop(item, None)
         for server in test.servers:
+            test.cancel_timeout()
             server._reporter.end()
     elif report.failed:
         report.sections += [("Streamkeeper", text) for text in test.explain()]
