@@ -70,7 +70,7 @@ fn warn_repartition_topics(session: &mut Session, offsets: &Offsets, group_ids: 
         // A changelog with a committed offset is an input.
         if !topic.ends_with("-changelog") && group_ids.iter().any(|id| is_named_internal(topic, id)) {
             session.output.warning(format_args!(
-                "WARN {topic} looks like a repartition topic. Rewinding it with the input repeats records twice, and \
+                "WARN {topic} looks like a repartition topic. Rewinding it with the input replays each record twice, and \
                  a new application.id does not read it. To copy only the input topics, use --topic."
             ));
         }

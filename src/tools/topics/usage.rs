@@ -24,10 +24,12 @@ pub(super) fn check(options: &Options) -> Result<Action, ToolError> {
     let (_, action) = ACTIONS.into_iter().find(|(name, _)| options.has(name)).expect("the rules require an action");
     partitions(options)?;
     configs(options)?;
-    let is_blank = |list: &String| list.split(',').all(|name| name.trim().is_empty());
     let must_match = matches!(action, Action::Describe | Action::Alter | Action::Delete) && !options.has("if-exists");
-    let lists = options.values("topic");
-    reject_if(must_match && !lists.is_empty() && lists.iter().all(is_blank), "The topic name is empty")?;
+    // Kafka's tool accepts an empty name.
+    if must_match && options.style == Style::Native && options.has("topic") {
+        let mut names = options.values("topic").iter().flat_map(|list| list.split(','));
+        reject_if(names.all(|name| name.trim().is_empty()), "The topic name is empty")?;
+    }
     if action == Action::Create {
         new_topics(options)?;
     }
