@@ -20,7 +20,7 @@ use crate::types::Lsn;
 pub(super) enum DataOrigin {
     /// The previous run in this data directory.
     PreviousRun,
-    /// A backup, a dump, or a KV store that has outlived its journal.
+    /// A backup, a dump, an older copy, or a KV store that has outlived its journal.
     Restored,
 }
 
@@ -45,11 +45,12 @@ impl Recovered {
                     self.step(Input::Registry(registry::Input::SkipIdsAfterRestore))?;
                 }
             }
-            LastRun::MayHaveLostWrites => {
+            LastRun::MayHaveLostWrites | LastRun::RolledBack => {
                 // Mark an LSN that no journal reaches. If this startup is interrupted, the next startup then sees a
                 // loss too and repeats the precautions.
                 LossMarker::create(&self.disk, &options.data_dir, Lsn(u64::MAX))?;
-                let origin = if is_journal_new { DataOrigin::Restored } else { DataOrigin::PreviousRun };
+                let is_restored = is_journal_new || last_run == LastRun::RolledBack;
+                let origin = if is_restored { DataOrigin::Restored } else { DataOrigin::PreviousRun };
                 let aborted_transactions = self.guard_against_lost_writes(origin)?;
                 tracing::warn!(
                     aborted_transactions,

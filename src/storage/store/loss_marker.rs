@@ -27,6 +27,8 @@ pub(crate) enum LastRun {
     Killed,
     /// Acknowledged changes may be missing.
     MayHaveLostWrites,
+    /// An operator has discarded changes, or a startup that may have found this was interrupted.
+    RolledBack,
 }
 
 /// An open marker file.
@@ -44,6 +46,10 @@ impl LossMarker {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(LastRun::Synced),
             opened => opened.map_err(StoreError::io("open", &path))?,
         };
+        let mut lsn = [0; LSN_BYTES];
+        if file.read_exact_at(&mut lsn, 0).is_err() || u64::from_be_bytes(lsn) == u64::MAX {
+            return Ok(LastRun::RolledBack);
+        }
         let acknowledged = disk.cache_id(data_dir).and_then(|cache_id| read_lsn(&*file, &cache_id));
         match acknowledged {
             Some(acknowledged) if acknowledged <= recovered => Ok(LastRun::Killed),
@@ -123,6 +129,17 @@ mod tests {
 
         marker.remove().unwrap();
         assert_eq!(last_run(&disk.power_loss(1, 0), 7), LastRun::Synced);
+    }
+
+    #[test]
+    fn an_empty_marker_means_a_rollback_even_after_an_interrupted_startup() {
+        let disk = SimDisk::new();
+        let dir = Path::new("/");
+        write_durably(&disk, dir, &[]).unwrap();
+        assert_eq!(LossMarker::last_run(&disk, dir, Lsn(3)).unwrap(), LastRun::RolledBack);
+
+        LossMarker::create(&(Arc::new(disk.clone()) as Arc<dyn Disk>), dir, Lsn(u64::MAX)).unwrap();
+        assert_eq!(LossMarker::last_run(&disk.power_loss(1, 0), dir, Lsn(3)).unwrap(), LastRun::RolledBack);
     }
 
     #[test]
