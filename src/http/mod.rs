@@ -234,7 +234,8 @@ async fn serve_connection<S: Service>(
             is_spooling.subscribe().wait_for(|is_spooling| !is_spooling).await.map(drop).expect("the sender is alive");
             let mut response = if is_probe { responding.await } else { off_worker(responding).await };
             let continues_backup = is_backup && response.status().is_success();
-            if is_crowded && !continues_backup {
+            // hyper serves up to 16 pipelined requests in one poll, during which nothing else notices a stop.
+            if (is_crowded && !continues_backup) || context.stop().is_cancelled() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             Ok::<_, Infallible>(response)
@@ -319,7 +320,7 @@ mod tests {
         })
     }
 
-    /// Responds with whether it runs on a worker, or at `/large` with `records`.
+    /// Responds with whether it runs on a worker, or at `/large` with `records`. `/stop` stops the server.
     struct PlaceService {
         auth: Arc<HttpAuth>,
         stop: CancellationToken,
@@ -355,6 +356,10 @@ mod tests {
         }
 
         async fn respond(&self, request: Request<Incoming>, _: bool) -> HttpResponse {
+            if request.uri() == "/stop" {
+                self.stop.cancel();
+                return responses::text(hyper::StatusCode::OK, "stopping");
+            }
             if request.uri() == "/large" {
                 return HttpResponse::new(self.records.clone().into());
             }
@@ -422,6 +427,16 @@ mod tests {
             connection.await.unwrap();
             assert_eq!(start.elapsed().as_secs(), DRAIN_TIMEOUT.as_secs(), "{age:?}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pipelined_requests_are_not_served_after_a_stop() {
+        let (mut client, server) = tokio::io::duplex(1 << 20);
+        client.write_all(&b"GET /stop HTTP/1.1\r\nHost: here\r\n\r\n".repeat(5)).await.unwrap();
+        serve_plain(server, PlaceService::new(ServerState::Loading), CONNECTIONS_MAX).await;
+        let mut responses = String::new();
+        client.read_to_string(&mut responses).await.unwrap();
+        assert_eq!(responses.matches("HTTP/1.1 200 ").count(), 1, "{responses:?}");
     }
 
     #[tokio::test(start_paused = true)]
