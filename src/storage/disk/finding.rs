@@ -39,6 +39,11 @@ impl Finding {
             advice: "nothing to do".to_owned(),
         }
     }
+
+    /// Replaces the advice.
+    pub(crate) fn with_advice(self, advice: &str) -> Self {
+        Self { advice: advice.to_owned(), ..self }
+    }
 }
 
 impl fmt::Display for Finding {

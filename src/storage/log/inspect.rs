@@ -93,7 +93,8 @@ pub(crate) fn check_logs(
                 let is_marked_as_deleted = disk.exists(&dir.join(entry.name + DELETE_SUFFIX)).unwrap_or(false);
                 if !is_marked_as_deleted {
                     let message = "the topic is unknown, and the next startup moves its directory to `quarantine`";
-                    checker.report_harmless(&path, message);
+                    let advice = "if a topic is missing, restore a backup";
+                    (checker.report)(Finding::harmless(&path, None, message).with_advice(advice));
                 }
             }
             (DirStatus::Live | DirStatus::Deleted, _) => {}
