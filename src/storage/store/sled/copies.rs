@@ -9,14 +9,14 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
 use super::StoreError;
 use crate::platform;
-use crate::storage::disk::{Volume, bytes_under, private, volume};
+use crate::storage::disk::{Volume, bytes_under, is_out_of_space, private, volume};
 use crate::storage::store::files::sync_dir;
 
 /// An empty marker file `N.whole` marks directory `N` as the active copy.
@@ -275,10 +275,16 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
         if path.is_dir() {
             copy_dir(&path, &copied)?;
         } else if path.extension() != Some(OsStr::new(PARTIAL_SNAPSHOT)) {
-            platform::fs::copy(&path, &copied).map_err(StoreError::io("copy", &path))?;
+            platform::fs::copy(&path, &copied).map_err(|error| copy_error(&path, &copied, error))?;
         }
     }
     Ok(())
+}
+
+/// Names the destination if its disk is full, because the source may be on another disk.
+fn copy_error(from: &Path, to: &Path, error: io::Error) -> StoreError {
+    let (action, path) = if is_out_of_space(&error) { ("write", to) } else { ("copy", from) };
+    StoreError::io(action, path)(error)
 }
 
 /// Syncs every file under a directory, and the directories themselves.
@@ -324,6 +330,13 @@ mod tests {
         write(&working_copy, "one");
         working_copy.activate().unwrap();
         (dir, parent)
+    }
+
+    #[test]
+    fn failed_copy_names_the_disk_that_is_full() {
+        let message = |kind: ErrorKind| copy_error(Path::new("data"), Path::new("tmp"), kind.into()).to_string();
+        assert!(message(ErrorKind::StorageFull).starts_with("cannot write tmp: "));
+        assert!(message(ErrorKind::PermissionDenied).starts_with("cannot copy data: "));
     }
 
     #[test]
