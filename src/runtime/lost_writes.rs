@@ -40,6 +40,11 @@ impl Recovered {
             // There is no sign of a loss. Two kinds of loss leave no sign, though: restoring an old dump, and a disk
             // that drops writes without a reboot. So skip the ids that may be in use, which disturbs no client.
             LastRun::Synced | LastRun::Killed => {
+                if is_journal_new {
+                    // After its first entry, the journal no longer shows the restore. The marker keeps that fact for
+                    // the next startup, in case this one is interrupted.
+                    LossMarker::create(&self.disk, &options.data_dir, Lsn(u64::MAX))?;
+                }
                 self.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
                 if is_journal_new {
                     self.step(Input::Registry(registry::Input::SkipIdsAfterRestore))?;

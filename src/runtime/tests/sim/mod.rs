@@ -37,6 +37,7 @@ mod offset_oracle;
 mod oracle;
 mod producer;
 mod recovery;
+mod restored;
 mod share_member;
 mod storage_model;
 mod streams_invariants;
