@@ -229,6 +229,26 @@ fn verify_calls_trailing_bytes_harmless_only_after_an_intact_batch() {
 }
 
 #[test]
+fn verify_advises_a_restore_for_the_directory_of_an_unknown_topic() {
+    let fixture = log_of(1);
+    let findings = |status: DirStatus| {
+        let expected = ExpectedLogs { recovered: [].into(), dir_status: &|_| status };
+        let mut found = Vec::new();
+        check_logs(&fixture.options.disk, Path::new(ROOT), Some(expected), &mut |it| found.push(it.to_string()))
+            .unwrap();
+        found
+    };
+    let dir = Path::new(ROOT).join(names::dir_name(partition(0)));
+    let expected = format!(
+        "harmless: {}: the topic is unknown, and the next startup moves its directory to `quarantine`; if a topic is \
+         missing, restore a backup",
+        dir.display()
+    );
+    assert_eq!(findings(DirStatus::Unknown), [expected]);
+    assert!(findings(DirStatus::Deleted).is_empty());
+}
+
+#[test]
 fn verify_reports_a_batch_that_crosses_the_log_end_offset() {
     let mut fixture = log_of(1);
     fixture.write(partition(0), 2);
