@@ -278,6 +278,21 @@ async fn stable_group_with_an_overdue_member_needs_attention() {
 }
 
 #[tokio::test]
+async fn classic_member_with_a_long_heartbeat_interval_needs_no_attention() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders:1");
+    let server = launcher.argument("--test-control").start();
+    let mut client = connect(server.bootstrap()).await;
+    join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;
+    assert_eq!(http::json(server.http(), "POST", "/test/v1/clock", r#"{"advance_ms":41000}"#).0, 200);
+    // Wait for a sample from after the advance.
+    join_consumer(&mut client, "modern", "m1", &["orders"], None).await;
+    wait_until_flagged(&server, "modern", "1 member missed heartbeats").await;
+    let (_, list) = http::json(server.http(), "GET", "/api/groups?q=classic", "");
+    assert_eq!(list.pointer("/groups/rows/0/is_troubled"), Some(&json!(false)), "{list}");
+}
+
+#[tokio::test]
 async fn group_list_names_the_pending_moves_of_a_stable_group() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=in:2").argument("--topic=log:2");

@@ -76,22 +76,15 @@ pub(in crate::state::coordinator) fn membership(group_id: &GroupId, soft: &Soft,
     }
 }
 
-/// Finds overdue members. Also finds missing topics and idle members, if the group uses the consumer protocol and all
-/// of its subscriptions can be decoded.
+/// Finds missing topics and idle members. Finds nothing unless the group uses the consumer protocol and all of its
+/// subscriptions can be decoded.
 pub(in crate::state::coordinator) fn findings(group_id: &GroupId, soft: &Soft, env: &Env) -> Findings {
     let Some(live) = soft.classic.get(group_id) else { return Findings::default() };
-    let overdue_count = waits(group_id, live, soft, env)
-        .iter()
-        .filter(|wait| matches!(wait, ClassicWait::MissedHeartbeats { .. }))
-        .count();
-    let Subscription::Topics(topics) = &live.subscription else {
-        return Findings { overdue_count, ..Findings::default() };
-    };
+    let Subscription::Topics(topics) = &live.subscription else { return Findings::default() };
     let topics = topics.iter().map(String::as_str);
     let clients = live.members().values().map(|member| (&member.metadata.client_id, &member.metadata.client_host));
     let mut findings = Findings {
         missing_topics: NameSample::missing(topics.clone(), &env.image),
-        overdue_count,
         classic_consumers: Some(ClassicConsumers::new(clients, topics, &env.image)),
         ..Findings::default()
     };

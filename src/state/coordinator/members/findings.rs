@@ -21,7 +21,8 @@ pub(crate) struct Findings {
     pub(crate) unmatched_regexes: NameSample,
     /// Members of a stable group without any partition or task.
     pub(crate) idle_members: NameSample,
-    /// The number of members that have missed their recent heartbeats.
+    /// The number of members that have missed their recent heartbeats. Excludes classic members, because their
+    /// heartbeat interval is unknown.
     pub(crate) overdue_count: usize,
     /// The number of partitions or active tasks across all members. May be 0 if no member is idle.
     pub(crate) assigned_count: usize,
