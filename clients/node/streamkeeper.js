@@ -17,6 +17,8 @@ const { RunningTests } = require('./running.js');
 
 const STOP_MS = 10_000;
 const WAIT_MS = 30_000;
+/** The end of a test waits for a revocation, which can take 15 s for each of its steps. */
+const HOOK_MS = 60_000;
 const FREE_PORT = '127.0.0.1:0';
 const CONTROL = '/test/v1';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
@@ -127,7 +129,7 @@ class Streamkeeper {
       explain: (/** @type {Test} */ test) => this.#explainIfFailed(test),
       end: (/** @type {Test} */ test) => this.#tests.end(test),
     };
-    registerHooks(hooks, fixture, WAIT_MS + (this.#keepSeconds ?? 0) * 1000);
+    registerHooks(hooks, fixture, HOOK_MS + (this.#keepSeconds ?? 0) * 1000);
     return this;
   }
 
