@@ -131,7 +131,7 @@ impl<'a> Clusters<'a> {
             // groups keep their type, which must therefore match the source's.
             let required = if target.group.group_type == GroupType::Classic { GroupTool::Consumer } else { tool };
             if !required.manages(target.group.group_type, &target.protocol) {
-                let reason = format!("group {} is not a {} group; delete it or use --to", self.to, tool.kind());
+                let reason = format!("group {} is not a {} group; choose another one with --to", self.to, tool.kind());
                 return Err(on(Side::Target)(ToolError::failed(reason)));
             }
         }
