@@ -68,7 +68,10 @@ impl Replica {
         if self.is_running() {
             return Self::WORTH_MAX;
         }
-        if self.progress == Progress::CaughtUp {
+        // A replica that is about to be revoked counts as unused. If it tied with its replacement, the goal could alternate
+        // between them until its member has revoked it.
+        let awaits_revocation = self.member.is_some() && self.role.is_none();
+        if self.progress == Progress::CaughtUp && !awaits_revocation {
             return Self::WORTH_MAX - 1;
         }
         let base = if self.role.is_some() { Self::UNUSED_WORTH_MAX + 1 } else { 1 };

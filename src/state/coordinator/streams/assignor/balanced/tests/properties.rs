@@ -386,6 +386,31 @@ proptest! {
     }
 
     #[test]
+    fn target_comes_to_rest_while_no_member_reaches_it(scenario in scenarios(12, 14).prop_map(Scenario::with_warmups)) {
+        let mut run = Run::new(&scenario);
+        for change in &scenario.changes {
+            run.change(change);
+            for _ in 0..4 {
+                run.world.report(|| false);
+                let mut history: Vec<Assignment> = Vec::new();
+                while !matches!(&history[..], [.., first, second] if first == second) {
+                    prop_assert!(history.len() < 30, "{}", history[26..].iter().map(format_assignment).collect::<Vec<_>>().join("\n"));
+                    let (assignment, _) = run.world.plan();
+                    // The members are told to revoke their tasks, but hang.
+                    for (id, spec) in &mut run.world.group.0.members {
+                        let revoked = spec.active.difference(&assignment[id].active);
+                        spec.active = spec.active.difference(&revoked);
+                        spec.target = Some(assignment[id].clone());
+                    }
+                    history.push(assignment);
+                }
+                run.world.apply(history.last().unwrap());
+                run.world.restore(|| 100);
+            }
+        }
+    }
+
+    #[test]
     fn stable_assignment_is_balanced_and_spread_and_stays_as_it_is(scenario in scenarios(8, 12).prop_map(Scenario::in_steps)) {
         let (mut run, assignment) = Run::played(&scenario);
         check_balance(run.group(), &assignment)?;
