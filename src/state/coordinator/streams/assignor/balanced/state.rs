@@ -68,10 +68,7 @@ impl Replica {
         if self.is_running() {
             return Self::WORTH_MAX;
         }
-        // A replica that is about to be revoked counts as unused. If it tied with its replacement, the goal could alternate
-        // between them until its member has revoked it.
-        let awaits_revocation = self.member.is_some() && self.role.is_none();
-        if self.progress == Progress::CaughtUp && !awaits_revocation {
+        if self.progress == Progress::CaughtUp {
             return Self::WORTH_MAX - 1;
         }
         let base = if self.role.is_some() { Self::UNUSED_WORTH_MAX + 1 } else { 1 };
@@ -288,6 +285,11 @@ impl Collector<'_> {
         for (task, replica) in &mut self.replicas {
             if has_active[*task] && replica.offset == PRESUMED_COMPLETE {
                 replica.offset = 0;
+            }
+            // A replica outside the target counts as revoked. Otherwise each assignment could swap it with its replacement
+            // until its member has revoked it. In a failover, it may be the only one that has caught up.
+            if has_active[*task] && replica.member.is_some() && replica.role.is_none() {
+                replica.progress = Progress::Behind;
             }
             replica.worth = replica.grade(self.newest_offsets[*task]);
         }
