@@ -396,7 +396,7 @@ proptest! {
                 while !matches!(&history[..], [.., first, second] if first == second) {
                     prop_assert!(history.len() < 30, "{}", history[26..].iter().map(format_assignment).collect::<Vec<_>>().join("\n"));
                     let (assignment, _) = run.world.plan();
-                    // The members are told to revoke their tasks, but hang.
+                    // The revocations start, but never complete.
                     for (id, spec) in &mut run.world.group.0.members {
                         let revoked = spec.active.difference(&assignment[id].active);
                         spec.active = spec.active.difference(&revoked);
