@@ -33,7 +33,7 @@ impl Missing {
 }
 
 /// Describes an error of the admin client.
-pub(super) fn admin_error(error: &AdminError) -> String {
+pub(crate) fn admin_error(error: &AdminError) -> String {
     match error {
         AdminError::Refused { subject, code, message: reason } => match code {
             ErrorCode::SecurityDisabled => {

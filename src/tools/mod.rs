@@ -10,7 +10,7 @@
 
 mod acls;
 mod admin_command;
-mod advice;
+pub(crate) mod advice;
 mod api_versions;
 mod application_reset;
 mod catalog;
