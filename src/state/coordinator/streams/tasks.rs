@@ -1,6 +1,7 @@
 //! The task sets used by assignment and reconciliation.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -66,6 +67,17 @@ impl Role {
 impl Tasks {
     pub(crate) fn by_role(&self) -> [(Role, &TaskSet); 3] {
         [(Role::Active, &self.active), (Role::Standby, &self.standby), (Role::Warmup, &self.warmup)]
+    }
+
+    /// A hash for comparisons within this process. It must not be stored.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for (role, tasks) in self.by_role() {
+            for task in tasks.iter() {
+                (role as u8, task).hash(&mut hasher);
+            }
+        }
+        hasher.finish()
     }
 
     /// Returns `true` if there are no tasks in any role.

@@ -93,11 +93,12 @@ fn store_report(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>, request: &Strea
     let member_id = &plan.member.member_id;
     let has_lists = reported.offsets.is_some() || reported.end_offsets.is_some();
     let has_state = has_lists || reported.omits_offsets || *reported.restores != Restores::default();
-    if !has_state && !group.members.contains_key(member_id) {
+    if !has_state && plan.owned_fingerprint.is_none() && !group.members.contains_key(member_id) {
         return;
     }
     let member = group.members.entry(member_id.clone()).or_default();
     member.may_be_replaced = false;
+    member.owned_fingerprint = plan.owned_fingerprint;
     member.omits_offsets = reported.omits_offsets;
     member.knows_offsets |= plan.is_join || report::has_both_lists(request);
     member.restores.clone_from(&reported.restores);

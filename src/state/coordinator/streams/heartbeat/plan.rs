@@ -42,6 +42,8 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) topology_epoch: i32,
     pub(super) configured: Arc<ConfiguredTopology>,
     pub(super) owned: Option<Tasks>,
+    /// The member's `SoftMember::owned_fingerprint` after the heartbeat.
+    pub(super) owned_fingerprint: Option<u64>,
     pub(super) offsets: ReportedOffsets,
     pub(super) next_group_metadata: Option<StreamsGroupMetadataValue>,
     pub(super) starts_initial_delay: bool,
@@ -118,6 +120,12 @@ pub(super) fn build<'a>(
 
     report::check_owned(request, &configured)?;
     let offsets = report::read(view, context, &member)?;
+    let is_join = request.member_epoch == JOIN_EPOCH;
+    let owned_fingerprint = if is_join || AssignorKind::of(&view.config) == AssignorKind::Immediate {
+        None
+    } else {
+        owned.as_ref().map(Tasks::fingerprint).or_else(|| view.soft_state_of(&member)?.owned_fingerprint)
+    };
 
     let metadata = next_metadata.as_ref().unwrap_or(&member.metadata);
     let member_changed = triggers_assignment(&member.metadata, metadata, request)
@@ -131,13 +139,14 @@ pub(super) fn build<'a>(
     Ok(HeartbeatPlan {
         group: view.group,
         is_new_group: view.is_new_group,
-        is_join: request.member_epoch == JOIN_EPOCH,
+        is_join,
         predecessors: predecessors(view, &member, &metadata.process_id),
         topology_epoch,
         next_metadata,
         next_topology,
         configured,
         owned,
+        owned_fingerprint,
         offsets,
         next_group_metadata,
         starts_initial_delay,
@@ -211,7 +220,16 @@ fn reconcile_member(plan: &HeartbeatPlan<'_>) -> Result<Option<StreamsGroupCurre
         owned: plan.owned.as_ref(),
         ownership: adjusted.as_ref().unwrap_or(&plan.group.ownership),
     })?;
-    if next == *current { Ok(None) } else { Ok(Some(next)) }
+    if next == *current || awaits_report(plan, &next) { Ok(None) } else { Ok(Some(next)) }
+}
+
+/// Whether the step to `next` must wait until the member has reported its current assignment.
+///
+/// A client reports its tasks only if they differ from its last report. It may therefore never acknowledge a revocation
+/// that returns it to that report, and the tasks would stop until the rebalance timeout.
+fn awaits_report(plan: &HeartbeatPlan<'_>, next: &StreamsGroupCurrentMemberAssignmentValue) -> bool {
+    MemberState::from_byte(next.state) == MemberState::UnrevokedTasks
+        && plan.owned_fingerprint.is_some_and(|reported| reported == next.assigned.to_tasks().fingerprint())
 }
 
 /// Returns the task ownership adjusted for a member that changes its process id or replaces a static member. Returns

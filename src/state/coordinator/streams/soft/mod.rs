@@ -133,6 +133,9 @@ pub(super) struct SoftMember {
     pub(super) restores: Arc<Restores>,
     /// Whether another member of its process has joined since its last heartbeat.
     pub(super) may_be_replaced: bool,
+    /// The fingerprint of the owned tasks that the member last reported after its join. It is not kept with Kafka's
+    /// assignor, so that such a group reconciles as in Kafka.
+    pub(super) owned_fingerprint: Option<u64>,
     /// The member epoch at which the rebalance timer was armed.
     pub(super) rebalance_epoch: Option<i32>,
     /// The values last sent to the member (draft dialect only).

@@ -4,12 +4,13 @@ use super::Script;
 use crate::protocol::Response;
 use crate::protocol::messages::StreamsGroupHeartbeatResponse;
 use crate::state::coordinator::harness::config;
+use crate::state::coordinator::streams::StreamsGroupState;
 use crate::state::coordinator::streams::assignor::Assignors;
 use crate::state::coordinator::streams::config::group_config;
 use crate::state::coordinator::streams::moves::{self, ExplainedMoves, Lag};
 use crate::state::coordinator::streams::tasks::Role;
 use crate::state::coordinator::{Effect, Input};
-use crate::types::{ErrorCode, TopicPartition};
+use crate::types::{ErrorCode, Rng, TopicPartition};
 
 /// Starts a group in which A runs all tasks and B has just joined. The group epoch is 3.
 fn start(task_count: i32, settings: &[&str]) -> Script {
@@ -407,5 +408,43 @@ fn old_offset_in_an_emptied_changelog_does_not_make_a_replica_count_as_caught_up
         harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, offsets_of);
         heartbeat(&mut script, "B", &report);
         assert_eq!(active_count(&script, "B"), task_count, "at {offset}");
+    }
+}
+
+/// Sends a heartbeat as the Java client does: with the member's active tasks only if they differ from `reported`.
+fn report_changes(script: &mut Script, member: &str, reported: &mut String) {
+    let active = script.streams_group().current[member].assigned.active.iter();
+    let tasks: Vec<String> = active.map(|(_, partition, _)| partition.to_string()).collect();
+    let owned = if tasks.is_empty() { "own".to_owned() } else { format!("own=0:{}", tasks.join(",")) };
+    let options: &[&str] = if owned == *reported { &[] } else { &[&owned] };
+    assert_eq!(heartbeat(script, member, options).error_code, 0);
+    *reported = owned;
+}
+
+#[test]
+fn group_settles_if_members_report_late_and_only_changes() {
+    for seed in 0..40 {
+        let mut rng = Rng::from_seed(seed);
+        let mut script = start(1 + i32::try_from(rng.below(4)).unwrap(), &["streams.num.warmup.replicas=0"]);
+        let mut members = vec![("A".to_owned(), String::new()), ("B".to_owned(), String::new())];
+        for step in 0..40 {
+            let index = usize::try_from(rng.below(members.len() as u64)).unwrap();
+            let (member, reported) = &mut members[index];
+            match rng.below(6) {
+                0 | 1 => report_changes(&mut script, member, reported),
+                2 | 3 => assert_eq!(heartbeat(&mut script, member, &[]).error_code, 0),
+                _ if index > 0 => run(&mut script, &format!("H {} -1", members.remove(index).0)),
+                _ => {
+                    run(&mut script, &format!("J M{step} p{step} offsets= ends="));
+                    members.push((format!("M{step}"), String::new()));
+                }
+            }
+        }
+        for _ in 0..5 {
+            for (member, reported) in &mut members {
+                report_changes(&mut script, member, reported);
+            }
+        }
+        assert_eq!(script.streams_group().state(), StreamsGroupState::Stable, "seed {seed}");
     }
 }
