@@ -31,6 +31,11 @@ impl Recovered {
         // store comes from a dump or has outlived its journal.
         let is_journal_new = self.journal.is_blank() && self.checkpoint_lsn > Lsn(0);
         let last_run = LossMarker::last_run(&*self.disk, &options.data_dir, self.engine.last_lsn())?;
+        if is_journal_new || matches!(last_run, LastRun::MayHaveLostWrites | LastRun::RolledBack) {
+            // New journal entries hide the signs of a restore or a loss. If this startup is interrupted, the marker
+            // makes the next one repeat the precautions.
+            LossMarker::create(&self.disk, &options.data_dir, LossMarker::ROLLBACK_LSN)?;
+        }
         match last_run {
             LastRun::Synced if !is_journal_new => {
                 if options.durability != Durability::Relaxed {
@@ -40,20 +45,12 @@ impl Recovered {
             // There is no sign of a loss. Two kinds of loss leave no sign, though: restoring an old dump, and a disk
             // that drops writes without a reboot. So skip the ids that may be in use, which disturbs no client.
             LastRun::Synced | LastRun::Killed => {
-                if is_journal_new {
-                    // After its first entry, the journal no longer shows the restore. The marker keeps that fact for
-                    // the next startup, in case this one is interrupted.
-                    LossMarker::create(&self.disk, &options.data_dir, Lsn(u64::MAX))?;
-                }
                 self.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
                 if is_journal_new {
                     self.step(Input::Registry(registry::Input::SkipIdsAfterRestore))?;
                 }
             }
             LastRun::MayHaveLostWrites | LastRun::RolledBack => {
-                // Mark an LSN that no journal reaches. If this startup is interrupted, the next startup then sees a
-                // loss too and repeats the precautions.
-                LossMarker::create(&self.disk, &options.data_dir, Lsn(u64::MAX))?;
                 let is_restored = is_journal_new || last_run == LastRun::RolledBack;
                 let origin = if is_restored { DataOrigin::Restored } else { DataOrigin::PreviousRun };
                 let aborted_transactions = self.guard_against_lost_writes(origin)?;

@@ -5,7 +5,7 @@
 //! survive as long as the cache does. If the cache id is unchanged, the LSN is therefore exact and shows whether the
 //! journal is complete.
 //!
-//! An operator who has discarded changes creates an empty marker.
+//! An operator who has discarded changes creates or empties the marker.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -39,6 +39,9 @@ pub(crate) struct LossMarker {
 }
 
 impl LossMarker {
+    /// An LSN that no journal reaches. A marker with it means [`LastRun::RolledBack`], like an empty one.
+    pub(crate) const ROLLBACK_LSN: Lsn = Lsn(u64::MAX);
+
     /// Reads the marker of a data directory whose journal was recovered up to `recovered`.
     pub(crate) fn last_run(disk: &dyn Disk, data_dir: &Path, recovered: Lsn) -> Result<LastRun, StoreError> {
         let path = data_dir.join(FILE_NAME);
@@ -46,14 +49,19 @@ impl LossMarker {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(LastRun::Synced),
             opened => opened.map_err(StoreError::io("open", &path))?,
         };
-        let mut lsn = [0; LSN_BYTES];
-        if file.read_exact_at(&mut lsn, 0).is_err() || u64::from_be_bytes(lsn) == u64::MAX {
-            return Ok(LastRun::RolledBack);
-        }
-        let acknowledged = disk.cache_id(data_dir).and_then(|cache_id| read_lsn(&*file, &cache_id));
-        match acknowledged {
-            Some(acknowledged) if acknowledged <= recovered => Ok(LastRun::Killed),
-            _ => Ok(LastRun::MayHaveLostWrites),
+        let cache_id = disk.cache_id(data_dir);
+        // The extra byte distinguishes this cache id from a longer one.
+        let bytes_max = LSN_BYTES + cache_id.as_ref().map_or(0, String::len) + 1;
+        let contents = read_start(&*file, bytes_max).map_err(StoreError::io("read", &path))?;
+        let Some((lsn, stored_cache_id)) = contents.split_first_chunk() else { return Ok(LastRun::RolledBack) };
+        let acknowledged = Lsn(u64::from_be_bytes(*lsn));
+        let is_same_cache = cache_id.is_some_and(|id| id.as_bytes() == stored_cache_id);
+        if acknowledged == Self::ROLLBACK_LSN {
+            Ok(LastRun::RolledBack)
+        } else if is_same_cache && acknowledged <= recovered {
+            Ok(LastRun::Killed)
+        } else {
+            Ok(LastRun::MayHaveLostWrites)
         }
     }
 
@@ -93,16 +101,11 @@ fn write_durably(disk: &dyn Disk, data_dir: &Path, contents: &[u8]) -> io::Resul
     Ok(file)
 }
 
-/// Reads the marker's LSN. Returns `None` if the marker is unreadable or was written through another cache.
-fn read_lsn(file: &dyn DiskFile, cache_id: &str) -> Option<Lsn> {
-    let mut contents = vec![0; LSN_BYTES + cache_id.len()];
-    if file.len().ok()? != contents.len() as u64 {
-        return None;
-    }
-    file.read_exact_at(&mut contents, 0).ok()?;
-    let before_cache_id = contents.strip_suffix(cache_id.as_bytes())?;
-    let lsn = before_cache_id.first_chunk()?;
-    Some(Lsn(u64::from_be_bytes(*lsn)))
+fn read_start(file: &dyn DiskFile, bytes_max: usize) -> io::Result<Vec<u8>> {
+    let file_bytes = usize::try_from(file.len()?).unwrap_or(usize::MAX);
+    let mut contents = vec![0; file_bytes.min(bytes_max)];
+    file.read_exact_at(&mut contents, 0)?;
+    Ok(contents)
 }
 
 #[cfg(test)]
@@ -138,8 +141,18 @@ mod tests {
         write_durably(&disk, dir, &[]).unwrap();
         assert_eq!(LossMarker::last_run(&disk, dir, Lsn(3)).unwrap(), LastRun::RolledBack);
 
-        LossMarker::create(&(Arc::new(disk.clone()) as Arc<dyn Disk>), dir, Lsn(u64::MAX)).unwrap();
+        LossMarker::create(&(Arc::new(disk.clone()) as Arc<dyn Disk>), dir, LossMarker::ROLLBACK_LSN).unwrap();
         assert_eq!(LossMarker::last_run(&disk.power_loss(1, 0), dir, Lsn(3)).unwrap(), LastRun::RolledBack);
+    }
+
+    #[test]
+    fn a_failed_read_is_an_error() {
+        let disk = SimDisk::new();
+        let dir = Path::new("/");
+        LossMarker::create(&(Arc::new(disk.clone()) as Arc<dyn Disk>), dir, Lsn(3)).unwrap();
+        disk.set_readable(&dir.join(FILE_NAME), false).unwrap();
+        let last_run = LossMarker::last_run(&disk, dir, Lsn(3));
+        assert!(matches!(last_run, Err(StoreError::Io { action: "read", .. })), "{last_run:?}");
     }
 
     #[test]
