@@ -90,7 +90,8 @@ pub(crate) enum OfflineCommand {
         /// The data directory.
         #[arg(default_value = "./data")]
         dir: PathBuf,
-        /// Use this dump instead of the newest one. It must come from the same data directory, after its last restore.
+        /// Use this dump instead of the newest one. It must come from the same data directory, after its last restore
+        /// or rollback. The command cannot always detect an earlier one.
         #[arg(long, value_name = "FILE")]
         from: Option<PathBuf>,
         /// Discard the unreadable records of this partition so that it can be used again. Does not rebuild the KV
@@ -218,6 +219,12 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
                 dir.display(),
                 dump_path.display()
             ))?;
+            if from.is_some() {
+                tracing::warn!(
+                    "repair cannot always detect a dump from before the last restore or rollback; if this is one, \
+                     restore a backup instead of starting the broker, which could lose data"
+                );
+            }
         }
     }
     Ok(())

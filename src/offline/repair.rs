@@ -32,9 +32,9 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
                     && let Some(reason) = dump_mismatch(&dir, &file, header.lsn)?
                 {
                     return Err(OfflineError::Rejected(format!(
-                        "{} does not match {}: {reason}. The dump may have been taken after a crash or before a \
-                         restore. Nothing has been changed. If `streamkeeper verify` reports a corrupt KV store, use \
-                         another dump, or restore a backup or a full dump into a new directory",
+                        "cannot confirm that {} matches {}: {reason}. Nothing has been changed. If `streamkeeper verify` \
+                         reports a corrupt or missing KV store, use a dump taken after a clean shutdown and since the \
+                         last restore or rollback, or restore a backup or a full dump into a new directory",
                         file.display(),
                         path.display()
                     )));

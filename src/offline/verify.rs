@@ -9,7 +9,8 @@ use super::OfflineError;
 use crate::runtime::dump::read_dump;
 use crate::runtime::{OpenError, ReadOnlyDataDir, check_journal, check_logs_alone, check_store, dumps_in};
 use crate::storage::disk::{Finding, RealDisk};
-use crate::storage::store::{DataDir, StoreError};
+use crate::storage::store::{DataDir, SledStore, StoreError, retention_hold};
+use crate::types::Lsn;
 use crate::types::printable::printable;
 
 /// Prints each finding and then a summary line. Returns the number of corruptions found.
@@ -65,6 +66,14 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
         );
     }
     let data = ReadOnlyDataDir::from_locked(dir)?;
+    // Every restore writes a KV store. Version 0.3.0 left the journal of a restored dump blank, so only the retention
+    // hold shows that the directory is not new.
+    if data.lsn() == Lsn(0) && path.join(retention_hold::FILE_NAME).exists() && !SledStore::exists_in(path) {
+        let description = "the KV store has been removed since the directory was restored";
+        let advice = "put `state` back, or restore the dump or backup again into a new directory";
+        findings.report(&Finding::corruption(path, None, description, advice));
+        return findings.finish(path, "a broker would start without data");
+    }
     data.check_logs(&mut |finding| findings.report(&finding))?;
     findings.finish(path, &format!("checked all data up to LSN {}", data.lsn()))
 }

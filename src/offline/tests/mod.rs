@@ -268,6 +268,26 @@ fn kv_store_lost_right_after_a_restore_is_detected_and_repaired() {
 }
 
 #[test]
+fn kv_store_lost_after_a_restore_without_a_sync_marker_is_corruption() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    let parent = temp_dir();
+    let [file, copy] = ["all.dump", "copy"].map(|name| parent.path().join(name));
+    fs::write(&file, dump_text(dir.path(), true)).unwrap();
+    restore(&file, &copy, Config::default()).unwrap();
+    // Version 0.3.0 restored a dump without a sync marker.
+    fs::remove_file(copy.join("journal/synced")).unwrap();
+    assert_eq!(run_verify(&copy).0, 0);
+
+    // A dump without record batches leaves no partition logs.
+    for name in ["state", "logs"] {
+        fs::remove_dir_all(copy.join(name)).unwrap();
+        let (corruption_count, output) = run_verify(&copy);
+        assert!(corruption_count == 1 && output.contains("the KV store has been removed"), "{output}");
+        assert_repair_is_rejected(&copy, &file, "cannot confirm that");
+    }
+}
+
+#[test]
 fn repair_rejects_a_dump_of_another_history() {
     use crate::runtime::journal_options;
     use crate::storage::disk::{Disk, RealDisk};

@@ -2,6 +2,8 @@
 //!
 //! A startup treats the store as a checkpoint, and replays only later entries. A dump by `streamkeeper dump` need not be
 //! one. It may count records that are only in the journal, or describe a history that a restore has discarded.
+//!
+//! Histories have no ids, and at most one journal entry is compared, so a dump of a discarded history can pass.
 
 use std::collections::BTreeMap;
 use std::path::Path;

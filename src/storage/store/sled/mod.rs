@@ -86,7 +86,7 @@ impl SledStore {
     }
 
     /// Whether the data directory at `path` has a copy of a sled database.
-    pub(super) fn exists_in(path: &Path) -> bool {
+    pub(crate) fn exists_in(path: &Path) -> bool {
         let Ok(entries) = std::fs::read_dir(path.join("state")) else { return false };
         entries.flatten().any(|entry| entry.path().is_dir())
     }
