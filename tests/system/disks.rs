@@ -50,7 +50,7 @@ fn startup_on_a_full_disk_reports_the_lack_of_space() {
     let mut command = in_namespace(&with_empty_dir, &disk, &Launcher::on(&disk.join("data")));
     let error = expect_failure(&mut command);
     let prefix =
-        format!("not enough disk space for the data directory {}: startup needs ", disk.join("data").display());
+        format!("not enough disk space for the data directory {}: the KV store needs ", disk.join("data").display());
     // The free space of a full tmpfs varies by a few blocks, so startup may already fail to create its first file.
     let is_enospc = error.ends_with("No space left on device (os error 28); free up space on that disk");
     assert!(is_enospc || error.starts_with(&prefix), "{error}");
@@ -59,7 +59,7 @@ fn startup_on_a_full_disk_reports_the_lack_of_space() {
         format!("mount -t tmpfs -o size=100m tmpfs $DIR; cp -r {} $DIR/data; {fill}", existing.display());
     let mut command = in_namespace(&with_existing_dir, &disk, &Launcher::on(&disk.join("data")));
     let error = expect_failure(&mut command);
-    assert!(error.starts_with(&prefix) && error.ends_with(" are free. Free up disk space and start again"), "{error}");
+    assert!(error.starts_with(&prefix) && error.ends_with(" are free. Free up disk space and try again"), "{error}");
 }
 
 #[test]

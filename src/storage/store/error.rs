@@ -52,10 +52,10 @@ pub(crate) enum StoreError {
     /// The current user cannot write to the directory.
     #[error("the data directory {} is not writable: {source}; change its owner or permissions, or use another directory", path.display())]
     NotWritable { path: PathBuf, source: io::Error },
-    /// There is not enough free disk space to start.
+    /// There is not enough free disk space to open or build the KV store.
     #[error(
-        "not enough disk space for the data directory {}: startup needs {needed_bytes} bytes and {usable_bytes} \
-         are free. Free up disk space and start again",
+        "not enough disk space for the data directory {}: the KV store needs at least {needed_bytes} bytes and \
+         {usable_bytes} are free. Free up disk space and try again",
         path.display()
     )]
     NoSpace { path: PathBuf, needed_bytes: u64, usable_bytes: u64 },
