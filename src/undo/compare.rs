@@ -8,7 +8,7 @@ use super::{Backup, Logs};
 use crate::backup::console::ProgressBar;
 use crate::backup::{BackupError, CommittedRecords, Progress, rejected};
 use crate::client::admin::{Admin, Isolation, TopicPartition};
-use crate::client::records::{Record, RecordReader, earliest_and_latest_offsets};
+use crate::client::records::{ReadError, Record, RecordReader, earliest_and_latest_offsets};
 use crate::runtime::StoredTopic;
 
 #[derive(Default)]
@@ -70,7 +70,10 @@ impl Comparison {
                 self.difference = Some(format!("offset {} of {partition}", fetched.offset));
                 ControlFlow::Break(())
             });
-            polled.await.map_err(|error| rejected(&error))?;
+            polled.await.map_err(|error| match error {
+                ReadError::Admin(error) => error.into(),
+                ReadError::Batch { .. } => rejected(&error),
+            })?;
             progress.advance(bytes);
             if reader.positions == position {
                 let only = std::slice::from_ref(&partition);

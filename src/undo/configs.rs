@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::survey::Survey;
-use crate::backup::{BackupError, rejected};
+use crate::backup::BackupError;
 use crate::client::admin::{Admin, ConfigResourceType, all};
 use crate::config::{NewTopic, RETENTION_HOLD};
 use crate::runtime::{Clock, StoredTopic};
@@ -126,7 +126,7 @@ pub(super) async fn replace(admin: &mut Admin, name: &str, configs: &Configs) ->
     let (present, _) = own_and_inherited(admin, name).await?;
     let mut changes = present.keys().map(|key| (key.as_str(), None)).collect_map();
     changes.extend(configs.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))));
-    admin.alter_topic_configs(name, &changes).await.map_err(|error| rejected(&error))
+    Ok(admin.alter_topic_configs(name, &changes).await?)
 }
 
 async fn own_and_inherited(admin: &mut Admin, name: &str) -> Result<(Configs, Configs), BackupError> {

@@ -25,6 +25,7 @@ use crate::client::records::earliest_and_latest_offsets;
 use crate::config::did_you_mean;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::signals::until_signal;
+use crate::tools::advice::admin_error;
 use crate::tools::internal_topics::is_named_internal;
 use crate::types::CollectMap;
 use crate::types::printable::printable;
@@ -133,7 +134,7 @@ fn unchanged(error: BackupError) -> BackupError {
 }
 
 /// Runs the writes of a plan. If they fail or are interrupted, the error ends with `state`.
-async fn writing<T>(state: &str, writes: impl Future<Output = Result<T, impl ToString>>) -> Result<T, BackupError> {
+async fn writing<T>(state: &str, writes: impl Future<Output = Result<T, BackupError>>) -> Result<T, BackupError> {
     until_signal(writes).await.map_err(|reason| rejected(&format!("{reason}. {state}")))
 }
 
@@ -147,6 +148,7 @@ fn warn(message: &str) {
 
 impl From<AdminError> for BackupError {
     fn from(error: AdminError) -> Self {
-        rejected(&error)
+        // Another sentence follows, with its own separator.
+        rejected(&admin_error(&error).trim_end_matches('.'))
     }
 }

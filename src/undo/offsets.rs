@@ -30,7 +30,7 @@ pub(super) async fn restore_group(
             "Some offsets of group {id} may have changed. To finish, run the command again with --number {}",
             backup.manifest.number
         );
-        writing(&state, Box::pin(plan.change.apply(admin))).await?;
+        writing(&state, Box::pin(async { Ok(plan.change.apply(admin).await?) })).await?;
     }
     plan.print(options.dry_run)
 }
@@ -157,6 +157,9 @@ impl GroupPlan {
 
 impl From<OffsetChangeError> for BackupError {
     fn from(error: OffsetChangeError) -> Self {
-        rejected(&error)
+        match error {
+            OffsetChangeError::Admin(error) => error.into(),
+            obstacle => rejected(&obstacle),
+        }
     }
 }

@@ -139,7 +139,7 @@ impl<'a> Plan<'a> {
             let advice = "To restore only the records, under another name, pass --as";
             broker.check_offsets(&group.change).map_err(|error| rejected(&format!("{error}. {advice}")))?;
             group.change.check(admin).await.map_err(|error| match error {
-                OffsetChangeError::Admin(error) => rejected(&error),
+                OffsetChangeError::Admin(error) => error.into(),
                 obstacle => rejected(&format!("{obstacle}. {advice}")),
             })?;
         }

@@ -199,12 +199,16 @@ fn restore_is_refused_before_the_first_write() {
     let target = target.set("allow.everyone.if.no.acl.found", "true").start();
     write(&target, "long");
     host.run_at(&target, "at topics create locked; at acls --add --allow-principal 'User:*' --topic locked --operation Read --operation AlterConfigs");
+    host.run_at(&target, "at acls --add --allow-principal User:other --topic hidden --operation All");
+    host.run_at(&target, "at acls --add --allow-principal 'User:*' --topic visible --cluster --operation Describe --operation DescribeConfigs");
     let free_bytes = host.run("df -Pk . | awk 'NR == 2 { print $4 }'").trim().parse::<u64>().unwrap() * 1024;
     let tight = launcher("tight").set("disk.free.min.bytes", &(free_bytes / 5 * 4).to_string()).start();
     for (broker, options, reason) in [
         (&target, "orders", "socket.request.max.bytes=50000"),
         (&target, &format!("ints --schema-registry {}", target.schema_registry()), "another schema under that id"),
         (&target, "ints --as locked --give-up", "lacks the permission Write"),
+        (&target, "ints --as hidden --give-up", "topic 'hidden': not authorized; check the user"),
+        (&target, "ints --as visible --give-up", "topic 'visible': not authorized; check the user"),
         (&tight, "ints", "free some space"),
     ] {
         let before = host.run_at(broker, "at topics --describe");
