@@ -6,7 +6,7 @@
 
 use super::configs::{APPEND, Configs, DELETE, SET, SUBTRACT, apply_changes, check_lengths, merged_broker_configs};
 use super::{ClusterMetadata, ConfigValue, MetadataError, Record, describe};
-use crate::config::{Config, Key, Kind};
+use crate::config::{Config, Kind};
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::types::ErrorCode;
 
@@ -112,11 +112,8 @@ fn parse_node_id(name: &str) -> Result<i32, MetadataError> {
     name.parse().map_err(|_| MetadataError::invalid_request(format!("Node id must be an integer, but it is: {name}")))
 }
 
-/// Whether a config can only be set per broker, which is true of most listener-prefixed configs.
-fn is_per_broker(name: &str) -> bool {
-    if let Some(key) = describe::broker_key(name) {
-        return key.is_per_broker;
-    }
+/// Whether a config has a listener prefix and can only be set per broker, which is true of most such configs.
+fn is_per_broker_listener_config(name: &str) -> bool {
     let Some(listener_and_key) = name.strip_prefix("listener.name.") else { return false };
     let Some((_, key)) = listener_and_key.split_once('.') else { return false };
     !CLUSTER_LISTENER_KEYS.contains(&key)
@@ -124,20 +121,27 @@ fn is_per_broker(name: &str) -> bool {
 
 /// Rejects read-only configs, per-broker configs set cluster-wide, and security configs without a listener prefix.
 fn check_updates(changes: &[AlterableConfig], is_default: bool) -> Result<(), MetadataError> {
-    let updates = changes.iter().filter(|change| change.config_operation != DELETE);
-    let updated_names: Vec<&str> = updates.map(|change| &*change.name).collect();
-    let keys: Vec<&Key> = updated_names.iter().copied().filter_map(describe::broker_key).collect();
+    let (mut read_only, mut per_broker, mut security) = (Vec::new(), Vec::new(), Vec::new());
+    for change in changes.iter().filter(|change| change.config_operation != DELETE) {
+        let name = &*change.name;
+        let key = describe::broker_key(name);
+        // The HTTP server reads only static settings, and most of its TLS settings have no definition of their own.
+        if name.starts_with("http.ssl.") || key.is_some_and(|key| !key.is_dynamic) {
+            read_only.push(name);
+        }
+        if key.is_some_and(|key| key.is_per_broker) || is_per_broker_listener_config(name) {
+            per_broker.push(name);
+        }
+        if key.is_some() && (name.starts_with("ssl.") || name.starts_with("sasl.")) {
+            security.push(name);
+        }
+    }
 
-    // The HTTP server reads only static settings, and most of its TLS settings have no definition of their own.
-    let is_read_only =
-        |name: &&str| name.starts_with("http.ssl.") || describe::broker_key(name).is_some_and(|key| !key.is_dynamic);
-    let read_only: Vec<&str> = updated_names.iter().copied().filter(is_read_only).collect();
     if !read_only.is_empty() {
         let names = read_only.join(", ");
         return Err(MetadataError::invalid_request(format!("Cannot update these configs dynamically: [{names}]")));
     }
 
-    let per_broker: Vec<&str> = updated_names.iter().copied().filter(|name| is_per_broker(name)).collect();
     if is_default && !per_broker.is_empty() {
         let names = per_broker.join(", ");
         let message =
@@ -145,8 +149,6 @@ fn check_updates(changes: &[AlterableConfig], is_default: bool) -> Result<(), Me
         return Err(MetadataError::invalid_request(message));
     }
 
-    let is_security_config = |name: &&str| name.starts_with("ssl.") || name.starts_with("sasl.");
-    let security: Vec<&str> = keys.iter().map(|key| key.name).filter(is_security_config).collect();
     if !security.is_empty() {
         let names = security.join(", ");
         let message = format!(
