@@ -75,7 +75,7 @@ const CROWDED_SEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long responses in flight may take to complete when the server stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-const GATEWAY_ON_STANDBY: &str = "waiting: this gateway is on standby";
+const GATEWAY_ON_STANDBY: &str = "this gateway is on standby; use the HTTP address of the active gateway";
 const GATEWAY_HAS_NO_RECORDS: &str =
     "a gateway only coordinates groups; topics, records and offsets are in the upstream cluster";
 

@@ -70,7 +70,7 @@ fn status_response(state: &ServerState) -> HttpResponse {
         return text(StatusCode::SERVICE_UNAVAILABLE, &format!("failed: {failure}\n"));
     }
     if matches!(state, ServerState::Standby(_)) {
-        return text(StatusCode::SERVICE_UNAVAILABLE, &format!("{GATEWAY_ON_STANDBY}\n"));
+        return text(StatusCode::SERVICE_UNAVAILABLE, "waiting: this gateway is on standby\n");
     }
     let Some(running) = state.running() else { return text(StatusCode::SERVICE_UNAVAILABLE, "loading\n") };
     let status = running.handle.status().borrow().clone();
@@ -108,6 +108,9 @@ pub(super) fn metrics(call: &Call<'_>) -> HttpResult {
 
 pub(super) async fn explain_group(call: &Call<'_>) -> HttpResult {
     let state = call.state();
+    if matches!(state, ServerState::Standby(_)) {
+        return Ok(text(StatusCode::SERVICE_UNAVAILABLE, &format!("{GATEWAY_ON_STANDBY}\n")));
+    }
     let Some(running) = state.running() else { return Ok(status_response(&state)) };
     let Ok(group) = call.get(&GROUP) else {
         return Ok(text(StatusCode::BAD_REQUEST, "the group id is not valid UTF-8\n"));

@@ -208,5 +208,7 @@ fn check_http_reports_no_unknown_lag(active: &Process, standby: &Process) {
     assert!((metric(active, "streamkeeper_gateway_seats") - 1.0).abs() < f64::EPSILON);
     assert!(!get(active, "/api/groups").1.contains(r#""lag":0"#));
     assert!(!get(active, "/metrics").1.contains("group_lag_max"));
-    assert!(get(standby, "/groups/any/wait?for=empty").1.contains("on standby"));
+    for path in ["/groups/any/wait?for=empty", "/groups/any/explain"] {
+        assert!(get(standby, path).1.contains("on standby; use the HTTP address of the active gateway"));
+    }
 }
