@@ -61,16 +61,14 @@ impl Session<GroupTool> {
         let ids: Vec<&str> = group_ids.iter().map(String::as_str).collect();
         let options =
             DescribeGroupsOptions { include_topology_description: self.options.has("topology"), ..Default::default() };
-        let mut responses = self.admin.describe_groups_in_detail(&ids, &options).await?;
+        let mut responses = self.admin.describe_existing_groups(&ids, &options).await?;
 
         let mut groups = Vec::new();
         for group_id in group_ids {
             let described = match responses.remove(group_id) {
-                Some(Err(error)) if !error.is_group_not_found() => Err(Failure::from(&error)),
-                Some(Ok(details)) if details.group.state != GroupState::Dead => {
-                    self.check_type(&details).map(|()| Some(details))
-                }
-                _ => Ok(None),
+                Some(Err(error)) => Err(Failure::from(&error)),
+                Some(Ok(details)) => self.check_type(&details).map(|()| Some(details)),
+                None => Ok(None),
             };
             groups.push((group_id.clone(), described));
         }

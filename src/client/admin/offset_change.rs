@@ -64,11 +64,10 @@ impl OffsetChange {
         }
 
         let options = DescribeGroupsOptions { include_authorized_operations: true, ..Default::default() };
-        let group = match admin.describe_groups_in_detail(&[&id], &options).await?.remove(&id) {
-            Some(Ok(details)) if details.group.state != GroupState::Dead => details.group,
-            Some(Err(error)) if !error.is_group_not_found() => return Err(error.into()),
-            _ => return Ok(()),
+        let Some(described) = admin.describe_existing_groups(&[&id], &options).await?.remove(&id) else {
+            return Ok(());
         };
+        let group = described?.group;
         if (group.group_type == GroupType::Share) != self.is_share_group {
             Err(OffsetChangeError::WrongType(id, group.group_type.name().to_lowercase()))
         } else if group.state != GroupState::Empty {

@@ -9,7 +9,7 @@ use super::inputs::InputTopics;
 use super::lists::format_list;
 use super::records::has_records_from;
 use super::{CheckResult, Goal, GroupWait, WaitOutcome, changelogs};
-use crate::client::admin::{Admin, DescribeGroupsOptions, GroupState};
+use crate::client::admin::{Admin, DescribeGroupsOptions};
 use crate::http::explain::{Explanation, nearest_group, query_group, to_explanation, unknown_group};
 use crate::http::members::{PartitionKey, members_of};
 use crate::http::requests::submit;
@@ -24,8 +24,10 @@ use crate::types::{ErrorCode, Offset, TopicPartition};
 
 /// An `OffsetFetch` version that takes a list of groups and identifies topics by name.
 const OFFSET_FETCH_VERSION: i16 = 9;
-/// How long one check waits for a gateway's upstream cluster.
-const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(5);
+/// The bounds on how long one check waits for a gateway's upstream cluster. The minimum allows a check at the deadline,
+/// which is the only check if the timeout is 0.
+const UPSTREAM_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+const UPSTREAM_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
 pub(super) async fn check(
     handle: &Handle,
@@ -75,17 +77,16 @@ pub(super) async fn check(
 
 /// Checks that the group has no members in a gateway's upstream cluster, which coordinates the other group types.
 /// Returns `None` if the cluster has no such group.
-pub(super) async fn check_empty_upstream(admin: &mut Admin, group: &str) -> Option<CheckResult> {
+pub(super) async fn check_empty_upstream(admin: &mut Admin, group: &str, time_left: Duration) -> Option<CheckResult> {
     let ids = [group];
     let options = DescribeGroupsOptions::default();
-    let described = match tokio::time::timeout(UPSTREAM_TIMEOUT, admin.describe_groups_in_detail(&ids, &options)).await
-    {
+    let timeout = time_left.clamp(UPSTREAM_TIMEOUT_MIN, UPSTREAM_TIMEOUT_MAX);
+    let described = match tokio::time::timeout(timeout, admin.describe_existing_groups(&ids, &options)).await {
         Ok(Ok(mut groups)) => groups.remove(group)?,
         Ok(Err(error)) => Err(error),
-        Err(_) => return Some(CheckResult::NotMet("the upstream cluster does not respond".to_owned())),
+        Err(_) => return Some(CheckResult::NotMet("the upstream cluster did not respond in time".to_owned())),
     };
     let reason = match described {
-        Ok(details) if details.group.state == GroupState::Dead => return None,
         Ok(details) if details.members.is_empty() => {
             let state = details.group.state.to_string();
             let outcome = WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest: None };
@@ -94,7 +95,6 @@ pub(super) async fn check_empty_upstream(admin: &mut Admin, group: &str) -> Opti
         Ok(details) => {
             format!("{group} still has {} in the upstream cluster", pluralize(details.members.len(), "member"))
         }
-        Err(error) if error.is_group_not_found() => return None,
         Err(error) => format!("the gateway cannot describe {group} in the upstream cluster: {error}"),
     };
     Some(CheckResult::NotMet(reason))

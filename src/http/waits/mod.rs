@@ -138,7 +138,10 @@ impl Waiter {
                 receiver.mark_unchanged();
                 changes = Some(receiver);
                 let was_recovering = self.is_recovering(condition);
-                match check(running, condition, &mut counter, &mut consuming, &mut inputs, &mut upstream).await {
+                let time_left = self.timeout.saturating_sub(began.elapsed());
+                let checked =
+                    check(running, condition, &mut counter, &mut consuming, &mut inputs, &mut upstream, time_left);
+                match checked.await {
                     Ok(CheckResult::Met(_)) if was_recovering || self.is_recovering(condition) => {
                         tokio::time::sleep(PAUSE_MIN.max(started.elapsed() * PAUSE_FACTOR)).await;
                         continue;
@@ -197,6 +200,7 @@ async fn check(
     consuming: &mut ConsumingCheck,
     inputs: &mut InputTopics,
     upstream: &mut Option<Box<Admin>>,
+    time_left: Duration,
 ) -> Result<CheckResult, Unavailable> {
     match condition {
         WaitCondition::Group { group, wait } => {
@@ -206,7 +210,7 @@ async fn check(
                 && let Some(template) = &running.upstream
             {
                 let admin = upstream.get_or_insert_with(|| Box::new(template.fork()));
-                return Ok(Box::pin(groups::check_empty_upstream(admin, group)).await.unwrap_or(result));
+                return Ok(Box::pin(groups::check_empty_upstream(admin, group, time_left)).await.unwrap_or(result));
             }
             Ok(result)
         }

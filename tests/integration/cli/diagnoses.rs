@@ -213,6 +213,21 @@ async fn gateway_does_not_deny_the_groups_of_its_cluster() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn gateway_wait_times_out_while_its_cluster_hangs() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let cluster = gateway::cluster(dir.path()).start();
+    let gateway = gateway::active(&mut gateway::command("g", cluster.bootstrap(), 0));
+    cluster.signal("STOP");
+    let began = tokio::time::Instant::now();
+    let (_, body) = http::json(gateway.http(), "GET", "/groups/any/wait?for=empty&timeout_ms=100", "");
+    let elapsed = began.elapsed();
+    cluster.signal("CONT");
+    assert!(body.to_string().contains("the upstream cluster did not respond in time"), "{body}");
+    assert!(elapsed.as_secs() < 4, "{elapsed:?}");
+}
+
 #[tokio::test]
 async fn printed_commands_deploy_a_changed_topology_through_the_gateway() {
     let dir = tempfile::tempdir().expect("a temporary directory");

@@ -30,7 +30,8 @@ use std::collections::BTreeSet;
 
 use super::cluster::Versions;
 use super::{
-    Admin, AdminError, ByGroup, DescribeGroupsOptions, GroupDescription, GroupDetails, GroupType, Node, Partitions,
+    Admin, AdminError, ByGroup, DescribeGroupsOptions, GroupDescription, GroupDetails, GroupState, GroupType, Node,
+    Partitions,
 };
 use crate::protocol::message;
 use crate::protocol::messages::{
@@ -85,6 +86,20 @@ impl Admin {
             Err(AdminError::UnsupportedVersion { .. }) => self.describe_unknown_types(group_ids, options).await,
             Err(error) => Err(error),
         }
+    }
+
+    /// Like [`Admin::describe_groups_in_detail`], but omits the groups that do not exist.
+    pub(crate) async fn describe_existing_groups(
+        &mut self,
+        group_ids: &[&str],
+        options: &DescribeGroupsOptions,
+    ) -> Result<ByGroup<GroupDetails>, AdminError> {
+        let mut groups = self.describe_groups_in_detail(group_ids, options).await?;
+        groups.retain(|_, described| match described {
+            Ok(details) => details.group.state != GroupState::Dead,
+            Err(error) => !error.is_group_not_found(),
+        });
+        Ok(groups)
     }
 
     async fn describe_known_types(
