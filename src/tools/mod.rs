@@ -17,6 +17,7 @@ mod catalog;
 mod client_properties;
 mod cluster;
 mod command;
+mod config_names;
 mod configs;
 mod connection;
 mod consume;

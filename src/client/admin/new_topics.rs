@@ -61,11 +61,28 @@ impl Admin {
     /// Returns an [`AdminError`] if the whole request fails. Per-topic errors, such as `INVALID_PARTITIONS`, are
     /// returned in the map.
     pub async fn create_partitions(&mut self, counts: &BTreeMap<&str, i32>) -> Result<ByTopic<()>, AdminError> {
+        self.send_create_partitions(counts, false).await
+    }
+
+    /// Has the broker validate new partition counts without applying them.
+    pub(crate) async fn validate_partitions(
+        &mut self,
+        counts: &BTreeMap<&str, i32>,
+    ) -> Result<ByTopic<()>, AdminError> {
+        self.send_create_partitions(counts, true).await
+    }
+
+    async fn send_create_partitions(
+        &mut self,
+        counts: &BTreeMap<&str, i32>,
+        validate_only: bool,
+    ) -> Result<ByTopic<()>, AdminError> {
         let build = |_, timeout_ms| {
             let topic = |(name, count): (&&str, &i32)| {
                 message!(CreatePartitionsTopic { name: (*name).into(), count: *count, assignments: None })
             };
-            message!(CreatePartitionsRequest { topics: counts.iter().map(topic).collect(), timeout_ms: timeout_ms })
+            let topics = counts.iter().map(topic).collect();
+            message!(CreatePartitionsRequest { topics: topics, timeout_ms: timeout_ms, validate_only: validate_only })
         };
         let read = |response: &CreatePartitionsResponse| {
             let topics = response.results.iter();

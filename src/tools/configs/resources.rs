@@ -9,6 +9,7 @@ use crate::protocol::messages::describe_configs_response::{DescribeConfigsResour
 use crate::tools::ToolError;
 use crate::tools::admin_command::{fitted_table, prints_table};
 use crate::tools::advice::Missing;
+use crate::tools::config_names::warn_if_unknown;
 use crate::tools::error::Failure;
 use crate::tools::style::Style;
 use crate::tools::table::Cell;
@@ -196,6 +197,12 @@ pub(super) async fn alter(
         }
     }
     session.admin.alter_configs(resource_type, name, changes).await?;
+    for (key, value) in changes {
+        // The broker has validated the other names.
+        if value.is_none() || resource_type == ConfigResourceType::Broker {
+            warn_if_unknown(&mut session.output, resource_type, key);
+        }
+    }
     let is_security =
         |key: &str| key.starts_with("listener.name.") && (key.contains(".ssl.") || key.contains(".sasl."));
     if session.options.style == Style::Native && changes.iter().any(|(key, _)| is_security(key)) {

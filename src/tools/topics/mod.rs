@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use super::ToolError;
 use super::advice::Missing;
 use super::command::{self, Invocation, Runner, no_positional};
+use super::config_names::warn_if_unknown;
 use super::error::{Failure, without_class};
 use super::options::Options;
 use super::output::Output;
@@ -16,7 +17,7 @@ use super::scope::whole_name_regex;
 use super::style::Style;
 use super::suggestions::unknown_action;
 use super::table::{Table, Width};
-use crate::client::admin::{ByTopic, TopicDescription};
+use crate::client::admin::{ByTopic, ConfigResourceType, TopicDescription};
 use crate::types::{CollectMap, ErrorCode, topic_names};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,7 +110,21 @@ async fn create(session: &mut Session) -> Result<(), ToolError> {
 
 async fn alter(session: &mut Session) -> Result<(), ToolError> {
     let mut topics = selected_topics(session).await?;
+    let partition_count = usage::partitions(&session.options)?;
+    // The two changes are separate requests. A topic gets neither if one of them is invalid.
+    if let Some(count) = partition_count
+        && session.options.has_any(&["config", "delete-config"])
+    {
+        let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
+        let validated = session.admin.validate_partitions(&counts).await?;
+        topics.retain(|topic| validated.get(&topic.name).is_some_and(Result::is_ok));
+        report(session, validated, |_, _| ());
+    }
+
     let options = &session.options;
+    for name in options.values("delete-config") {
+        warn_if_unknown(&mut session.output, ConfigResourceType::Topic, name.trim());
+    }
     let values = usage::configs(options)?;
     let set = values.iter().map(|(name, value)| (*name, Some(value.as_str())));
     let unset = options.values("delete-config").iter().map(|name| (name.trim(), None));
@@ -119,11 +134,10 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
         for topic in &topics {
             altered.insert(topic.name.clone(), session.admin.alter_topic_configs(&topic.name, &configs).await);
         }
-        // Partitions cannot be removed again, so add none to a topic whose configs were rejected.
         topics.retain(|topic| altered.get(&topic.name).is_some_and(Result::is_ok));
         report(session, altered, |output, name| output.note(format_args!("Updated the configs of topic {name}.")));
     }
-    if let Some(count) = usage::partitions(&session.options)? {
+    if let Some(count) = partition_count {
         let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
         let altered = session.admin.create_partitions(&counts).await?;
         report(session, altered, |output, name| output.note(format_args!("Added partitions to topic {name}.")));

@@ -101,6 +101,28 @@ async fn kafka_configs_alters_and_describes_quotas_and_credentials() {
 }
 
 #[tokio::test]
+async fn misspelled_names_that_the_broker_accepts_get_a_warning() {
+    let broker = Broker::start().await;
+    for (command, warning) in [
+        ("configs unset topic tour-in retenton.ms", Some("'retenton.ms' (did you mean retention.ms?)")),
+        ("topics alter tour-in --delete-config retenton.ms", Some("'retenton.ms' (did you mean retention.ms?)")),
+        ("configs set broker 1 log.retenton.ms=1", Some("'log.retenton.ms' (did you mean log.retention.ms?)")),
+        ("configs set broker 1 listener.name.a.max.conections=9", Some("'listener.name.a.max.conections'")),
+        ("configs unset group g nonsense", Some("'nonsense'")),
+        ("configs unset client-metrics m nonsense", Some("'nonsense'")),
+        ("configs unset topic tour-in retention.ms", None),
+        ("configs unset group g streams.num.standby.replicas", None),
+        ("configs unset broker 1 listener.name.a.plain.sasl.jaas.config leader.replication.throttled.rate", None),
+    ] {
+        let printed = broker.call(&format!("streamkeeper {command}"));
+        let found = printed.lines().find_map(|line| line.strip_prefix("err| WARN Unrecognized config "));
+        let expected = warning.map(|name| format!("{name}; changing it may have no effect"));
+        assert_eq!(found, expected.as_deref(), "{command}");
+        assert!(printed.ends_with("exit code 0"), "{printed}");
+    }
+}
+
+#[tokio::test]
 async fn errors_do_not_show_passwords() {
     let broker = Broker::start().await;
     for arguments in [

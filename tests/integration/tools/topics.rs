@@ -121,6 +121,22 @@ async fn topics_accepts_a_positional_action_and_topics() {
     assert_eq!(described, expected);
 }
 
+#[tokio::test]
+async fn alter_with_one_invalid_change_leaves_the_topic_unchanged() {
+    let broker = Broker::start().await;
+    broker.check(&[("streamkeeper topics alter tour-in --config segment.ms=7", EMPTY_SUCCESS)]);
+    let before = broker.call("streamkeeper topics describe tour-in");
+    for changes in [
+        "--partitions 1 --config retention.ms=5",
+        "--partitions 2 --delete-config segment.ms",
+        "--partitions 3 --config nonsense=5",
+    ] {
+        let printed = broker.call(&format!("streamkeeper topics alter tour-in {changes}"));
+        assert!(printed.ends_with("exit code 1") && printed.lines().count() == 2, "{printed}");
+        assert_eq!(broker.call("streamkeeper topics describe tour-in"), before, "{changes}");
+    }
+}
+
 #[test]
 fn invalid_topic_options_are_rejected() {
     for (options, expected) in [
