@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,6 +207,23 @@ static void sync_entries(int fd, const char *id) {
     if (fclose(out) || rename(new_path, path)) abort();
 }
 
+/* Linux reports a writeback error once to each open file description that existed at the time (see EIO in fsync(2)). The
+ * pending error is stored with F_SETSIG, because that value belongs to the description and has no effect on these files. */
+static void set_pending_errors(const struct statx *failed) {
+    DIR *dir = opendir("/proc/self/fd");
+    if (!dir) abort();
+    for (struct dirent *entry; (entry = readdir(dir));) {
+        struct stat info;
+        int fd = atoi(entry->d_name);
+        if (!fstat(fd, &info) && info.st_ino == failed->stx_ino && is_data_file(fd)) fcntl(fd, F_SETSIG, SIGIO);
+    }
+    closedir(dir);
+}
+
+static int take_pending_error(int fd) {
+    return fcntl(fd, F_GETSIG) == SIGIO && !fcntl(fd, F_SETSIG, 0);
+}
+
 /* Replaces the real fsync. */
 static int simulate_sync(int fd) {
     char id[80];
@@ -220,6 +238,8 @@ static int simulate_sync(int fd) {
         fails = control && control->fail_sync;
         if (fails) control->fail_sync = 0, has_dropped_pages = 1;
         sync_contents(fd, id, (off_t)info.stx_size, fails);
+        if (fails) set_pending_errors(&info);
+        fails |= take_pending_error(fd);
     }
     pthread_mutex_unlock(&lock);
     errno = fails ? EIO : error;

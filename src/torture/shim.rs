@@ -112,3 +112,41 @@ impl Shim {
         written.map_err(TortureError::io("write", &self.dir.join("orders")))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SYNC_EACH_HANDLE: &str = r#"
+        #include <fcntl.h>
+        #include <stdio.h>
+        #include <unistd.h>
+        int main(void) {
+            int first = open("file", O_RDWR | O_CREAT, 0600), duplicate = dup(first), earlier = open("file", O_RDWR);
+            int unrelated = open("unrelated", O_RDWR | O_CREAT, 0600);
+            printf("first %d, ", fsync(first));
+            printf("duplicate %d, ", fsync(duplicate));
+            printf("later %d, ", fsync(open("file", O_RDWR)));
+            printf("unrelated %d, ", fsync(unrelated));
+            printf("earlier %d, ", fsync(earlier));
+            printf("again %d", fsync(earlier));
+        }
+    "#;
+
+    /// The expected results are those of ext4.
+    #[test]
+    fn failed_fsync_is_reported_once_to_each_handle_that_was_open() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().join("data");
+        fs::create_dir(&data).unwrap();
+        fs::write(dir.path().join("main.c"), SYNC_EACH_HANDLE).unwrap();
+        assert!(Command::new("cc").arg("main.c").current_dir(&dir).status().unwrap().success());
+        let library = compile(dir.path()).unwrap();
+        let shim = Shim::new(&library, &dir.path().join("machine"), &data).unwrap();
+
+        shim.fail_next_sync().unwrap();
+        let output = Command::new(dir.path().join("a.out")).envs(shim.environment()).current_dir(data).output();
+        let results = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert_eq!(results, "first -1, duplicate 0, later 0, unrelated 0, earlier -1, again 0");
+    }
+}

@@ -2,6 +2,8 @@
 //!
 //! - A checkpoint is exactly one `apply_batch` on one tree, then `flush`, then our own fsync. sled's flush alone is not
 //!   durable, and if several batches are applied between two fsyncs, sled may overwrite the only durable copy of a value.
+//! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and
+//!   reports an error late or never. Linux reports a writeback error to every handle that was open, so we see it too.
 //! - No background flusher (it ignores fsync errors), no `flush_async` (it deadlocks) and no compression.
 //! - sled never opens the only copy of the data. Each process works on its own copy, which becomes the active one at
 //!   the first checkpoint ([`copies`]).
@@ -99,10 +101,11 @@ impl SledStore {
             .flush_every_ms(None)
             .use_compression(false)
             .mode(sled::Mode::HighThroughput);
+        let path = copy.path().join("db");
+        let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
+        let file = opened.map_err(StoreError::io("open", &path))?;
         let db = call_sled(&dir, || config.open())?;
         crate::storage::disk::private::restrict_entries(&copy.path());
-        let path = copy.path().join("db");
-        let file = File::options().read(true).write(true).open(&path).map_err(StoreError::io("open", &path))?;
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
         let (lsn, digest) = last_checkpoint(&dir, &db)?;
