@@ -68,9 +68,15 @@ impl Deployment {
 
     /// Polls the web UI's view of the group until `condition` holds for it.
     fn wait_until(&self, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
+        let mut last_waits = Value::Null;
         wait_until(what, || {
             let (_, body) = http::get(self.server.http(), "/api/group?id=counter").expect("an HTTP response");
-            serde_json::from_str(&body).ok().filter(&condition)
+            let group: Value = serde_json::from_str(&body).ok()?;
+            if last_waits != group["explanation"]["waits"] {
+                last_waits = group["explanation"]["waits"].clone();
+                println!("the group waits for {last_waits}");
+            }
+            condition(&group).then_some(group)
         })
     }
 
