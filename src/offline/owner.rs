@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use crate::platform::permissions::{owner_other_than_root, transfer_from_root};
+use crate::types::printable::shell_path;
 
 /// The file whose owner is taken to be the broker's user. The directory's owner is less reliable, because the directory
 /// may be a volume that belongs to someone else.
@@ -50,7 +51,7 @@ impl<'a> OwnerKeeper<'a> {
         } else if let Some(uid) = self.dir.ancestors().chain([source]).find_map(owner_other_than_root) {
             tracing::warn!(
                 "the restored files belong to root; if the broker runs as user {uid}, run `chown -R {uid} {}`",
-                self.dir.display()
+                shell_path(self.dir)
             );
         }
     }

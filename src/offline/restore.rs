@@ -17,6 +17,7 @@ use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::journal::Journal;
 use crate::storage::log::{DirStatus, LogOptions, LogWriter, SegmentSettings};
 use crate::storage::store::{DataDir, Key, StoreBuilder, envelope, retention_hold};
+use crate::types::printable::shell_path;
 use crate::types::{Lsn, Offset, TopicId, TopicPartition};
 
 /// Restores a dump into a directory that is empty or does not exist. Returns the dump's record and batch counts.
@@ -28,7 +29,7 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let (header, _) = read_dump(&*disk, file, &mut |_, _| Ok(()))?;
     if !header.has_batches {
-        let file = file.display();
+        let file = shell_path(file);
         return Err(OfflineError::Rejected(format!(
             "{file} is a state-only dump without record batches, so it cannot be restored. To rebuild the \
              corrupt KV store of the data directory it came from, run `streamkeeper repair DIR --from {file}`"

@@ -7,6 +7,7 @@ use super::disk_space::LowDiskSpace;
 use crate::storage::journal::JournalError;
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
+use crate::types::printable::shell_path;
 use crate::types::{ErrorCode, TopicName};
 
 /// The runtime's lifecycle state.
@@ -138,7 +139,7 @@ pub(super) enum OpenFailure {
     #[error(
         "{cause}. If there is no backup, run `streamkeeper repair {} --give-up {topic}-{partition}` to discard \
          the unreadable records",
-        data_dir.display()
+        shell_path(data_dir)
     )]
     CorruptLog { cause: LogError, data_dir: PathBuf, topic: TopicName, partition: i32 },
 }

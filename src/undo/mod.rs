@@ -28,7 +28,7 @@ use crate::signals::until_signal;
 use crate::tools::advice::admin_error;
 use crate::tools::internal_topics::is_named_internal;
 use crate::types::CollectMap;
-use crate::types::printable::printable;
+use crate::types::printable::{printable, shell_path};
 
 const RESTORE_WHOLE_APPLICATION: &str = "Restoring only a part of an application can make its results wrong. To roll it \
     back, delete and restore all its internal topics, and restore its group with --group, all from the same backup. \
@@ -85,7 +85,7 @@ impl Backup {
             "backup {} has no {missing}; look for an older backup with `streamkeeper backup --list {} --number N`, and \
              select it with --number",
             manifest.number,
-            path.display()
+            shell_path(path)
         )))
     }
 

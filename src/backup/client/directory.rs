@@ -14,6 +14,7 @@ use super::{BackupError, Progress};
 use crate::platform;
 use crate::storage::disk::{Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private};
 use crate::storage::store::entry_names;
+use crate::types::printable::shell_path;
 
 /// The name of a manifest while it is written.
 const UNFINISHED_MANIFEST: &str = "unfinished";
@@ -158,7 +159,8 @@ impl BackupDir {
         let number = number.unwrap_or(*newest);
         if !numbers.contains(&number) {
             return Err(BackupError::Rejected(format!(
-                "{shown} has no backup {number}; run `streamkeeper backup --list {shown}`"
+                "{shown} has no backup {number}; run `streamkeeper backup --list {}`",
+                shell_path(self.path())
             )));
         }
 

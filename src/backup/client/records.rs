@@ -13,6 +13,7 @@ use crate::protocol::batch::{BatchError, BatchHeader, Compression, RecordIter, T
 use crate::runtime::{BackupContents, StoredPartition, StoredTopic};
 use crate::storage::log::{IntactBatch, IntactBatches};
 use crate::storage::store::exported_entries;
+use crate::types::printable::shell_path;
 use crate::types::{Offset, TopicPartition};
 
 impl BackupDir {
@@ -32,7 +33,7 @@ impl BackupDir {
                 let Some(copy) = intact_copy else {
                     return Err(BackupError::Rejected(format!(
                         "{problem}; run `streamkeeper verify {}` to find an intact backup, and select it with --number",
-                        self.path().display()
+                        shell_path(self.path())
                     )));
                 };
                 progress.warn(&format!("{problem}; its other copy is used"));

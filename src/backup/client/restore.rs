@@ -20,6 +20,7 @@ use crate::storage::disk::{Disk, OpenMode, RealDisk, private};
 use crate::storage::log::partition_dir;
 use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries, last_backup, retention_hold};
 use crate::types::ClusterId;
+use crate::types::printable::shell_path;
 
 const GIVE_UP_ADVICE: &str = "pass --give-up to restore everything except the unreadable records";
 
@@ -125,7 +126,7 @@ fn read_directory(
     progress: &mut dyn Progress,
 ) -> Result<(Manifest, BTreeSet<String>), BackupError> {
     let manifest = backups.select(number, progress)?;
-    let shown = backups.path().display();
+    let shown = shell_path(backups.path());
     let unusable = |path: &str, reason: &str| {
         BackupError::Rejected(format!(
             "{shown}/{path} {reason}; {GIVE_UP_ADVICE}, or run `streamkeeper verify {shown}` to find an intact backup \

@@ -22,6 +22,7 @@ use crate::platform::permissions::owner_other_than_root;
 use crate::platform::system::missing_mount;
 use crate::runtime::Clock;
 use crate::storage::store::DataDir;
+use crate::types::printable::shell_path;
 use crate::types::units;
 pub(super) use restore::{note_retention_hold, restore, verify};
 use session::{BackupSession, Broker};
@@ -138,7 +139,7 @@ fn check_archive_options(arguments: &BackupArguments) -> Result<(), BackupError>
 fn check_directory_name(path: &Path) -> Result<(), BackupError> {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     if !path.is_dir() && name.split('.').skip(1).any(|extension| ["tar", "tgz"].contains(&extension)) {
-        let path = path.display();
+        let path = shell_path(path);
         return Err(rejected(&format!(
             "{path} would be a directory; for an archive, run `streamkeeper backup - >{path}`"
         )));

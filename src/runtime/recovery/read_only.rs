@@ -27,6 +27,7 @@ use crate::storage::log::{
     salvage,
 };
 use crate::storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
+use crate::types::printable::shell_path;
 use crate::types::{
     CollectMap, Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition,
 };
@@ -246,7 +247,7 @@ pub(crate) fn check_store(dir: &DataDir, report: &mut dyn FnMut(Finding)) -> Res
     let mut store = SledStore::open_read_only(dir)?;
     let lsn = store.load(&mut |key, value| {
         if let Err(error) = persist::read(key, Some(value)) {
-            let remedy = format!("or run `streamkeeper repair {}`, if there are dumps", dir.path().display());
+            let remedy = format!("or run `streamkeeper repair {}`, if there are dumps", shell_path(dir.path()));
             report(Finding::corruption(&dir.store_dir(), None, error.to_string(), &remedy));
         }
         Ok(())

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::storage::disk::hint;
 use crate::types::Lsn;
+use crate::types::printable::shell_path;
 
 /// A crash with relaxed durability leaves a marker with contents, which does not signal a rollback.
 const MARKER_ADVICE: &str = "create or empty the file `LOSS_MARKER` in the data directory";
@@ -43,7 +44,7 @@ pub(crate) enum JournalError {
          server has written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a \
          backup",
         dir.display(),
-        dir.parent().unwrap_or(dir).display()
+        shell_path(dir.parent().unwrap_or(dir))
     )]
     StaleStore { dir: PathBuf, first: Lsn, checkpoint: Lsn },
     /// A frame was written by a newer version of Streamkeeper.
@@ -71,7 +72,7 @@ pub(crate) enum JournalError {
 fn discard_advice(file: &Path, offset: u64) -> String {
     match offset {
         0 => "move this file, ".to_owned(),
-        _ => format!("truncate the file there (`truncate -s {offset} {}`), and move ", file.display()),
+        _ => format!("truncate the file there (`truncate -s {offset} {}`), and move ", shell_path(file)),
     }
 }
 
@@ -79,5 +80,19 @@ impl JournalError {
     /// Returns a function that adds the action and the path to an I/O error.
     pub(super) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io { action, path: path.to_owned(), source }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suggested_commands_quote_their_paths() {
+        let quote = if cfg!(windows) { '"' } else { '\'' };
+        let advice = discard_advice(Path::new("my data/1.journal"), 8);
+        assert!(advice.contains(&format!("`truncate -s 8 {quote}my data/1.journal{quote}`")), "{advice}");
+        let error = JournalError::StaleStore { dir: "my data/journal".into(), first: Lsn(3), checkpoint: Lsn(1) };
+        assert!(error.to_string().contains(&format!("`streamkeeper repair {quote}my data{quote}`")), "{error}");
     }
 }

@@ -12,6 +12,7 @@ use super::manifest::{Manifest, Slot};
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::recovery::{self, DirStatus, RecoveredOffsets, RecoveryPlan, SegmentFiles};
 use crate::storage::disk::{Disk, Finding, OpenMode};
+use crate::types::printable::shell_path;
 use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
 
 /// A callback that receives each batch of a partition, followed by `None` at the end of the partition.
@@ -123,7 +124,7 @@ impl LogChecker<'_> {
             "to recover from a backup without losing newer records, follow \"Restoring a segment\" in \
              docs/operations.md; if there is no backup, run `streamkeeper repair {} --give-up TOPIC-PARTITION` to \
              discard the unreadable records",
-            self.data_dir.display()
+            shell_path(self.data_dir)
         );
         (self.report)(Finding::corruption(path, position, message, &advice));
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::envelope::EnvelopeError;
 use crate::storage::disk::hint;
+use crate::types::printable::shell_path;
 
 /// A backup has no `FORMAT` file, but restoring it writes one with the same cluster id.
 const FORMAT_ADVICE: &str = "restore a backup into a new directory and copy only its FORMAT file";
@@ -89,7 +90,7 @@ pub(crate) enum StoreError {
          to rebuild the store from the newest dump and the journal; otherwise restore the data directory from a \
          backup",
         path.display(),
-        data_dir(path).display()
+        shell_path(data_dir(path))
     )]
     Corrupt { path: PathBuf, reason: String },
     /// The directory of the store's active copy is missing.
@@ -97,7 +98,7 @@ pub(crate) enum StoreError {
         "the KV store directory {} is missing. Nothing has been changed. Put it back, or, if the broker has \
          written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a backup",
         path.display(),
-        path.parent().map_or(path.as_path(), data_dir).display()
+        shell_path(path.parent().map_or(path.as_path(), data_dir))
     )]
     MissingStore { path: PathBuf },
     /// A stored value cannot be decoded.
