@@ -27,10 +27,7 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     for file in dumps {
         match check_dump(&disk, &dir, path, &file) {
             Ok(header) => {
-                // Automatic dumps are checkpoints of this directory.
-                if from.is_some()
-                    && let Some(reason) = dump_mismatch(&dir, &file, header.lsn)?
-                {
+                if let Some(reason) = dump_mismatch(&dir, &file, header.lsn, from.is_none())? {
                     return Err(OfflineError::Rejected(format!(
                         "cannot confirm that {} matches {}: {reason}. Nothing has been changed. If `streamkeeper verify` \
                          reports a corrupt or missing KV store, use a dump taken after a clean shutdown and since the \
@@ -70,7 +67,7 @@ fn check_dump(disk: &dyn Disk, dir: &DataDir, path: &Path, file: &Path) -> Resul
         return Err(OfflineError::Rejected(format!(
             "{dump} ends at LSN {}, and the journal in {path} does not reach back that far, so acknowledged \
              changes would be lost. Nothing has been changed. Use a newer dump, or restore the data directory \
-             from a backup",
+             from a backup. If the journal itself is damaged, follow the advice of `streamkeeper verify` instead",
             header.lsn
         )));
     }

@@ -224,6 +224,35 @@ fn repair_rejects_a_dump_older_than_the_journal() {
     assert!(files(dir.path()) == before, "nothing was changed");
 }
 
+#[test]
+fn repair_rejects_an_automatic_dump_if_the_journal_is_lost() {
+    let dir = fill(&[("dump.interval.ms", "350")], ShutdownMode::Stop);
+    let journal = dir.path().join("journal");
+    fs::remove_dir_all(&journal).unwrap();
+    fs::create_dir(&journal).unwrap();
+    for reason in ["does not reach back that far", "the journal has neither"] {
+        let before = files(dir.path());
+        let error = repair(dir.path(), None).unwrap_err().to_string();
+        assert!(error.contains(reason), "{error}");
+        assert!(files(dir.path()) == before, "nothing was changed");
+        fs::write(journal.join("00000000000000000001.journal"), "").unwrap();
+    }
+}
+
+#[test]
+fn startup_sets_aside_only_the_dumps_that_are_ahead_of_it() {
+    let dir = fill(&[], ShutdownMode::Crash);
+    let last = ReadOnlyDataDir::open(dir.path()).unwrap().lsn().0;
+    let path = |lsn: u64, extension: &str| dir.path().join(format!("dumps/{lsn:020}.{extension}"));
+    fs::create_dir(dir.path().join("dumps")).unwrap();
+    for lsn in [last, last + 1] {
+        fs::write(path(lsn, "dump"), "").unwrap();
+    }
+    observe(dir.path()).unwrap();
+    let exist = [path(last, "dump"), path(last + 1, "dump"), path(last + 1, "discarded")].map(|path| path.exists());
+    assert_eq!(exist, [true, false, true]);
+}
+
 fn assert_repair_is_rejected(dir: &Path, file: &Path, reason: &str) {
     let before = files(dir);
     let error = repair(dir, Some(file)).unwrap_err().to_string();

@@ -68,6 +68,19 @@ pub(crate) fn dumps_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Lsn, PathBuf)
     Ok(dumps)
 }
 
+/// Renames the dumps that are ahead of the recovered state, which a rollback has left behind. Their LSNs will be used
+/// again, so `repair` would later mistake them for checkpoints.
+pub(in crate::runtime) fn set_aside_after(disk: &dyn Disk, dir: &Path, recovered: Lsn) -> Result<(), StoreError> {
+    // A directory that cannot be listed must not prevent the startup. The next dump reports it.
+    for (_, path) in dumps_in(disk, dir).unwrap_or_default().into_iter().filter(|(lsn, _)| *lsn > recovered) {
+        let renamed = path.with_extension("discarded");
+        disk.rename(&path, &renamed).map_err(StoreError::io("rename", &path))?;
+        disk.sync_dir(dir).map_err(StoreError::io("sync", dir))?;
+        tracing::warn!(dump = %renamed.display(), "set aside a dump that is newer than the data directory");
+    }
+    Ok(())
+}
+
 impl PeriodicDumps {
     /// Returns `None` if dumps are disabled. Picks up the newest dump from an earlier run.
     pub(crate) fn if_enabled(

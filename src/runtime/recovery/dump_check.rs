@@ -24,7 +24,15 @@ use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
 
 /// Returns the reason why the directory does not continue the dump, if one is found. `lsn` is the dump's LSN. The dump
 /// must be intact, and the journal must have no gap after it.
-pub(crate) fn dump_mismatch(dir: &DataDir, file: &Path, lsn: Lsn) -> Result<Option<&'static str>, OpenError> {
+///
+/// An automatic dump is a checkpoint of this directory, so its contents are not compared. Missing segments then do not
+/// prevent the repair.
+pub(crate) fn dump_mismatch(
+    dir: &DataDir,
+    file: &Path,
+    lsn: Lsn,
+    is_automatic: bool,
+) -> Result<Option<&'static str>, OpenError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let options = journal_options(dir, &disk);
     let mut dump = DumpStore { file, lsn };
@@ -47,9 +55,12 @@ pub(crate) fn dump_mismatch(dir: &DataDir, file: &Path, lsn: Lsn) -> Result<Opti
         if replayed.entries == 0 && later.entries == 0 {
             return Ok(Some("the journal has neither the dump's last change nor a later one"));
         }
-        if !dump.includes(&mut last_change)? {
+        if !is_automatic && !dump.includes(&mut last_change)? {
             return Ok(Some("the journal has another change at the dump's LSN"));
         }
+    }
+    if is_automatic {
+        return Ok(None);
     }
 
     let mut engine = empty_engine(Arc::default());

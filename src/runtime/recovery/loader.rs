@@ -19,6 +19,7 @@ use super::replay::replay;
 use crate::memory::Budget;
 use crate::protocol::batch::{BatchHeader, BatchMeta};
 use crate::runtime::checkpoint::dirty::DirtyState;
+use crate::runtime::checkpoint::dumps;
 use crate::runtime::checkpoint::policy::CheckpointPolicy;
 use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
 use crate::runtime::segment_settings::{SegmentSettingsCache, segment_settings};
@@ -122,6 +123,7 @@ pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataD
         open_files_max: DescriptorBudget::of_process().log_files,
     };
     let recovered = recover(options, source, rng)?;
+    dumps::set_aside_after(&*recovered.disk, &dir.dumps_dir(), recovered.engine.last_lsn())?;
     Ok(OpenedDataDir { dir, recovered })
 }
 

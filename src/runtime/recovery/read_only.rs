@@ -268,7 +268,7 @@ pub(crate) fn check_journal(dir: &DataDir, checkpoint: Lsn, report: &mut dyn FnM
 pub(crate) fn has_journal_after(dir: &DataDir, lsn: Lsn) -> Result<bool, OpenError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     match Journal::replay_read_only(&journal_options(dir, &disk), lsn, &mut |_| Ok(())) {
-        Err(JournalError::StaleStore { .. }) => Ok(false),
+        Err(JournalError::StaleStore { .. } | JournalError::Missing { .. }) => Ok(false),
         Err(JournalError::Corrupt { lsn: missing, .. }) if missing == lsn.next() => Ok(false),
         Err(error) => Err(error.into()),
         Ok(_) => Ok(true),
