@@ -39,6 +39,8 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The pause after a check is at least this multiple of the check's duration, so that waiting for a large group does
 /// not starve other requests.
 const PAUSE_FACTOR: u32 = 10;
+/// The limit on that pause. A long check has mostly waited, for the disk or for a gateway's upstream cluster.
+const LONG_PAUSE_MAX: Duration = Duration::from_secs(2);
 const STALLED_MEMBER: &str = "a member has not finished the rebalance that chaos began, because it is blocked or nothing \
     polls it. If the test polls this consumer, close it before the wait";
 
@@ -143,7 +145,7 @@ impl Waiter {
                     check(running, condition, &mut counter, &mut consuming, &mut inputs, &mut upstream, time_left);
                 match checked.await {
                     Ok(CheckResult::Met(_)) if was_recovering || self.is_recovering(condition) => {
-                        tokio::time::sleep(PAUSE_MIN.max(started.elapsed() * PAUSE_FACTOR)).await;
+                        tokio::time::sleep(pause_after(started.elapsed())).await;
                         continue;
                     }
                     Ok(CheckResult::Met(outcome)) => return Ok(outcome),
@@ -170,7 +172,7 @@ impl Waiter {
                 return Err(WaitError::TimeIsOver(reason));
             }
 
-            let min_pause = PAUSE_MIN.max((checked_at - started) * PAUSE_FACTOR);
+            let min_pause = pause_after(checked_at - started);
             tokio::time::sleep_until(deadline.min(checked_at + min_pause)).await;
             // A change resets the backoff. Without a change, the backoff doubles.
             backoff = tokio::select! {
@@ -191,6 +193,10 @@ async fn next_change<T>(changes: Option<watch::Receiver<T>>) {
         }
     }
     std::future::pending::<()>().await;
+}
+
+fn pause_after(check_duration: Duration) -> Duration {
+    (check_duration * PAUSE_FACTOR).clamp(PAUSE_MIN, LONG_PAUSE_MAX)
 }
 
 async fn check(
