@@ -217,9 +217,9 @@ impl Connection {
         let failed = |reason: String| Err(RequestFailed { address: address.clone(), reason });
         match response {
             Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => failed("the token is invalid".to_owned()),
-            Ok((StatusCode::UNAUTHORIZED, _)) => {
-                failed(format!("the server requires a token; set it in {TOKEN_VARIABLE} or --command-config"))
-            }
+            Ok((StatusCode::UNAUTHORIZED, _)) => failed(format!(
+                "the server requires a token; set it in {TOKEN_VARIABLE} or --command-config (http.token)"
+            )),
             Ok((StatusCode::FORBIDDEN, body)) => failed(String::from_utf8_lossy(&body).trim().to_owned()),
             Ok(response) => Ok(response),
             Err(error) if http::is_not_http(&error) => failed(

@@ -63,7 +63,9 @@ pub(crate) enum ChaosError {
         "--accept spares every client, so there is no place for a fault; give the tests' clients their own client.id"
     )]
     AllSpared,
-    #[error("the run without faults was stopped {place} after {seconds} s; if it does not hang, raise --time")]
+    #[error(
+        "the run without faults was stopped {place} after {seconds} s; look for a hang, such as an unclosed client, or raise --time"
+    )]
     Unfinished { seconds: u64, place: String },
     #[error("stopped without a verdict")]
     Stopped,

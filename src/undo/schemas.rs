@@ -16,7 +16,7 @@ pub(super) async fn check(
 ) -> Result<(), BackupError> {
     let mut client = match options.schema_registry.map(str::to_owned).or_else(|| own_registry(admin, broker)) {
         Some(url) => RegistryConfig::read(&url, options.command_config).map_err(|error| error.to_string()),
-        None => Err("the broker reports no registry".to_owned()),
+        None => Err("the broker configs that this user may read name no registry".to_owned()),
     }
     .map(RegistryClient::new);
 

@@ -28,7 +28,9 @@ pub(in crate::http) fn for_group(
     if let Some(LagRise { from, to, over }) = rise {
         let seconds = over.as_secs();
         let no_members_note = if stats.membership.member_count == 0 { ", and the group has no members" } else { "" };
-        warnings.push(format!("Lag keeps rising: from {from:.0} to {to:.0} in the last {seconds} s{no_members_note}."));
+        warnings.push(format!(
+            "Lag keeps rising: from {from:.0} to {to:.0} in the last {seconds} s of samples{no_members_note}."
+        ));
     }
     warnings
 }
