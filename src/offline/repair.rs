@@ -45,7 +45,7 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     }
     Err(first_error.unwrap_or_else(|| {
         OfflineError::Rejected(format!(
-            "there is no dump in {}; if `streamkeeper verify` reports a corrupt KV store, restore the data directory \
+            "there is no dump in {} (*.dump); if `streamkeeper verify` reports a corrupt KV store, restore the data directory \
              from a backup. (The broker writes dumps if dump.interval.ms is set.) For a corrupt partition log, \
              `verify` explains how to use a backup or --give-up",
             dir.dumps_dir().display()
@@ -65,9 +65,9 @@ fn check_dump(disk: &dyn Disk, dir: &DataDir, path: &Path, file: &Path) -> Resul
     }
     if !has_journal_after(dir, header.lsn)? {
         return Err(OfflineError::Rejected(format!(
-            "{dump} ends at LSN {}, and the journal in {path} does not reach back that far, so acknowledged \
-             changes would be lost. Nothing has been changed. Use a newer dump, or restore the data directory \
-             from a backup. If the journal itself is damaged, follow the advice of `streamkeeper verify` instead",
+            "{dump} ends at LSN {}, and the journal in {path} is missing, is damaged or does not reach back \
+             that far, so acknowledged changes could be lost. Nothing has been changed. Use a newer dump, or restore \
+             the data directory from a backup. If `streamkeeper verify` reports a damaged journal, follow its advice",
             header.lsn
         )));
     }

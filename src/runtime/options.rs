@@ -40,7 +40,7 @@ impl Durability {
     /// A sentence on what becomes of the data when a failed write stops the broker.
     pub(crate) const fn after_failure(self) -> &'static str {
         match self {
-            Self::Synced => "Acknowledged data is safe",
+            Self::Synced => "Acknowledged data is safe unless stored files were lost or damaged",
             Self::Relaxed => "With durability=relaxed, changes since the last checkpoint may be lost",
             Self::Ephemeral => "The data of an ephemeral server is deleted",
         }

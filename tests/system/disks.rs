@@ -160,7 +160,7 @@ async fn commit(client: &mut Client, group: usize) -> bool {
 
 #[tokio::test]
 async fn broker_exits_with_a_clear_error_when_the_disk_fills_up() {
-    fill_disk_until_exit("synced", "Acknowledged data is safe").await;
+    fill_disk_until_exit("synced", "Acknowledged data is safe unless stored files were lost or damaged").await;
     fill_disk_until_exit("relaxed", "With durability=relaxed, changes since the last checkpoint may be lost").await;
 }
 

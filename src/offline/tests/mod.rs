@@ -253,6 +253,18 @@ fn startup_sets_aside_only_the_dumps_that_are_ahead_of_it() {
     assert_eq!(exist, [true, false, true]);
 }
 
+#[test]
+fn verify_reports_a_dump_that_is_ahead_of_the_data() {
+    let dir = fill(&[("dump.interval.ms", "1"), ("dump.count", "1")], ShutdownMode::Stop);
+    assert_eq!(run_verify(dir.path()).0, 0);
+    for name in ["journal", "state", "logs"] {
+        fs::remove_dir_all(dir.path().join(name)).unwrap();
+    }
+    let (corruption_count, output) = run_verify(dir.path());
+    assert!(corruption_count == 1 && output.contains("but the data ends at LSN 0"), "{output}");
+    assert!(output.contains("would start without data"), "{output}");
+}
+
 fn assert_repair_is_rejected(dir: &Path, file: &Path, reason: &str) {
     let before = files(dir);
     let error = repair(dir, Some(file)).unwrap_err().to_string();
