@@ -41,7 +41,7 @@ impl Report<'_> {
         lines.extend(section("Not covered:", self.omissions()));
         let stale = self.stale_entries().into_iter();
         let stale = stale.map(|(entry, reason)| format!("Line {} {reason}: {}", entry.line, entry.text));
-        lines.extend(section("Stale entries of --accept:", stale.collect()));
+        lines.extend(section("Stale entries of --accept, unless other options or tests need them:", stale.collect()));
 
         let Explorer { runs, started, stop, repetition, recording, .. } = self.explorer;
         lines.push(String::new());
