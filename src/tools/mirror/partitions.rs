@@ -100,7 +100,8 @@ impl Clusters<'_> {
                 Step::Found(translation) => return Ok(translation),
                 Step::Failed(Mismatch::Behind) => {
                     return failed(&format!(
-                        "the mirror has not caught up with offset {committed}; wait for MirrorMaker"
+                        "the mirror has not caught up with offset {committed}, or its records differ or were deleted; wait for \
+                         MirrorMaker if it lags"
                     ));
                 }
                 Step::Failed(Mismatch::Missing(offset)) => {

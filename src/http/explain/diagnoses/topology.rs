@@ -48,9 +48,11 @@ pub(super) fn partition_mismatch(
     group: &ExplainedGroup,
     commands: &Commands<'_>,
 ) -> Diagnosis {
-    let summary = "The group gets no tasks, because its internal topics do not match its source topics. This happens \
-                   when partitions are added to a source topic. Do not add partitions to a changelog: the state would \
-                   stay in the old partitions while keys move to others.";
+    let summary = "The group gets no tasks, because its internal topics do not match its source topics. Follow the \
+                   steps only if a source topic's partition count has changed. Otherwise an internal topic was \
+                   altered or created with the wrong count, for example by a running producer after its deletion: keep \
+                   each state.dir, and see \"A deleted internal topic\" in docs/topology-changes.md. Do not add \
+                   partitions to a changelog: the state would stay in the old partitions while keys move to others.";
     let keep_state = "To keep the state, deploy a topology change that repartitions the input to the old count with \
                       Repartitioned.numberOfPartitions. Keep the names of all stores and repartition topics. The \
                       partitioner must put each key where it was before. The default partitioners of Java and \
