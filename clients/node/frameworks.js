@@ -71,11 +71,14 @@ const jestError = (entry) => {
 const jestTest = (test) => {
   const titles = [];
   for (let block = /** @type {JestBlock} */ (test); block.parent; block = block.parent) titles.unshift(block.name);
-  const { testPath } = Reflect.get(globalThis, Symbol.for('$$jest-matchers-object')).state;
+  const matchers = Reflect.get(globalThis, Symbol.for('$$jest-matchers-object'));
+  const { testPath } = matchers.state;
+  // Snapshot matchers do not throw. Jest adds their errors to the test only after its last hook.
+  const errors = () => [...test.errors, ...matchers.state.suppressedErrors];
   return {
     name: fullName(testPath, titles),
-    outcome: () => (test.errors.length > 0 ? 'failed' : 'passed'),
-    failures: () => test.errors.map((entry) => describeFailure(jestError(entry), testPath)),
+    outcome: () => (errors().length > 0 ? 'failed' : 'passed'),
+    failures: () => errors().map((entry) => describeFailure(jestError(entry), testPath)),
     // Jest runs no `beforeEach` for a concurrent test, so such a test relies on what `beforeAll` has created.
     keepsData: test.concurrent,
   };

@@ -29,6 +29,7 @@ test.concurrent.for([
 
 test.concurrent.for([
   ['npx jest tests/explored/jest.test.js', "Error at hooks.expect(['a book']).toEqual([]);"],
+  ['npx jest tests/explored/jest29.test.js', 'Error at hooks.expect(\'a book\').toMatchInlineSnapshot(`"a lamp"`);'],
   ['npx vitest run --root tests/explored', "AssertionError at hooks.expect(['a book']).toEqual([]);"],
   ['node tests/explored/node.test.js', "AssertionError at assert.deepEqual(['a book'], []);"],
 ])('%s', { timeout: 120_000 }, async ([command, check], { expect }) => {
