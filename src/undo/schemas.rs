@@ -46,7 +46,7 @@ pub(super) async fn check(
             )),
             Err(error) if options.schema_registry.is_some() => return Err(rejected(&error)),
             Err(error) => {
-                warn(&format!("{usage}, which was not checked: {error}; pass --schema-registry to check it"));
+                warn(&format!("{usage}, which was not checked: {error}; --schema-registry selects another registry"));
                 client = Err(error.to_string());
             }
         }

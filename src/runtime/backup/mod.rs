@@ -49,7 +49,10 @@ pub(crate) enum ViewError {
     Dropped,
     #[error(transparent)]
     Export(#[from] StoreError),
-    #[error("{0} was deleted or compacted during the backup, usually to free disk space; try again")]
+    #[error(
+        "{0} is missing or has shrunk. Retention or compaction can cause that during a backup, so try again. If the same \
+         file is named again, stop the broker and run `streamkeeper verify` on its data directory"
+    )]
     Gone(String),
     #[error("cannot read {file}: {source}{}", hint(source))]
     Read { file: String, source: io::Error },

@@ -69,8 +69,9 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
         }
     };
     let Progress { acknowledged, pending } = progress;
-    let message =
-        format!("{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written");
+    let message = format!(
+        "{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written, and any further input was not sent"
+    );
     match outcome {
         Err(error) if pending > 0 => Err(ToolError::failed(format!("{error}; {message}"))),
         result => result,
