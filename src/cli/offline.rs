@@ -95,7 +95,7 @@ pub(crate) enum OfflineCommand {
         #[arg(long, value_name = "FILE")]
         from: Option<PathBuf>,
         /// Discard the unreadable records of this partition so that it can be used again. Does not rebuild the KV
-        /// store.
+        /// store. The name of the partition's directory in `logs` works too.
         #[arg(long, value_name = "TOPIC-PARTITION", conflicts_with = "from")]
         give_up: Option<String>,
     },
@@ -215,7 +215,7 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
             let (dump_path, lsn) = repair(dir, from.as_deref())?;
             print(format_args!(
                 "rebuilt the KV store of {} from {} (LSN {lsn}); the next startup replays later changes from the \
-                 journal. Any previous store is kept next to the new one\n",
+                 journal. Any previous store is kept next to the new one. `streamkeeper verify` checks the rest\n",
                 dir.display(),
                 dump_path.display()
             ))?;

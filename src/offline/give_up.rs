@@ -6,8 +6,8 @@ use std::path::Path;
 use super::OfflineError;
 use crate::runtime::ReadOnlyDataDir;
 use crate::storage::log::SalvageSummary;
-use crate::types::TopicPartition;
 use crate::types::printable::format_offsets;
+use crate::types::{TopicId, TopicPartition};
 
 /// Discards the unreadable records of `partition`, given as `TOPIC-INDEX`. Returns a report of the lost offsets.
 pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineError> {
@@ -18,8 +18,9 @@ pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineErr
             "{partition:?} is not a valid partition name; use TOPIC-PARTITION, for example orders-0"
         )));
     };
-    let topic = data.topic(topic_name).filter(|topic| (0..topic.partition_count).contains(&index));
-    let Some(topic) = topic else {
+    // `verify` prints paths, which have the topic's id.
+    let topic = data.topic(topic_name).or_else(|| data.topic_by_id(TopicId::parse(topic_name)?));
+    let Some(topic) = topic.filter(|topic| (0..topic.partition_count).contains(&index)) else {
         return Err(reject(&format!("there is no partition {partition} in {}", path.display())));
     };
 

@@ -1,13 +1,13 @@
 //! `streamkeeper repair`: rebuilds a corrupt KV store from a dump.
 //!
-//! The next startup replays the later changes from the journal. If the journal does not reach back to the dump, the
-//! repair changes nothing, because the result would be missing acknowledged changes.
+//! The next startup replays the later changes from the journal. If the journal does not reach back to the dump, or ends
+//! before an intact KV store, the repair changes nothing, because the result would be missing acknowledged changes.
 
 use std::path::{Path, PathBuf};
 
 use super::OfflineError;
 use crate::runtime::dump::{DumpHeader, DumpItem, read_dump};
-use crate::runtime::{dump_mismatch, dumps_in, has_journal_after};
+use crate::runtime::{check_store, dump_mismatch, dumps_in, journal_end_after};
 use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::store::{DataDir, StoreBuilder};
 use crate::types::Lsn;
@@ -23,9 +23,10 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
         let oldest_first = dumps_in(&disk, &dir.dumps_dir())?;
         oldest_first.into_iter().rev().map(|(_, file)| file).collect()
     };
+    let stored = intact_checkpoint(&dir);
     let mut first_error = None;
     for file in dumps {
-        match check_dump(&disk, &dir, path, &file) {
+        match check_dump(&disk, &dir, stored, &file) {
             Ok(header) => {
                 if let Some(reason) = dump_mismatch(&dir, &file, header.lsn, from.is_none())? {
                     return Err(OfflineError::Rejected(format!(
@@ -45,7 +46,7 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     }
     Err(first_error.unwrap_or_else(|| {
         OfflineError::Rejected(format!(
-            "there is no dump in {} (*.dump); if `streamkeeper verify` reports a corrupt KV store, restore the data \
+            "there is no dump in {} that the broker wrote; if `streamkeeper verify` reports a corrupt KV store, restore the data \
              directory from a backup. (The broker writes dumps if dump.interval.ms is set.) For a corrupt partition \
              log, `verify` explains how to use a backup or --give-up",
             dir.dumps_dir().display()
@@ -53,17 +54,35 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     }))
 }
 
-/// Checks that the dump is intact and belongs to this cluster, and that the journal has every later change.
-fn check_dump(disk: &dyn Disk, dir: &DataDir, path: &Path, file: &Path) -> Result<DumpHeader, OfflineError> {
+/// The LSN of the KV store's checkpoint, or 0 unless the whole store can be read.
+fn intact_checkpoint(dir: &DataDir) -> Lsn {
+    let mut is_corrupt = false;
+    match check_store(dir, &mut |finding| is_corrupt |= finding.is_corruption) {
+        Ok(checkpoint) if !is_corrupt => checkpoint,
+        _ => Lsn(0),
+    }
+}
+
+/// Checks that the dump is intact and belongs to this cluster, and that the journal has every later change. `stored` is
+/// the [`intact_checkpoint`].
+fn check_dump(disk: &dyn Disk, dir: &DataDir, stored: Lsn, file: &Path) -> Result<DumpHeader, OfflineError> {
     let (header, _) = read_dump(disk, file, &mut |_, _| Ok(()))?;
     let dump = file.display();
-    let path = path.display();
+    let path = dir.path().display();
     if header.cluster_id != *dir.cluster_id() {
         return Err(OfflineError::Rejected(format!(
             "{dump} belongs to a different cluster than {path}; use a dump of this data directory"
         )));
     }
-    if !has_journal_after(dir, header.lsn)? {
+    let journal_end = journal_end_after(dir, header.lsn);
+    let reached = if let Ok(Some(end)) = journal_end { end } else { header.lsn };
+    if stored > reached {
+        return Err(OfflineError::Rejected(format!(
+            "the KV store in {path} is intact, and has changes that {dump} and the journal cannot restore. Nothing \
+             has been changed. Run `streamkeeper verify` to find out whether anything else needs a repair"
+        )));
+    }
+    if journal_end?.is_none() {
         return Err(OfflineError::Rejected(format!(
             "{dump} ends at LSN {}, and the journal in {path} is missing, is damaged or does not reach back \
              that far, so acknowledged changes could be lost. Nothing has been changed. Use a newer dump, or restore \

@@ -53,11 +53,9 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
         Err(error) => findings.report_error(&error),
     }
     let disk = RealDisk::new();
-    let mut dumps = Vec::new();
     for (_, dump) in dumps_in(&disk, &dir.dumps_dir())? {
-        match read_dump(&disk, &dump, &mut |_, _| Ok(())) {
-            Ok((header, _)) => dumps.push((header.lsn, dump)),
-            Err(error) => findings.print_line(&format!("harmless: {error} (`streamkeeper repair` skips this dump)")),
+        if let Err(error) = read_dump(&disk, &dump, &mut |_, _| Ok(())) {
+            findings.print_line(&format!("harmless: {error} (`streamkeeper repair` skips this dump)"));
         }
     }
     if findings.corruption_count > 0 {
@@ -75,12 +73,6 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
         let advice = "put `state` back, or restore the dump or backup again into a new directory";
         findings.report(&Finding::corruption(path, None, description, advice));
         return findings.finish(path, "a broker would start without data");
-    }
-    for (lsn, dump) in dumps.iter().filter(|(lsn, _)| *lsn > data.lsn()) {
-        let description = format!("this dump has LSN {lsn}, but the data ends at LSN {}", data.lsn());
-        let advice =
-            "after an intended rollback, delete the dump; otherwise put the missing files back, or restore a backup";
-        findings.report(&Finding::corruption(dump, None, description, advice));
     }
     data.check_logs(&mut |finding| findings.report(&finding))?;
     if data.lsn() == Lsn(0) {

@@ -4,11 +4,11 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::disk_space::LowDiskSpace;
-use crate::storage::journal::JournalError;
+use crate::storage::journal::{JournalError, MARKER_ADVICE};
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
 use crate::types::printable::shell_path;
-use crate::types::{ErrorCode, TopicName};
+use crate::types::{ErrorCode, Lsn, TopicName};
 
 /// The runtime's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,6 +135,14 @@ pub(super) enum OpenFailure {
         logs_dir.display()
     )]
     OrphanedLogs { logs_dir: PathBuf },
+    /// The KV store and the journal have been replaced by older ones, or removed.
+    #[error(
+        "the dump {} has LSN {dumped}, but the KV store and the journal end at LSN {last}. Put the newer directories \
+         `journal` and `state` back, or restore the data directory from a backup. Alternatively, to discard all \
+         later changes and records, {MARKER_ADVICE}",
+        dump.display()
+    )]
+    NewerDump { dump: PathBuf, dumped: Lsn, last: Lsn },
     /// A partition log is too corrupt to open.
     #[error(
         "{cause}. If there is no backup, run `streamkeeper repair {} --give-up {topic}-{partition}` to discard \

@@ -98,6 +98,16 @@ fn lost_abort_markers_are_recreated() {
 }
 
 #[test]
+fn partition_can_be_named_by_its_directory() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    let first = &segments(dir.path(), "ledger")[0];
+    fs::remove_file(first).unwrap();
+    let directory = first.parent().unwrap().file_name().unwrap();
+    give_up(dir.path(), directory.to_str().unwrap()).unwrap();
+    assert_eq!(run_verify(dir.path()).0, 0);
+}
+
+#[test]
 fn invalid_or_unknown_partition_is_rejected() {
     let dir = fill(&[], ShutdownMode::Stop);
     let before = files(dir.path());

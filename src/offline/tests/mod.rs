@@ -227,6 +227,7 @@ fn repair_rejects_a_dump_older_than_the_journal() {
 #[test]
 fn repair_rejects_an_automatic_dump_if_the_journal_is_lost() {
     let dir = fill(&[("dump.interval.ms", "350")], ShutdownMode::Stop);
+    corrupt_kv_store(dir.path());
     let journal = dir.path().join("journal");
     fs::remove_dir_all(&journal).unwrap();
     fs::create_dir(&journal).unwrap();
@@ -240,29 +241,77 @@ fn repair_rejects_an_automatic_dump_if_the_journal_is_lost() {
 }
 
 #[test]
-fn startup_sets_aside_only_the_dumps_that_are_ahead_of_it() {
+fn repair_keeps_an_intact_kv_store_that_the_journal_does_not_reach() {
+    let dir = fill(&[("dump.interval.ms", "3600000")], ShutdownMode::Stop);
+    let journal = dir.path().join("journal");
+    let mut journal_files = files(&journal);
+    journal_files.retain(|path, _| path.extension().is_some_and(|kind| kind == "journal"));
+    let (newest, bytes) = journal_files.pop_last().unwrap();
+    assert!(!journal_files.is_empty(), "the dump retains older files");
+
+    let assert_is_rejected = || {
+        let before = files(dir.path());
+        let error = repair(dir.path(), None).unwrap_err().to_string();
+        assert!(error.contains("is intact, and has changes that"), "{error}");
+        assert!(files(dir.path()) == before, "nothing was changed");
+    };
+    fs::write(journal.join(&newest), vec![7; bytes.len()]).unwrap();
+    assert_is_rejected();
+    // Without the sync marker, the journal seems to end earlier.
+    fs::remove_file(journal.join(newest)).unwrap();
+    fs::remove_file(journal.join("synced")).unwrap();
+    assert_is_rejected();
+}
+
+#[test]
+fn dump_ahead_of_the_data_fails_the_startup_until_the_rollback_is_marked() {
     let dir = fill(&[], ShutdownMode::Crash);
     let last = ReadOnlyDataDir::open(dir.path()).unwrap().lsn().0;
     let path = |lsn: u64, extension: &str| dir.path().join(format!("dumps/{lsn:020}.{extension}"));
     fs::create_dir(dir.path().join("dumps")).unwrap();
-    for lsn in [last, last + 1] {
-        fs::write(path(lsn, "dump"), "").unwrap();
-    }
+    fs::write(path(last, "dump"), "").unwrap();
+    assert_eq!(run_verify(dir.path()).0, 0);
+
+    fs::write(path(last + 1, "dump"), "").unwrap();
+    let journal_and_logs = || ["journal", "logs"].map(|name| files(&dir.path().join(name)));
+    let before = journal_and_logs();
+    let error = observe(dir.path()).unwrap_err();
+    assert!(error.contains(&format!("end at LSN {last}.")) && error.contains("LOSS_MARKER"), "{error}");
+    assert!(journal_and_logs() == before, "nothing was truncated");
+    let (corruption_count, output) = run_verify(dir.path());
+    assert!(corruption_count == 1 && output.contains(&format!("end at LSN {last}.")), "{output}");
+
+    fs::write(dir.path().join("LOSS_MARKER"), "").unwrap();
+    assert_eq!(run_verify(dir.path()).0, 0);
     observe(dir.path()).unwrap();
     let exist = [path(last, "dump"), path(last + 1, "dump"), path(last + 1, "discarded")].map(|path| path.exists());
     assert_eq!(exist, [true, false, true]);
 }
 
 #[test]
-fn verify_reports_a_dump_that_is_ahead_of_the_data() {
+fn dump_reveals_that_all_data_was_removed() {
     let dir = fill(&[("dump.interval.ms", "1"), ("dump.count", "1")], ShutdownMode::Stop);
-    assert_eq!(run_verify(dir.path()).0, 0);
     for name in ["journal", "state", "logs"] {
         fs::remove_dir_all(dir.path().join(name)).unwrap();
     }
-    let (corruption_count, output) = run_verify(dir.path());
-    assert!(corruption_count == 1 && output.contains("but the data ends at LSN 0"), "{output}");
-    assert!(output.contains("would start without data"), "{output}");
+    // The first attempt must leave nothing that makes the second succeed.
+    for _ in 0..2 {
+        let (corruption_count, output) = run_verify(dir.path());
+        assert!(corruption_count == 1 && output.contains("end at LSN 0."), "{output}");
+        assert!(observe(dir.path()).unwrap_err().contains("end at LSN 0."));
+    }
+}
+
+#[test]
+fn dump_with_a_name_of_its_own_is_not_taken_for_a_checkpoint() {
+    let dir = fill(&[], ShutdownMode::Crash);
+    let file = dir.path().join("dumps/20270103.dump");
+    fs::create_dir(dir.path().join("dumps")).unwrap();
+    fs::write(&file, dump_text(dir.path(), false)).unwrap();
+    let error = repair(dir.path(), None).unwrap_err().to_string();
+    assert!(error.contains("there is no dump in "), "{error}");
+    observe(dir.path()).unwrap();
+    assert!(file.exists());
 }
 
 fn assert_repair_is_rejected(dir: &Path, file: &Path, reason: &str) {

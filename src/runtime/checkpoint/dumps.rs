@@ -50,7 +50,8 @@ struct NewestDump {
     journal_bytes: u64,
 }
 
-/// Lists the dumps in a directory with their LSNs, oldest first.
+/// Lists the automatic dumps in a directory with their LSNs, oldest first. An operator's own dump there need not be a
+/// checkpoint, so only the names that the broker writes count.
 pub(crate) fn dumps_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Lsn, PathBuf)>, StoreError> {
     let entries = match disk.list(dir) {
         Ok(entries) => entries,
@@ -61,18 +62,31 @@ pub(crate) fn dumps_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Lsn, PathBuf)
     let mut dumps = Vec::new();
     for entry in entries {
         let Some(number) = entry.name.strip_suffix(DUMP_SUFFIX) else { continue };
-        let Ok(lsn) = number.parse() else { continue };
-        dumps.push((Lsn(lsn), dir.join(entry.name)));
+        let Ok(lsn) = number.parse().map(Lsn) else { continue };
+        if entry.name == file_name(lsn) {
+            dumps.push((lsn, dir.join(entry.name)));
+        }
     }
     dumps.sort();
     Ok(dumps)
 }
 
+fn file_name(lsn: Lsn) -> String {
+    format!("{:020}{DUMP_SUFFIX}", lsn.0)
+}
+
+/// Lists the dumps that are ahead of `lsn`, oldest first.
+pub(in crate::runtime) fn dumps_after(disk: &dyn Disk, dir: &Path, lsn: Lsn) -> Vec<(Lsn, PathBuf)> {
+    // A directory that cannot be listed must not prevent the startup. The next dump reports it.
+    let mut dumps = dumps_in(disk, dir).unwrap_or_default();
+    dumps.retain(|(dumped, _)| *dumped > lsn);
+    dumps
+}
+
 /// Renames the dumps that are ahead of the recovered state, which a rollback has left behind. Their LSNs will be used
 /// again, so `repair` would later mistake them for checkpoints.
 pub(in crate::runtime) fn set_aside_after(disk: &dyn Disk, dir: &Path, recovered: Lsn) -> Result<(), StoreError> {
-    // A directory that cannot be listed must not prevent the startup. The next dump reports it.
-    for (_, path) in dumps_in(disk, dir).unwrap_or_default().into_iter().filter(|(lsn, _)| *lsn > recovered) {
+    for (_, path) in dumps_after(disk, dir, recovered) {
         let renamed = path.with_extension("discarded");
         disk.rename(&path, &renamed).map_err(StoreError::io("rename", &path))?;
         disk.sync_dir(dir).map_err(StoreError::io("sync", dir))?;
@@ -127,7 +141,7 @@ impl PeriodicDumps {
         let recycled = Lsn(self.progress.recycled_lsn.load(Ordering::Acquire));
         if self.newest.is_some_and(|newest| newest.lsn < recycled) {
             self.newest = None;
-            tracing::warn!("the disk was nearly full, so the journal needed by the newest dump was not retained");
+            tracing::warn!("the disk was nearly full, so the journal needed by the newest dump may have been deleted");
             self.metrics.set_dump_failed(true);
             // Write the next dump as soon as there is enough disk space.
             self.last_attempt = None;
@@ -185,7 +199,7 @@ impl PeriodicDumps {
 
     /// Renames a complete dump to its final name and deletes the oldest dumps.
     fn install(&self, lsn: Lsn, unfinished: &Path) -> Result<(), DumpError> {
-        let path = self.dir.join(format!("{:020}{DUMP_SUFFIX}", lsn.0));
+        let path = self.dir.join(file_name(lsn));
         self.disk.rename(unfinished, &path).map_err(DumpError::io("rename", unfinished))?;
         self.disk.sync_dir(&self.dir).map_err(DumpError::io("sync", &self.dir))?;
         if let Some(parent) = self.dir.parent() {

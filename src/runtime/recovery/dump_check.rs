@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::loader::{JournalSuffix, directory_status, recovered_bounds};
-use super::read_only::{check_logs_alone, empty_engine, has_journal_after, journal_options};
+use super::read_only::{check_logs_alone, empty_engine, journal_end_after, journal_options};
 use super::replay::replay;
 use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::persist::dump::{DumpItem, read_dump};
@@ -44,7 +44,7 @@ pub(crate) fn dump_mismatch(
 
     // There is nothing to compare if the journal starts right after the dump, or has never been written.
     let previous = Lsn(lsn.0.saturating_sub(1));
-    if Journal::exists(&options)? && has_journal_after(dir, previous)? {
+    if Journal::exists(&options)? && journal_end_after(dir, previous)?.is_some() {
         let mut last_change = DirtyState::default();
         let replayed = Journal::replay_read_only(&options, previous, &mut |entry| {
             if entry.lsn == lsn {

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::read_only::journal_options;
 use super::replay::replay;
 use crate::memory::Budget;
 use crate::protocol::batch::{BatchHeader, BatchMeta};
@@ -33,7 +34,7 @@ use crate::storage::journal::{
 use crate::storage::log::{
     BatchLocation, DirStatus, LogError, LogOptions, LogWriter, Logs, RecoveredOffsets, UnsyncedBatches, partition_of,
 };
-use crate::storage::store::{DataDir, KvStore, LossMarker, ScratchStore, SledStore, StoreError};
+use crate::storage::store::{DataDir, KvStore, LastRun, LossMarker, ScratchStore, SledStore, StoreError};
 use crate::types::{ClusterId, Lsn, MetadataImage, Offset, Rng, TopicId, TopicPartition};
 
 /// A locked data directory and the state recovered from it.
@@ -113,7 +114,8 @@ pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataD
         tracing::warn!(cluster_id = %dir.cluster_id(), "cluster.id is ignored: the data directory already has a cluster id");
     }
 
-    let store = open_store(&dir, options.durability, &*disk)?;
+    let mut store = open_store(&dir, options.durability, &*disk)?;
+    reject_newer_dump(&dir, &disk, store.checkpoint_lsn()?)?;
     let source = RecoverySource {
         disk,
         journal_dir: dir.journal_dir(),
@@ -227,6 +229,19 @@ pub(super) fn reject_orphaned_logs(
         return Err(OpenFailure::OrphanedLogs { logs_dir: logs_dir.to_owned() }.into());
     }
     Ok(())
+}
+
+/// Fails if a dump shows that the KV store and the journal are older than they once were, unless the loss marker
+/// explains it. Recovery would otherwise truncate the partition logs to that older state.
+pub(super) fn reject_newer_dump(dir: &DataDir, disk: &Arc<dyn Disk>, checkpoint: Lsn) -> Result<(), OpenError> {
+    let Some((dumped, dump)) = dumps::dumps_after(&**disk, &dir.dumps_dir(), checkpoint).pop() else { return Ok(()) };
+    let journal = journal_options(dir, disk);
+    reject_orphaned_logs(&journal, &dir.logs_dir(), checkpoint)?;
+    let last = Journal::replay_read_only(&journal, checkpoint, &mut |_| Ok(()))?.last;
+    if dumped <= last || LossMarker::last_run(&**disk, dir.path(), last)? == LastRun::RolledBack {
+        return Ok(());
+    }
+    Err(OpenFailure::NewerDump { dump, dumped, last }.into())
 }
 
 /// Replays the journal's appends into the partition state, and copies the journal's record batches to the logs.

@@ -10,7 +10,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::loader::{JournalSuffix, directory_status, recovered_bounds, reject_orphaned_logs, replay_appends};
+use super::loader::{
+    JournalSuffix, directory_status, recovered_bounds, reject_newer_dump, reject_orphaned_logs, replay_appends,
+};
 use super::replay::replay;
 use crate::config::Config;
 use crate::protocol::batch::BatchHeader;
@@ -119,6 +121,10 @@ impl ReadOnlyDataDir {
 
     pub(crate) fn topic(&self, name: &str) -> Option<&TopicImage> {
         self.engine.image().topic(name).map(AsRef::as_ref)
+    }
+
+    pub(crate) fn topic_by_id(&self, id: TopicId) -> Option<&TopicImage> {
+        self.engine.image().topic_by_id(id).map(AsRef::as_ref)
     }
 
     /// Replays the journal's record batches and passes each one to `visit`, in offset order within each partition.
@@ -261,17 +267,17 @@ pub(crate) fn check_journal(dir: &DataDir, checkpoint: Lsn, report: &mut dyn FnM
     let options = journal_options(dir, &disk);
     reject_orphaned_logs(&options, &dir.logs_dir(), checkpoint)?;
     Journal::check(&options, checkpoint, report)?;
-    Ok(())
+    reject_newer_dump(dir, &disk, checkpoint)
 }
 
-/// Whether the journal contains every entry after `lsn`.
-pub(crate) fn has_journal_after(dir: &DataDir, lsn: Lsn) -> Result<bool, OpenError> {
+/// The LSN that replaying the journal after `lsn` reaches, or `None` if the journal does not reach back to `lsn`.
+pub(crate) fn journal_end_after(dir: &DataDir, lsn: Lsn) -> Result<Option<Lsn>, OpenError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     match Journal::replay_read_only(&journal_options(dir, &disk), lsn, &mut |_| Ok(())) {
-        Err(JournalError::StaleStore { .. } | JournalError::Missing { .. }) => Ok(false),
-        Err(JournalError::Corrupt { lsn: missing, .. }) if missing == lsn.next() => Ok(false),
+        Err(JournalError::StaleStore { .. } | JournalError::Missing { .. }) => Ok(None),
+        Err(JournalError::Corrupt { lsn: missing, .. }) if missing == lsn.next() => Ok(None),
         Err(error) => Err(error.into()),
-        Ok(_) => Ok(true),
+        Ok(journal) => Ok(Some(journal.last)),
     }
 }
 

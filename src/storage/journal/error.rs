@@ -9,7 +9,7 @@ use crate::types::Lsn;
 use crate::types::printable::shell_path;
 
 /// A crash with relaxed durability leaves a marker with contents, which does not signal a rollback.
-const MARKER_ADVICE: &str = "create or empty the file `LOSS_MARKER` in the data directory";
+pub(crate) const MARKER_ADVICE: &str = "create or empty the file `LOSS_MARKER` in the data directory";
 
 /// An error from opening or writing the journal. The messages tell the operator what to do.
 #[derive(Debug, thiserror::Error)]
