@@ -4,6 +4,7 @@
 //! - every query returns its previous result, or an error that names the file and says how to recover;
 //! - `verify` reports corruption exactly when the broker would return such an error;
 //! - given a dump, `repair` fully restores the KV store;
+//! - a `repair` that is not needed loses nothing, and does not advise a restore;
 //! - after `repair --give-up`, a corrupt log serves everything except the lost records.
 //!
 //! `STREAMKEEPER_DAMAGES` sets the number of cases, and `SEED` sets the first seed. `SEED` alone reruns one case.
@@ -150,20 +151,26 @@ fn verify_and_recover(dir: &Path, expected: &Observations, corrupted: &Path) -> 
     if is_log && outcome != Outcome::Unaffected {
         return discard_lost_records(dir, expected);
     }
-    if !startup_error.contains("streamkeeper repair")
+    let is_needless = outcome == Outcome::Unaffected && corrupted.starts_with("journal");
+    if !(is_needless || startup_error.contains("streamkeeper repair"))
         || dumps_in(&RealDisk::new(), &dir.join("dumps")).unwrap().is_empty()
     {
         return Ok(outcome);
     }
     match repair(dir, None).map_err(|error| error.to_string()) {
         Ok(_) => {}
+        Err(error) if is_needless && error.contains(" is intact, ") => return Ok(outcome),
+        Err(error) if is_needless => return Err(format!("a needless repair advises: {error}")),
         // A missing journal file can look like an outdated KV store, so startup suggests `repair`. The repair may then
         // fail, because the changes in the missing file cannot be recovered.
         Err(error) if !is_store && is_actionable(&error, dir) => return Ok(outcome),
         Err(error) => return Err(format!("cannot be repaired: {error}")),
     }
     let actual = observe(dir).map_err(|error| format!("after the repair: {error}"))?;
-    if actual == *expected { Ok(Outcome::Repaired) } else { Err("query results differ after the repair".to_owned()) }
+    if actual != *expected {
+        return Err("query results differ after the repair".to_owned());
+    }
+    Ok(if is_needless { outcome } else { Outcome::Repaired })
 }
 
 /// Recovers without a backup by running `repair --give-up`, and checks that only the results for lost offsets change.
@@ -200,7 +207,7 @@ fn discard_lost_records(dir: &Path, expected: &Observations) -> Result<Outcome, 
 /// Corrupts a copy of one baseline. Returns the corrupted path, a description of the corruption, and the outcome.
 fn run_case(seed: u64, baselines: &[Baseline]) -> (PathBuf, String, Result<Outcome, String>) {
     let mut rng = Rng::from_seed(seed);
-    let (files, expected) = &baselines[usize::try_from(seed % 2).unwrap()];
+    let (files, expected) = &baselines[usize::try_from(seed % baselines.len() as u64).unwrap()];
     let mut files = files.clone();
     let (path, description) = corrupt(&mut files, &mut rng);
     let dir = temp_dir();
@@ -217,7 +224,9 @@ fn corruption_is_detected_and_never_served() {
     let count = number("STREAMKEEPER_DAMAGES");
     let count = count.unwrap_or(if first_seed.is_some() { 1 } else { crate::types::seeds::sample_size(100) });
     let seeds = first_seed.unwrap_or(0)..first_seed.unwrap_or(0) + count;
-    let baselines = [(ShutdownMode::Stop, "0"), (ShutdownMode::Crash, "1")].map(|(shutdown_mode, dump_interval_ms)| {
+    // With the long interval, the journal is retained from a dump that is older than the KV store.
+    let settings = [(ShutdownMode::Stop, "0"), (ShutdownMode::Crash, "1"), (ShutdownMode::Stop, "3600000")];
+    let baselines = settings.map(|(shutdown_mode, dump_interval_ms)| {
         let dir = fill(&[("dump.interval.ms", dump_interval_ms)], shutdown_mode);
         let files = power_loss::read(dir.path());
         (files, observe(dir.path()).unwrap())

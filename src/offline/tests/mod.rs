@@ -5,6 +5,7 @@
 mod corruption;
 mod give_up;
 mod migrations;
+mod rollback;
 
 use std::fs;
 
@@ -261,45 +262,6 @@ fn repair_keeps_an_intact_kv_store_that_the_journal_does_not_reach() {
     fs::remove_file(journal.join(newest)).unwrap();
     fs::remove_file(journal.join("synced")).unwrap();
     assert_is_rejected();
-}
-
-#[test]
-fn dump_ahead_of_the_data_fails_the_startup_until_the_rollback_is_marked() {
-    let dir = fill(&[], ShutdownMode::Crash);
-    let last = ReadOnlyDataDir::open(dir.path()).unwrap().lsn().0;
-    let path = |lsn: u64, extension: &str| dir.path().join(format!("dumps/{lsn:020}.{extension}"));
-    fs::create_dir(dir.path().join("dumps")).unwrap();
-    fs::write(path(last, "dump"), "").unwrap();
-    assert_eq!(run_verify(dir.path()).0, 0);
-
-    fs::write(path(last + 1, "dump"), "").unwrap();
-    let journal_and_logs = || ["journal", "logs"].map(|name| files(&dir.path().join(name)));
-    let before = journal_and_logs();
-    let error = observe(dir.path()).unwrap_err();
-    assert!(error.contains(&format!("end at LSN {last}.")) && error.contains("LOSS_MARKER"), "{error}");
-    assert!(journal_and_logs() == before, "nothing was truncated");
-    let (corruption_count, output) = run_verify(dir.path());
-    assert!(corruption_count == 1 && output.contains(&format!("end at LSN {last}.")), "{output}");
-
-    fs::write(dir.path().join("LOSS_MARKER"), "").unwrap();
-    assert_eq!(run_verify(dir.path()).0, 0);
-    observe(dir.path()).unwrap();
-    let exist = [path(last, "dump"), path(last + 1, "dump"), path(last + 1, "discarded")].map(|path| path.exists());
-    assert_eq!(exist, [true, false, true]);
-}
-
-#[test]
-fn dump_reveals_that_all_data_was_removed() {
-    let dir = fill(&[("dump.interval.ms", "1"), ("dump.count", "1")], ShutdownMode::Stop);
-    for name in ["journal", "state", "logs"] {
-        fs::remove_dir_all(dir.path().join(name)).unwrap();
-    }
-    // The first attempt must leave nothing that makes the second succeed.
-    for _ in 0..2 {
-        let (corruption_count, output) = run_verify(dir.path());
-        assert!(corruption_count == 1 && output.contains("end at LSN 0."), "{output}");
-        assert!(observe(dir.path()).unwrap_err().contains("end at LSN 0."));
-    }
 }
 
 #[test]

@@ -23,6 +23,7 @@ use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::checkpoint::dumps;
 use crate::runtime::checkpoint::policy::CheckpointPolicy;
 use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
+use crate::runtime::persist::dump::read_dump;
 use crate::runtime::segment_settings::{SegmentSettingsCache, segment_settings};
 use crate::runtime::space_wait::SpaceWait;
 use crate::runtime::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
@@ -234,14 +235,25 @@ pub(super) fn reject_orphaned_logs(
 /// Fails if a dump shows that the KV store and the journal are older than they once were, unless the loss marker
 /// explains it. Recovery would otherwise truncate the partition logs to that older state.
 pub(super) fn reject_newer_dump(dir: &DataDir, disk: &Arc<dyn Disk>, checkpoint: Lsn) -> Result<(), OpenError> {
-    let Some((dumped, dump)) = dumps::dumps_after(&**disk, &dir.dumps_dir(), checkpoint).pop() else { return Ok(()) };
+    let candidates = dumps::dumps_after(&**disk, &dir.dumps_dir(), checkpoint);
+    if candidates.is_empty() {
+        return Ok(());
+    }
     let journal = journal_options(dir, disk);
     reject_orphaned_logs(&journal, &dir.logs_dir(), checkpoint)?;
     let last = Journal::replay_read_only(&journal, checkpoint, &mut |_| Ok(()))?.last;
-    if dumped <= last || LossMarker::last_run(&**disk, dir.path(), last)? == LastRun::RolledBack {
+    if LossMarker::last_run(&**disk, dir.path(), last)? == LastRun::RolledBack {
         return Ok(());
     }
-    Err(OpenFailure::NewerDump { dump, dumped, last }.into())
+    for (_, dump) in candidates.into_iter().rev() {
+        // A file name has no checksum, so only the contents count.
+        if let Ok((header, _)) = read_dump(&**disk, &dump, &mut |_, _| Ok(()))
+            && header.lsn > last
+        {
+            return Err(OpenFailure::NewerDump { dump, dumped: header.lsn, last }.into());
+        }
+    }
+    Ok(())
 }
 
 /// Replays the journal's appends into the partition state, and copies the journal's record batches to the logs.

@@ -102,11 +102,24 @@ pub(crate) enum ShutdownMode {
 
 /// Returns a data directory written by three consecutive broker runs.
 pub(crate) fn fill(settings: &[(&str, &str)], shutdown: ShutdownMode) -> TempDir {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    runtime.block_on(fill_over_three_runs(settings, shutdown))
+    fill_and_visit(settings, shutdown, &mut |_| {})
 }
 
-async fn fill_over_three_runs(settings: &[(&str, &str)], shutdown: ShutdownMode) -> TempDir {
+/// Like [`fill`], and calls `visit` with the directory after each run.
+pub(crate) fn fill_and_visit(
+    settings: &[(&str, &str)],
+    shutdown: ShutdownMode,
+    visit: &mut dyn FnMut(&Path),
+) -> TempDir {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
+    runtime.block_on(fill_over_three_runs(settings, shutdown, visit))
+}
+
+async fn fill_over_three_runs(
+    settings: &[(&str, &str)],
+    shutdown: ShutdownMode,
+    visit: &mut dyn FnMut(&Path),
+) -> TempDir {
     let dir = temp_dir();
     let clock = Clock::manual(START);
     let mut model = Model::new(7);
@@ -122,7 +135,12 @@ async fn fill_over_three_runs(settings: &[(&str, &str)], shutdown: ShutdownMode)
                 clock.advance(Duration::from_millis(100));
             }
         }
-        if shutdown == ShutdownMode::Stop { runtime.stop().await.unwrap() } else { runtime.crash().await }
+        if shutdown == ShutdownMode::Stop {
+            runtime.stop().await.unwrap()
+        } else {
+            runtime.crash().await
+        }
+        visit(dir.path());
     }
     dir
 }
