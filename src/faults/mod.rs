@@ -37,6 +37,7 @@ use revocation::Revocations;
 pub(crate) use selector::Selector;
 
 use crate::memory::in_place;
+use crate::protocol::messages::DeleteTopicsRequest;
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Handle;
 use crate::runtime::work::Work;
@@ -275,6 +276,13 @@ impl Faults {
     /// report. `scope` limits the consequences to those of one test.
     pub(crate) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> String {
         in_place(true, || self.observer.report(handle, scope)).text
+    }
+
+    /// Keeps the consequences of faults in topics that are about to be deleted.
+    pub(crate) fn before_deletion(&self, handle: &Handle, request: &DeleteTopicsRequest) {
+        if self.observer.has_faults() {
+            in_place(true, || self.observer.check_before_deletion(handle, request));
+        }
     }
 
     /// Begins a test, and returns its id.

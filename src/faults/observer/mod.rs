@@ -2,12 +2,13 @@
 //!
 //! The observer runs only under test control. While the test runs, it follows requests and responses ([`request`]) and
 //! keeps offset ranges ([`consumers`]) and the batches that were not acknowledged ([`sends`]). It decodes no records.
-//! The [`report`] then checks these notes against the logs ([`retries`], [`scan`]).
+//! For a [`report`], and before a topic is deleted, [`findings`] checks these notes against the logs.
 //!
 //! A finding must be true, so an ambiguous case is omitted. `../README.md` has the rules.
 
 mod consumers;
 mod fault_log;
+mod findings;
 mod peer;
 mod ranges;
 mod report;
@@ -17,7 +18,7 @@ mod scan;
 mod sends;
 mod transactions;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -27,6 +28,7 @@ use tokio::sync::Semaphore;
 use consumers::Consumers;
 pub(crate) use fault_log::FaultId;
 use fault_log::{FaultKind, FaultLog, LoggedFault, Origin};
+use findings::{DeletedTopic, Notes};
 pub(crate) use report::ReportScope;
 pub(super) use request::Partitions;
 pub(crate) use request::{ObservedConnection, ObservedRequest};
@@ -38,8 +40,8 @@ use super::chaos::ChaosEvent;
 use super::fault::Fault;
 use crate::faults::context::Context;
 use crate::protocol::{ApiKey, Request};
-use crate::types::GroupId;
 use crate::types::printable::quoted;
+use crate::types::{GroupId, TopicId};
 
 /// The maximum size of the Produce requests in flight whose batches the observer keeps until they are acknowledged.
 const HELD_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -67,6 +69,14 @@ struct History {
     consumers: Consumers,
     sends: Sends,
     transactions: Transactions,
+    /// Has only topics with findings, so the limits of the notes bound it.
+    deleted: BTreeMap<TopicId, DeletedTopic>,
+}
+
+impl History {
+    fn notes(&self) -> Notes {
+        Notes { consumers: self.consumers.findings(), sends: self.sends.clone() }
+    }
 }
 
 impl Default for Observer {

@@ -3,16 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Observer;
-use super::consumers::{ConsumerFinding, ConsumerFindingKind};
 use super::fault_log::{FaultId, FaultKind, FaultLog, LOGGED_MAX, LoggedFault, Origin};
-use super::ranges::OffsetSet;
-use super::retries::{Affected, SendFinding, SendFindingKind, SendFindings};
-use super::scan::Scanner;
-use super::sends::Sends;
-use crate::faults::chaos::exploration::{Consequence, ConsequenceKind, Observation};
+use super::findings::{DeletedTopic, Finding, Findings, Notes};
+use crate::faults::chaos::exploration::Observation;
 use crate::runtime::Handle;
-use crate::types::printable::{pluralize, printable, quoted};
-use crate::types::{MetadataImage, TopicId, TopicPartition};
+use crate::types::TopicId;
+use crate::types::printable::printable;
 
 /// The maximum number of faults that are listed with their consequences, and of those listed without any.
 const FAULTS_MAX: usize = 30;
@@ -34,11 +30,11 @@ pub(crate) struct ReportScope {
     pub(crate) topics: BTreeSet<String>,
 }
 
-/// A copy of the observer's notes, so that requests do not wait while the logs are read.
+/// A copy of the observer's history.
 struct Snapshot {
     faults: FaultLog,
-    consumers: BTreeMap<ConsumerFinding, OffsetSet>,
-    sends: Sends,
+    notes: Notes,
+    deleted: BTreeMap<TopicId, DeletedTopic>,
     /// The limits that were reached.
     limits: Vec<&'static str>,
 }
@@ -50,49 +46,28 @@ impl Observer {
     /// Returns the faults with their consequences, or an empty text if there is nothing to report. Blocks while it
     /// reads the logs.
     pub(in crate::faults) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> Observation {
-        let Snapshot { faults, consumers, sends, mut limits } = self.snapshot();
+        let Snapshot { faults, notes, deleted, mut limits } = self.snapshot();
         let image = handle.image();
-        let topics = image.topics.values().filter(|topic| scope.is_none_or(|it| it.topics.contains(&*topic.name)));
+        let is_in_scope = |topic: &str| scope.is_none_or(|scope| scope.topics.contains(topic));
+        let topics = image.topics.values().filter(|topic| is_in_scope(&topic.name));
         let topics: BTreeSet<TopicId> = topics.map(|topic| topic.id).collect();
-        let mut scanner = Scanner::default();
+        let mut found = Findings::of(&notes, handle, &topics, scope.map(|scope| &scope.groups));
+        for (id, topic) in deleted {
+            // The deletion may have failed.
+            if !topics.contains(&id) && is_in_scope(&topic.name) {
+                found.extend(topic.findings);
+            }
+        }
+
         let mut consequences = Consequences::new();
         let mut kinds = BTreeSet::new();
-        let mut add =
-            |cause: Option<FaultId>, kind: Option<ConsequenceKind>, partition: TopicPartition, text: String| {
-                let topic = image.topic_name(partition.topic_id).map(ToString::to_string).unwrap_or_default();
-                kinds.extend(kind.map(|kind| Consequence { kind, topic }));
-                // The fault is unknown if it occurred before the test began.
-                let cause = cause.filter(|id| faults.kind_of(*id).is_some());
-                consequences.entry(cause).or_default().push(text);
-            };
-
-        for (finding, offsets) in &consumers {
-            let has_group = |scope: &ReportScope| finding.group.as_deref().is_some_and(|id| scope.groups.contains(id));
-            if !topics.contains(&finding.partition.topic_id) && !scope.is_some_and(has_group) {
-                continue;
-            }
-            let Some(log) = handle.logs().get(finding.partition) else { continue };
-            let offsets = scanner.trim(&log, offsets);
-            if !offsets.is_empty() {
-                let kind = match finding.kind {
-                    ConsumerFindingKind::DeliveredTwice { .. } => Some(ConsequenceKind::DeliveredTwice),
-                    ConsumerFindingKind::CommittedUnfetched => Some(ConsequenceKind::Skipped),
-                    ConsumerFindingKind::ResumedAfter => None,
-                };
-                add(finding.cause, kind, finding.partition, describe_consumer(finding, &offsets, &image));
-            }
+        for Finding { cause, consequence, text } in found.listed {
+            kinds.extend(consequence);
+            // The fault is unknown if it occurred before the test began.
+            let cause = cause.filter(|id| faults.kind_of(*id).is_some());
+            consequences.entry(cause).or_default().push(text);
         }
-        let found = SendFindings::of(&sends, &topics, handle, &mut scanner);
-        for (finding, affected) in &found.findings {
-            let kind = match finding.kind {
-                SendFindingKind::StoredTwice { .. } => ConsequenceKind::StoredTwice,
-                SendFindingKind::Missing | SendFindingKind::Aborted => ConsequenceKind::Lost,
-                SendFindingKind::Unacknowledged => ConsequenceKind::Unacknowledged,
-            };
-            add(finding.cause, Some(kind), finding.partition, describe_send(finding, affected, &image));
-        }
-
-        if scanner.is_exhausted() {
+        if found.is_exhausted {
             limits.push(READ_LIMIT);
         } else if found.is_partial {
             limits.push(PARTIAL_SEARCH);
@@ -115,8 +90,8 @@ impl Observer {
         ];
         Snapshot {
             faults: history.faults.clone(),
-            consumers: history.consumers.findings(),
-            sends: history.sends.clone(),
+            notes: history.notes(),
+            deleted: history.deleted.clone(),
             limits: limits.into_iter().filter_map(|(is_reached, text)| is_reached.then_some(text)).collect(),
         }
     }
@@ -184,62 +159,4 @@ fn first_of(texts: &[String], count_max: usize) -> impl Iterator<Item = String> 
 
 fn name_with_hits(fault: &LoggedFault) -> String {
     if fault.hits == 1 { fault.name.clone() } else { format!("{} {} times", fault.name, fault.hits) }
-}
-
-fn describe_consumer(finding: &ConsumerFinding, offsets: &OffsetSet, image: &MetadataImage) -> String {
-    let records = format!("{offsets} of {}", partition_name(finding.partition, image));
-    let group = finding.group.as_deref().map(quoted);
-    let name = group.as_deref().unwrap_or_default();
-    let (first, second) = match &finding.kind {
-        ConsumerFindingKind::DeliveredTwice { first, second } => (first, second),
-        ConsumerFindingKind::CommittedUnfetched => {
-            return format!("Committed without being fetched: {records}, by group {name}");
-        }
-        ConsumerFindingKind::ResumedAfter => {
-            return format!("Resumed after: {records}, so group {name} does not repeat any unfinished work there");
-        }
-    };
-    let clients = if first == second {
-        format!("client {}", quoted(first))
-    } else {
-        format!("client {}, then client {}", quoted(first), quoted(second))
-    };
-    match group {
-        Some(group) => format!("Delivered twice: {records}, to group {group} ({clients})"),
-        None => format!("Delivered twice: {records}, to {clients}"),
-    }
-}
-
-fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataImage) -> String {
-    let Affected { count, offsets, again_at } = affected;
-    let partition = partition_name(finding.partition, image);
-    let client = quoted(&finding.client_id);
-    let records = pluralize(*count, "record");
-    match finding.kind {
-        SendFindingKind::StoredTwice { again_in, is_identical } => {
-            let again_in = partition_name(TopicPartition { partition: again_in, ..finding.partition }, image);
-            let copies = format!("{offsets} of {partition} from client {client}, again at {again_at} of {again_in}");
-            if is_identical {
-                format!("Stored twice: {copies}")
-            } else {
-                format!("Possibly stored twice: {copies} (a retry, or a new record with the same key and value)")
-            }
-        }
-        SendFindingKind::Missing => {
-            format!("Never retried: {records} for {partition} from client {client}, missing from the topic")
-        }
-        SendFindingKind::Unacknowledged => {
-            format!("Never retried: {offsets} of {partition} from client {client}, stored but not acknowledged")
-        }
-        SendFindingKind::Aborted => {
-            format!("Aborted and never written again: {records} for {partition} from client {client}")
-        }
-    }
-}
-
-fn partition_name(partition: TopicPartition, image: &MetadataImage) -> String {
-    match image.topic_name(partition.topic_id) {
-        Some(name) => format!("{name}-{}", partition.partition),
-        None => format!("partition {} of a deleted topic", partition.partition),
-    }
 }

@@ -118,6 +118,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         request: &mut Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError> + Copy,
     ) -> Result<Work, WireError> {
+        if request.api == ApiKey::DeleteTopics
+            && let Request::DeleteTopics(deletion) = decode()?
+        {
+            context.faults.before_deletion(&context.handle, &deletion);
+        }
         let work = self.begin_without_faults(request, decode).await?;
         let is_followed = request.api == ApiKey::LeaveGroup || request.api.traffic().is_some();
         if self.observed.is_none() || !is_followed || request.api == ApiKey::Produce {

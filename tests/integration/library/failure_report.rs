@@ -8,11 +8,14 @@ use serde_json::json;
 use streamkeeper::client::Client;
 use streamkeeper::protocol::batch::{BatchBuilder, Compression, NewRecord};
 use streamkeeper::protocol::errors::part_errors;
+use streamkeeper::protocol::messages::delete_topics_request::DeleteTopicState;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
-use streamkeeper::protocol::messages::{FetchRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest};
-use streamkeeper::protocol::{ApiKey, Request, message};
+use streamkeeper::protocol::messages::{
+    DeleteTopicsRequest, FetchRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest,
+};
+use streamkeeper::protocol::{ApiKey, Request, Response, message};
 use streamkeeper::types::ErrorCode::{NotCoordinator, NotEnoughReplicas, OffsetOutOfRange, RequestTimedOut};
 use streamkeeper::types::TimestampMs;
 use streamkeeper::{Clock, Config, Fault, Fixture, NewTopic, Record, Server};
@@ -298,6 +301,49 @@ async fn aborted_records_are_reported_until_they_are_written_again() {
     assert_eq!((producer.write("orders", 0, 2).await, producer.end(true).await), (0, 0));
     let report = broker.kafka.explain().await.expect("a report");
     assert!(!report.contains("Faults with consequences"), "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn consequences_outlive_their_topic() {
+    for deletion in ["by name", "by id", "by the fixture"] {
+        let broker = Broker::start(0).await;
+        broker.inject(Fault::of(ApiKey::Produce).lost_response());
+        for is_acknowledged in [false, true] {
+            assert_eq!(broker.send_values(&["a"], 0).await, is_acknowledged);
+        }
+        let expected = [
+            "Faults with consequences:",
+            "  fault 1 (Produce: lost response)",
+            "    Stored twice: offset 0 of orders-0 from client C, again at offset 1 of orders-0",
+        ];
+        let mut client = broker.connect().await;
+        let by_name = message!(DeleteTopicsRequest { topic_names: vec!["orders".into()] });
+        let all_topics = client.send(message!(MetadataRequest { topics: None }), 12).await;
+        let Ok(Response::Metadata(metadata)) = all_topics else { panic!("{all_topics:?}") };
+        let topic_id =
+            metadata.topics.iter().find(|topic| topic.name.as_deref() == Some("orders")).expect("the topic").topic_id;
+        let by_id = message!(DeleteTopicsRequest {
+            topics: vec![message!(DeleteTopicState { name: None, topic_id: topic_id })]
+        });
+
+        // Naming a topic twice fails its deletion.
+        let twice = message!(DeleteTopicsRequest { topic_names: vec!["orders".into(); 2] });
+        assert!(!succeeds(&mut client, twice, 5).await);
+        broker.assert_report(&expected).await;
+
+        match deletion {
+            "by name" => assert!(succeeds(&mut client, by_name, 5).await),
+            "by id" => assert!(succeeds(&mut client, by_id, 6).await),
+            _ => {
+                let address = broker.server().http_address().expect("an address").to_string();
+                assert_eq!(http::json(&address, "DELETE", "/test/v1/topics/orders", "").0, 200);
+            }
+        }
+        assert!(broker.kafka.records("orders").await.is_err(), "the topic is gone");
+        broker.assert_report(&expected).await;
+        let of_other_test = broker.post("shared/report", &json!({"groups": [], "topics": ["prices"]}));
+        assert!(!of_other_test.to_string().contains("twice"), "{of_other_test}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
