@@ -20,6 +20,7 @@ pub(crate) struct Reloadable<T> {
     current: RwLock<Arc<T>>,
     /// Whether `refresh` has been called. Its first call applies the stored dynamic settings.
     has_refreshed: AtomicBool,
+    is_blocked: AtomicBool,
 }
 
 impl<T> Reloadable<T> {
@@ -35,6 +36,7 @@ impl<T> Reloadable<T> {
             settings: Mutex::new(settings),
             current,
             has_refreshed: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
         })
     }
 
@@ -50,15 +52,38 @@ impl<T> Reloadable<T> {
         if !settings.update(dynamic) {
             return;
         }
+        let lacks_dynamic = (is_first || self.is_blocked()) && settings.has_dynamic();
+        let description = &self.description;
+        let mut is_blocked = false;
         match (self.load)(&settings) {
             Ok(loaded) => {
                 *self.current.write() = Arc::new(loaded);
-                tracing::info!("reloaded {}", self.description);
+                tracing::info!("reloaded {description}");
             }
-            Err(error) if is_first && !dynamic.is_empty() => {
-                tracing::error!("cannot reload {}, using only the static settings: {error}", self.description);
+            Err(error) if !lacks_dynamic => {
+                tracing::error!("cannot reload {description}, keeping the previous version: {error}");
             }
-            Err(error) => tracing::error!("cannot reload {}, keeping the previous version: {error}", self.description),
+            // The key store only identifies the broker, so an older one admits no further client.
+            Err(error) => match settings.with_static_key_store(&self.load) {
+                Ok(loaded) => {
+                    *self.current.write() = Arc::new(loaded);
+                    tracing::error!("loaded {description} with the key store of the static settings: {error}");
+                }
+                Err(error) => {
+                    is_blocked = true;
+                    tracing::error!(
+                        "cannot load {description}, rejecting its clients: {error}. Put the file back, or correct the \
+                         dynamic setting with `streamkeeper configs` through another listener"
+                    );
+                }
+            },
         }
+        self.is_blocked.store(is_blocked, Ordering::Release);
+    }
+
+    /// Whether the stored dynamic settings could not be applied since the startup. The value then has only the static
+    /// settings. It must not be used, because those may admit clients that the dynamic ones exclude.
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.is_blocked.load(Ordering::Acquire)
     }
 }

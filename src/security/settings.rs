@@ -63,10 +63,25 @@ impl Settings {
         prefixes.extend_from_slice(&self.prefixes);
 
         let narrowed = Self { prefixes, mechanism_prefix_count, ..self.clone() };
-        let result = read(&narrowed);
+        self.with_view(&narrowed, read)
+    }
+
+    /// Calls `read` with a view without the dynamic settings of the key store.
+    pub(super) fn with_static_key_store<T>(&self, read: impl FnOnce(&Self) -> T) -> T {
+        let mut view = self.clone();
+        view.dynamic.retain(|name, _| !name.contains(".ssl.keystore.") && !name.ends_with(".ssl.key.password"));
+        self.with_view(&view, read)
+    }
+
+    fn with_view<T>(&self, view: &Self, read: impl FnOnce(&Self) -> T) -> T {
+        let result = read(view);
         // Keep the stamps of the files that `read` has loaded through the view.
-        self.files.swap(&narrowed.files);
+        self.files.swap(&view.files);
         result
+    }
+
+    pub(super) fn has_dynamic(&self) -> bool {
+        !self.dynamic.is_empty()
     }
 
     /// The key with its most specific prefix.

@@ -64,6 +64,12 @@ impl ListenerSecurity {
         self.tls.is_none() && self.sasl.is_none()
     }
 
+    /// Whether the listener must reject all clients, because its stored dynamic settings are unusable.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.tls.as_ref().is_some_and(Reloadable::is_blocked)
+            || self.sasl.as_deref().is_some_and(Reloadable::is_blocked)
+    }
+
     /// Whether a SCRAM mechanism is enabled, so that users with stored credentials can authenticate.
     pub(crate) fn has_scram(&self) -> bool {
         let Some(sasl) = &self.sasl else { return false };

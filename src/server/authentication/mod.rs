@@ -69,6 +69,10 @@ pub(super) async fn authenticate(
     if security.is_plaintext() {
         return Ok((Box::new(stream), None));
     }
+    if security.is_blocked() {
+        let reason = "the listener's dynamic TLS or SASL settings are unusable; see the earlier error in this log";
+        return Err(CloseReason::Unauthenticated(reason.to_owned()));
+    }
     let shared = Arc::clone(&context.shared);
     let stop = context.stop.clone();
     let mut slot = shared.auth.unauthenticated.add(ip, security.unauthenticated_max, took_last_slot);

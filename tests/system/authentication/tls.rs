@@ -6,7 +6,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::IncrementalAlterConfigsRequest;
 use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
-use super::{MTLS_CONFIG, assert_accepted, assert_rejected, list_topics, wait_until};
+use super::{MTLS_CONFIG, assert_accepted, assert_rejected, list_topics, sasl_config, wait_until};
 use crate::support::kafka::connect;
 use crate::support::secured::{PASSWORD, SecretsDir};
 use crate::support::tools::require;
@@ -118,16 +118,52 @@ async fn dynamically_configured_trust_store_survives_a_restart() {
     );
 }
 
+#[track_caller]
+fn assert_blocked(secrets: &SecretsDir, address: &str, client: &str) {
+    let client = format!("{client}request.timeout.ms=2000\ndefault.api.timeout.ms=2000\n");
+    list_topics(secrets, address, &client).expect_err("the listener rejects all clients");
+    wait_until(|| secrets.read("log").contains("dynamic TLS or SASL settings are unusable"));
+}
+
 #[test]
-fn unusable_dynamic_key_store_falls_back_to_the_static_one_after_a_restart() {
+fn unusable_dynamic_setting_does_not_restore_a_replaced_trust_store_at_a_restart() {
     let secrets = SecretsDir::new();
     let server = secrets.start("");
-    let set = "configs set broker 1 listener.name.ssl.ssl.keystore.location=gone";
+    secrets.write("new-ca.crt", &secrets.read("other-ca.crt"));
+    let prefix = "listener.name.ssl.ssl";
+    let set = format!("configs set broker 1 {prefix}.keystore.location=gone {prefix}.truststore.location=new-ca.crt");
     secrets.run(&mut secrets.cli(&format!("{set} -b {}", server.listener("PLAINTEXT")))).unwrap();
     server.kill();
+    let of_new_ca = MTLS_CONFIG.replace("ann", "forged");
+
     let server = secrets.start("");
-    wait_until(|| secrets.read("log").contains("using only the static settings"));
-    assert_accepted(list_topics(&secrets, server.listener("SSL"), MTLS_CONFIG));
+    wait_until(|| secrets.read("log").contains("with the key store of the static settings"));
+    assert_accepted(list_topics(&secrets, server.listener("SSL"), &of_new_ca));
+    assert_rejected(list_topics(&secrets, server.listener("SSL"), MTLS_CONFIG), "the peer rejected our certificate");
+    server.kill();
+
+    std::fs::remove_file(secrets.path().join("new-ca.crt")).unwrap();
+    let server = secrets.start("");
+    assert_blocked(&secrets, server.listener("SSL"), MTLS_CONFIG);
+    secrets.write("new-ca.crt", &secrets.read("other-ca.crt"));
+    wait_until(|| list_topics(&secrets, server.listener("SSL"), &of_new_ca).is_ok());
+}
+
+#[test]
+fn unusable_dynamic_sasl_setting_blocks_the_listener_after_a_restart_until_it_is_unset() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("");
+    let name = "listener.name.sasl_ssl.sasl.enabled.mechanisms";
+    let configs =
+        |action: &str, bootstrap: &str| secrets.run(&mut secrets.cli(&format!("configs {action} -b {bootstrap}")));
+    configs(&format!("set broker 1 {name}=PLAINN"), server.listener("PLAINTEXT")).unwrap();
+    server.kill();
+
+    let server = secrets.start("");
+    let client = sasl_config("PLAIN", "ann", PASSWORD);
+    assert_blocked(&secrets, server.listener("SASL_SSL"), &client);
+    configs(&format!("unset broker 1 {name}"), server.listener("PLAINTEXT")).unwrap();
+    wait_until(|| list_topics(&secrets, server.listener("SASL_SSL"), &client).is_ok());
 }
 
 #[test]
