@@ -115,7 +115,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     subtopologies.push(message!(Subtopology { subtopology_id: "1".into(), repartition_source_topics: inputs }));
     assert_eq!(run_instance(server, old.clone()).await, 0);
     let mut client = connect(cluster.bootstrap()).await;
-    for (topic, partition) in [(keys, 0), (keys, 1), (seen, 1)] {
+    for (topic, partition) in [("orders", 0), (keys, 0), (keys, 1), (seen, 1)] {
         assert_eq!(produce(&mut client, topic, partition, 10).await.0, 0);
     }
     commit_offsets(&mut client, "shop", "orders", &[7]).await;
@@ -158,6 +158,10 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     let explanation = explain(server, "shop");
     let setting = explanation.split(' ').find(|word| word.starts_with("streams.topology.override=")).expect("a code");
     run_commands(&format!("streamkeeper configs set -b {} group shop {setting}", server.bootstrap()));
+    // The code holds only at the offsets for which it was issued.
+    commit_offsets(&mut client, "shop", "orders", &[8]).await;
+    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
+    commit_offsets(&mut client, "shop", "orders", &[7]).await;
     assert_eq!(run_instance(server, request).await, 0);
     assert_eq!(committed_offset(cluster, "shop").await, 7);
     expect![[r"

@@ -110,6 +110,20 @@ fn override_outlives_static_members_but_not_another_run() {
 }
 
 #[test]
+fn override_lapses_when_the_input_is_consumed_but_not_when_it_grows() {
+    let old = "0: source=in sink=r 1: repartition=r";
+    for (offsets, is_valid) in [("in 0 5 20 r 0 5 9", true), ("in 0 6 9 r 0 5 9", false), ("in 0 5 9 r 0 6 9", false)] {
+        let mut script = running(old, &format!("{old} changelog=a"));
+        script.command("L A");
+        let rejection = join(&mut script, "a 0 0 9 in 0 5 9 r 0 5 9");
+        let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
+        run(&mut script, &format!("config {setting}"));
+        join(&mut script, &format!("a 0 0 9 {offsets}"));
+        assert_eq!(is_accepted(&script), is_valid, "{offsets}");
+    }
+}
+
+#[test]
 fn lag_is_judged_by_current_offsets_once_the_members_have_left() {
     let mut script = running("0: source=in sink=r 1: repartition=r", "0: source=in");
     assert!(join(&mut script, "r 0 5 9").contains("Waiting for the group's members"));

@@ -125,7 +125,7 @@ const fn role_name(role: TopicRole) -> &'static str {
 }
 
 impl TopologyDiff {
-    /// `run` is a number that changes when the application runs again.
+    /// `run` is a number that changes when the group gains a member.
     pub(crate) fn new(
         stored: &StreamsGroupTopologyValue,
         offered: &StreamsGroupTopologyValue,
@@ -157,7 +157,11 @@ impl TopologyDiff {
                 if sources.contains_key(topic) { sums.position } else { sums.end },
             ));
         }
-        let checksum = || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake));
+        // A static member can return and process records without changing `run`.
+        let inputs = [TopicRole::Source, TopicRole::RepartitionSource].map(|role| before.topics(role));
+        let positions: Vec<i64> = inputs.iter().flatten().map(|(topic, _)| offsets.of(topic).position).collect();
+        let checksum =
+            || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake, &positions));
         let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
         Self { differences: Bounded::new(differences), findings: Bounded::new(findings), override_code }
     }
