@@ -25,6 +25,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
@@ -34,7 +35,7 @@ pub(crate) use self::builder::StoreBuilder;
 use self::copies::WorkingCopy;
 pub(super) use self::copies::sync_all;
 use self::digest::Digest;
-use self::no_unwind::{abort_on_panic, install_panic_hook};
+use self::no_unwind::{abort_on_panic, catch_silently, install_panic_hook, panic_message};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
@@ -60,7 +61,7 @@ type Writes = BTreeMap<Bytes, Option<Bytes>>;
 /// The KV store of a data directory.
 pub(crate) struct SledStore {
     dir: PathBuf,
-    db: sled::Db,
+    db: Database,
     /// Our own handle to sled's `db` file, used to fsync it. Dropped after `db`.
     db_file: DbFile,
     /// The directory that holds sled's files. Dropped after `db` and `db_file`.
@@ -104,7 +105,7 @@ impl SledStore {
         let path = copy.path().join("db");
         let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = opened.map_err(StoreError::io("open", &path))?;
-        let db = call_sled(&dir, || config.open())?;
+        let db = Database(Some(call_sled(&dir, || config.open())?));
         crate::storage::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
@@ -286,6 +287,26 @@ impl Drop for DbFile {
     }
 }
 
+/// An open sled database. Closing one ends with an fsync, and sled panics if that fails.
+struct Database(Option<sled::Db>);
+
+impl Deref for Database {
+    type Target = sled::Db;
+
+    fn deref(&self) -> &sled::Db {
+        self.0.as_ref().expect("only drop takes the database")
+    }
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        // No checkpoint depends on that fsync, because each has its own.
+        if let Err(reason) = catch_silently(|| drop(self.0.take())) {
+            tracing::warn!("cannot close the KV store; check the disk: {reason}");
+        }
+    }
+}
+
 fn corrupt(dir: &Path, reason: &str) -> StoreError {
     StoreError::Corrupt { path: dir.to_owned(), reason: reason.to_owned() }
 }
@@ -296,10 +317,6 @@ fn call_sled<T>(dir: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T,
         Ok(Ok(value)) => Ok(value),
         Ok(Err(sled::Error::Io(source))) => Err(StoreError::io("access", dir)(source)),
         Ok(Err(error)) => Err(corrupt(dir, &error.to_string())),
-        Err(panic) => {
-            let formatted = panic.downcast_ref::<String>().map(String::as_str);
-            let literal = panic.downcast_ref::<&str>().copied();
-            Err(corrupt(dir, formatted.or(literal).unwrap_or("sled panicked")))
-        }
+        Err(panic) => Err(corrupt(dir, panic_message(&*panic))),
     }
 }

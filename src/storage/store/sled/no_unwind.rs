@@ -4,9 +4,13 @@
 //!   that it has applied. Only a panic hook runs before sled's destructors.
 //! - sled panics when it cannot allocate a buffer. That would be reported as corruption, and printing a backtrace without
 //!   memory can deadlock.
+//!
+//! The same hook hides the panics that are expected and handled.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::io::Write;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
 /// The message of sled's panic when it is out of memory.
@@ -14,6 +18,7 @@ const OUT_OF_MEMORY: &str = "failed to allocate critical IO buffer";
 
 thread_local! {
     static MUST_NOT_UNWIND: Cell<bool> = const { Cell::new(false) };
+    static IS_SILENT: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Installs the hook, once for the process. It passes all other panics to the previous hook.
@@ -27,7 +32,9 @@ pub(super) fn install_panic_hook() {
                 let _ = writeln!(std::io::stderr(), "streamkeeper: aborting, because the KV store {panic}");
                 std::process::abort();
             }
-            previous(panic);
+            if !IS_SILENT.get() {
+                previous(panic);
+            }
         }));
     });
 }
@@ -38,6 +45,20 @@ pub(super) fn abort_on_panic<T>(call: impl FnOnce() -> T) -> T {
     let result = call();
     MUST_NOT_UNWIND.set(false);
     result
+}
+
+/// Runs `call`, and returns the message of its panic instead of printing it.
+pub(super) fn catch_silently(call: impl FnOnce()) -> Result<(), String> {
+    IS_SILENT.set(true);
+    let result = catch_unwind(AssertUnwindSafe(call));
+    IS_SILENT.set(false);
+    result.map_err(|panic| panic_message(&*panic).to_owned())
+}
+
+pub(super) fn panic_message(panic: &(dyn Any + Send)) -> &str {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let literal = panic.downcast_ref::<&str>().copied();
+    formatted.or(literal).unwrap_or("sled panicked")
 }
 
 #[cfg(test)]
@@ -65,9 +86,13 @@ mod tests {
     fn panic_in_a_batch_or_without_memory_aborts_before_any_destructor() {
         const IN_BATCH: &str = "failure in a batch";
         if let Ok(message) = std::env::var(CHILD_VARIABLE) {
+            std::panic::set_hook(Box::new(|panic| {
+                let _ = writeln!(std::io::stderr(), "printed {}", panic_message(panic.payload()));
+            }));
             install_panic_hook();
             abort_on_panic(|| ());
-            assert!(std::panic::catch_unwind(|| fail("elsewhere")).is_err());
+            assert_eq!(catch_silently(|| panic!("expected")), Err("expected".to_owned()));
+            assert!(catch_unwind(|| fail("elsewhere")).is_err());
             return if message == IN_BATCH { abort_on_panic(|| fail(IN_BATCH)) } else { fail(OUT_OF_MEMORY) };
         }
         for message in [IN_BATCH, OUT_OF_MEMORY] {
@@ -77,6 +102,7 @@ mod tests {
             let stderr = String::from_utf8(child.output().unwrap().stderr).unwrap();
             assert!(stderr.contains("dropped elsewhere") && stderr.contains(message), "{stderr}");
             assert_eq!(stderr.matches("dropped").count(), 1, "{stderr}");
+            assert!(stderr.contains("printed elsewhere") && !stderr.contains("expected"), "{stderr}");
         }
     }
 }
