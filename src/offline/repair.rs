@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use super::OfflineError;
+use super::verify::is_environment_error;
 use crate::runtime::dump::{DumpHeader, DumpItem, read_dump};
 use crate::runtime::{check_store, dump_mismatch, dumps_in, journal_end_after};
 use crate::storage::disk::{Disk, RealDisk};
@@ -23,7 +24,7 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
         let oldest_first = dumps_in(&disk, &dir.dumps_dir())?;
         oldest_first.into_iter().rev().map(|(_, file)| file).collect()
     };
-    let stored = intact_checkpoint(&dir);
+    let stored = intact_checkpoint(&dir)?;
     let mut first_error = None;
     for file in dumps {
         match check_dump(&disk, &dir, stored, &file) {
@@ -54,12 +55,13 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     }))
 }
 
-/// The LSN of the KV store's checkpoint, or 0 unless the whole store can be read.
-fn intact_checkpoint(dir: &DataDir) -> Lsn {
+/// The LSN of the KV store's checkpoint, or 0 if the store is corrupt or missing.
+fn intact_checkpoint(dir: &DataDir) -> Result<Lsn, OfflineError> {
     let mut is_corrupt = false;
     match check_store(dir, &mut |finding| is_corrupt |= finding.is_corruption) {
-        Ok(checkpoint) if !is_corrupt => checkpoint,
-        _ => Lsn(0),
+        Ok(checkpoint) if !is_corrupt => Ok(checkpoint),
+        Err(error) if is_environment_error(&error) => Err(error.into()),
+        _ => Ok(Lsn(0)),
     }
 }
 

@@ -83,7 +83,7 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
 
 /// Whether the error comes from the environment (disk space, permissions, a missing path) rather than from corrupt
 /// data.
-fn is_environment_error(error: &OpenError) -> bool {
+pub(super) fn is_environment_error(error: &OpenError) -> bool {
     use io::ErrorKind::{NotFound, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let mut cause: Option<&(dyn Error + 'static)> = Some(error);
     while let Some(error) = cause {

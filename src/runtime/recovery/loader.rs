@@ -248,6 +248,7 @@ pub(super) fn reject_newer_dump(dir: &DataDir, disk: &Arc<dyn Disk>, checkpoint:
     for (_, dump) in candidates.into_iter().rev() {
         // A file name has no checksum, so only the contents count.
         if let Ok((header, _)) = read_dump(&**disk, &dump, &mut |_, _| Ok(()))
+            && header.cluster_id == *dir.cluster_id()
             && header.lsn > last
         {
             return Err(OpenFailure::NewerDump { dump, dumped: header.lsn, last }.into());

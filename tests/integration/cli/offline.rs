@@ -10,7 +10,7 @@ use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, To
 use streamkeeper::protocol::messages::{MetadataRequest, ProduceRequest};
 
 use crate::support::kafka::{call, connect, create_topic};
-use crate::support::{Launcher, expect_failure};
+use crate::support::{Launcher, TEMP_DIR_VARIABLE, expect_failure};
 
 fn streamkeeper(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
@@ -142,6 +142,17 @@ fn missing_data_directory_is_not_created() {
         assert!(error.starts_with(&expected), "{error}");
     }
     assert!(!dir.exists());
+}
+
+/// Without a copy of the KV store, `repair` cannot tell whether it would discard changes.
+#[test]
+fn repair_fails_without_a_temporary_directory() {
+    let parent = tempfile::tempdir().expect("a temporary directory");
+    let dir = parent.path().join("data");
+    Launcher::on(&dir).set("dump.interval.ms", "1").argument("--topic=orders").start().terminate();
+    let mut repair = streamkeeper(&["repair", path_str(&dir)]);
+    let error = expect_failure(repair.env(TEMP_DIR_VARIABLE, parent.path().join("missing")));
+    assert!(error.starts_with("cannot create a directory in"), "{error}");
 }
 
 /// No matter when a restore is killed, the result is either a complete data directory or one that the server rejects.
