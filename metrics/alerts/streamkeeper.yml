@@ -277,8 +277,8 @@ groups:
       - alert: StreamkeeperLogDamaged
         expr: >-
           sum without (api, error) (
-          (streamkeeper_request_errors_total{api="Fetch", error="CORRUPT_MESSAGE"} unless streamkeeper_request_errors_total{api="Fetch", error="CORRUPT_MESSAGE"} offset 10m)
-          or increase(streamkeeper_request_errors_total{api="Fetch", error="CORRUPT_MESSAGE"}[10m])
+          (streamkeeper_request_errors_total{api=~"Fetch|ShareFetch", error="CORRUPT_MESSAGE"} unless streamkeeper_request_errors_total{api=~"Fetch|ShareFetch", error="CORRUPT_MESSAGE"} offset 10m)
+          or increase(streamkeeper_request_errors_total{api=~"Fetch|ShareFetch", error="CORRUPT_MESSAGE"}[10m])
           ) > 0
         for: 1m
         labels: {severity: critical}

@@ -52,6 +52,7 @@ tests:
       # A single error that creates a new series.
       - {series: 'streamkeeper_request_errors_total{instance="once", api="Fetch", error="KAFKA_STORAGE_ERROR"}', values: "_x21 1x8"}
       - {series: 'streamkeeper_request_errors_total{instance="once", api="Fetch", error="CORRUPT_MESSAGE"}', values: "_x21 1x8"}
+      - {series: 'streamkeeper_request_errors_total{instance="bad", api="ShareFetch", error="CORRUPT_MESSAGE"}', values: "0+1x30"}
 
       - {series: 'up{job="streamkeeper", instance="well"}', values: "1x30"}
       - {series: 'process_start_time_seconds{job="streamkeeper", instance="well"}', values: "0x10 600x20"}
@@ -115,6 +116,7 @@ tests:
           - {labels: '{alertname="StreamkeeperDiskFillsUp", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperServerErrors", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperServerErrors", instance="once"}', value: 1}
+          - {labels: '{alertname="StreamkeeperLogDamaged", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperLogDamaged", instance="once"}', value: 1}
           - {labels: '{alertname="StreamkeeperMalformedRequests", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperFilesRunOut", instance="bad"}', value: 1}
