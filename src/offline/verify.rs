@@ -84,13 +84,16 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
 /// Whether the error comes from the environment (disk space, permissions, a missing path) rather than from corrupt
 /// data.
 pub(super) fn is_environment_error(error: &OpenError) -> bool {
-    use io::ErrorKind::{NotFound, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    use io::ErrorKind::{FileTooLarge, NotFound, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    if error.lacks_temp_dir() {
+        return true;
+    }
     let mut cause: Option<&(dyn Error + 'static)> = Some(error);
     while let Some(error) = cause {
         if let Some(error) = error.downcast_ref::<io::Error>() {
             return matches!(
                 error.kind(),
-                NotFound | PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull
+                FileTooLarge | NotFound | PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull
             );
         }
         cause = error.source();

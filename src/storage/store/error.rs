@@ -17,6 +17,9 @@ pub(crate) enum StoreError {
     /// A file system operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
     Io { action: &'static str, path: PathBuf, source: io::Error },
+    /// There is no place for a temporary copy of the KV store.
+    #[error("cannot create a directory in {}, the system's temporary directory: {source}{}", path.display(), hint(source))]
+    NoTempDir { path: PathBuf, source: io::Error },
     /// Another process holds the lock.
     #[error("the data directory {} is in use by another process{holder}; stop it, or use another directory", path.display())]
     InUse { path: PathBuf, holder: String },

@@ -146,13 +146,16 @@ fn missing_data_directory_is_not_created() {
 
 /// Without a copy of the KV store, `repair` cannot tell whether it would discard changes.
 #[test]
-fn repair_fails_without_a_temporary_directory() {
+fn unusable_temporary_directory_is_not_taken_for_corruption() {
     let parent = tempfile::tempdir().expect("a temporary directory");
     let dir = parent.path().join("data");
     Launcher::on(&dir).set("dump.interval.ms", "1").argument("--topic=orders").start().terminate();
-    let mut repair = streamkeeper(&["repair", path_str(&dir)]);
-    let error = expect_failure(repair.env(TEMP_DIR_VARIABLE, parent.path().join("missing")));
-    assert!(error.starts_with("cannot create a directory in"), "{error}");
+    for temp_dir in [parent.path().join("missing"), dir.join("FORMAT")] {
+        for command in ["verify", "repair"] {
+            let error = expect_failure(streamkeeper(&[command, path_str(&dir)]).env(TEMP_DIR_VARIABLE, &temp_dir));
+            assert!(error.starts_with("cannot create a directory in"), "{error}");
+        }
+    }
 }
 
 /// No matter when a restore is killed, the result is either a complete data directory or one that the server rejects.

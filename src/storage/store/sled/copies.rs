@@ -105,7 +105,7 @@ impl WorkingCopy {
         let active = Listing::read(parent)?.active(parent)?;
         let temp_root = std::env::temp_dir();
         let created = private::temp_dir(&temp_root, "streamkeeper-look-");
-        let temp_dir = created.map_err(StoreError::io("create a directory in", &temp_root))?;
+        let temp_dir = created.map_err(|source| StoreError::NoTempDir { path: temp_root, source })?;
         let mut working_copy = Self::next_unused(temp_dir.path(), &Listing::default());
         working_copy.temp_dir = Some(temp_dir);
         match active {
