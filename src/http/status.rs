@@ -1,5 +1,7 @@
 //! The handlers of the health checks, the metrics and the explanation of a group.
 
+use std::sync::atomic::Ordering;
+
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
@@ -41,8 +43,8 @@ pub(super) fn liveness(call: &Call<'_>) -> HttpResponse {
     if state.failure().is_some() { status_response(&state) } else { text(StatusCode::OK, "ok\n") }
 }
 
-/// The readiness probe. A broker with low disk space or at its connection limit stays ready and reports the problem in
-/// the body. Consumers and administrators must still reach it, and a restart would only disconnect its clients.
+/// The readiness probe. A broker with low disk space, a blocked listener or no free connection stays ready and reports
+/// the problem in the body. Consumers and administrators must still reach it, and a restart would not help.
 pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
     let state = call.state();
     let response = status_response(&state);
@@ -57,6 +59,9 @@ pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
     }
     if let Some(max) = running.metrics.requests.reached_connection_limit() {
         problems.push(limit_reached(max, connections_max(running.handle.config())));
+    }
+    if running.metrics.authentication.has_blocked_listener.load(Ordering::Relaxed) {
+        problems.push("a listener rejects all clients: its dynamic TLS or SASL settings are unusable".to_owned());
     }
     if problems.is_empty() {
         return response;

@@ -1,5 +1,8 @@
 //! Metrics for SASL authentication and TLS handshakes.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
 
 use super::instruments::{counter, register};
@@ -9,6 +12,8 @@ const MECHANISMS: [&str; 5] = ["SSL", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512",
 pub(crate) struct AuthenticationMetrics {
     attempts: IntCounterVec,
     pub(crate) dropped: IntCounter,
+    /// Whether a listener rejects all clients because of its dynamic settings. Only the readiness probe reports it.
+    pub(crate) has_blocked_listener: Arc<AtomicBool>,
 }
 
 impl AuthenticationMetrics {
@@ -24,7 +29,8 @@ impl AuthenticationMetrics {
         }
         let help =
             "Connections closed before authentication because of a timeout or too many unauthenticated connections";
-        Ok(Self { attempts, dropped: counter(registry, "streamkeeper_logins_dropped_total", help)? })
+        let dropped = counter(registry, "streamkeeper_logins_dropped_total", help)?;
+        Ok(Self { attempts, dropped, has_blocked_listener: Arc::default() })
     }
 
     pub(crate) fn record(&self, mechanism: &'static str, result: &'static str) {

@@ -72,8 +72,8 @@ impl<T> Reloadable<T> {
                 Err(error) => {
                     is_blocked = true;
                     tracing::error!(
-                        "cannot load {description}, rejecting its clients: {error}. Put the file back, or correct the \
-                         dynamic setting with `streamkeeper configs` through another listener"
+                        "cannot load {description}, rejecting its clients: {error}. See \"Listeners\" in \
+                         docs/security.md"
                     );
                 }
             },

@@ -52,7 +52,10 @@ pub(super) static ROUTES: &[Route] = &[
     Route::get("/readyz", Access::Open, Plain(|call| Ok(status::readiness(call))))
         .summary("checkReadiness", "Checks that the broker serves Kafka requests.")
         .responses(&[
-            text(200, "`ready`, or `ready, but` and a problem: low disk space or the connection limit."),
+            text(
+                200,
+                "`ready`, or `ready, but` and a problem: low disk space, the connection limit or a blocked listener.",
+            ),
             text(503, "The broker is loading, is stopping or has failed, or the gateway is on standby."),
         ]),
     Route::get("/metrics", Access::Authenticated, Plain(status::metrics))

@@ -1,15 +1,16 @@
 //! The TLS and SASL configuration of a listener, and its periodic reload.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::sasl_mechanisms::SaslMechanisms;
 use crate::config::{Config, ConfigError};
-use crate::runtime::Handle;
 use crate::runtime::blocking::run_blocking;
 use crate::security::sasl::Mechanism;
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{Reloadable, Settings};
+use crate::server::Shared;
 
 /// How often key stores, other files and dynamic configs are checked for changes.
 pub(crate) const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -93,10 +94,10 @@ impl ListenerSecurity {
 }
 
 /// Reloads the listeners' TLS and SASL configuration if their files or dynamic configs have changed.
-pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], handle: &Handle) {
+pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], shared: &Shared) {
     for security in listeners {
         let security = Arc::clone(security);
-        let image = handle.image();
+        let image = shared.handle.image();
         let refresh = move || {
             if let Some(tls) = &security.tls {
                 tls.refresh(&image.broker_configs);
@@ -108,6 +109,8 @@ pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], hand
         // A panic has already been reported, and the previous configuration stays in effect.
         let _ = run_blocking(refresh).await;
     }
+    let is_any_blocked = listeners.iter().any(|security| security.is_blocked());
+    shared.metrics.authentication.has_blocked_listener.store(is_any_blocked, Ordering::Relaxed);
 }
 
 #[cfg(test)]

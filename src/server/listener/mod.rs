@@ -56,11 +56,11 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
         .map(|listener| Arc::clone(&listener.security))
         .filter(|security| !security.is_plaintext())
         .collect();
-    authentication::refresh(&secured, &shared.handle).await;
+    authentication::refresh(&secured, &shared).await;
     let mut reload = pin!(async {
         while !secured.is_empty() {
             tokio::time::sleep(authentication::REFRESH_INTERVAL).await;
-            authentication::refresh(&secured, &shared.handle).await;
+            authentication::refresh(&secured, &shared).await;
         }
     });
 

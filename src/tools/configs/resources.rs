@@ -208,7 +208,8 @@ pub(super) async fn alter(
     if session.options.style == Style::Native && changes.iter().any(|(key, _)| is_security(key)) {
         session.output.warning(
             "The change is stored, but may not be in effect. A Streamkeeper broker ignores TLS and SASL settings \
-             that are unusable, not dynamic, or lack the listener's lowercase name. Test a new connection.",
+             that are not dynamic, or lack the listener's lowercase name. Check its log for \"cannot reload\": after \
+             a restart, an unusable setting can make the listener reject all clients.",
         );
     }
     Ok(None)

@@ -7,6 +7,7 @@ use streamkeeper::protocol::messages::IncrementalAlterConfigsRequest;
 use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
 use super::{MTLS_CONFIG, assert_accepted, assert_rejected, list_topics, sasl_config, wait_until};
+use crate::support::http;
 use crate::support::kafka::connect;
 use crate::support::secured::{PASSWORD, SecretsDir};
 use crate::support::tools::require;
@@ -162,7 +163,10 @@ fn unusable_dynamic_sasl_setting_blocks_the_listener_after_a_restart_until_it_is
     let server = secrets.start("");
     let client = sasl_config("PLAIN", "ann", PASSWORD);
     assert_blocked(&secrets, server.listener("SASL_SSL"), &client);
+    let readiness = || http::get(server.http(), "/readyz").unwrap().1;
+    assert!(readiness().starts_with("ready, but a listener rejects all clients"), "{}", readiness());
     configs(&format!("unset broker 1 {name}"), server.listener("PLAINTEXT")).unwrap();
+    wait_until(|| readiness() == "ready\n");
     wait_until(|| list_topics(&secrets, server.listener("SASL_SSL"), &client).is_ok());
 }
 
