@@ -136,9 +136,9 @@ async fn fill_over_three_runs(
             }
         }
         if shutdown == ShutdownMode::Stop {
-            runtime.stop().await.unwrap()
+            runtime.stop().await.unwrap();
         } else {
-            runtime.crash().await
+            runtime.crash().await;
         }
         visit(dir.path());
     }

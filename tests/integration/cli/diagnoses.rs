@@ -103,6 +103,14 @@ async fn committed_offset(server: &Process, group: &str) -> i64 {
     partitions.next().expect("a partition").committed_offset
 }
 
+/// Runs the group's own topology after a rejected change.
+async fn run_old_version_again(server: &Process, join: StreamsGroupHeartbeatRequest) {
+    let mut member = Member::new(server.bootstrap(), 1, join).await;
+    assert_eq!(member.heartbeat().await.error_code, 0);
+    assert!(explain(server, "shop").contains("A member has joined since."));
+    member.leave().await;
+}
+
 /// Deploys a topology that renames one store and drops a repartition topic. `server` is `cluster` itself or a gateway in
 /// front of it.
 async fn deploy_as_explained(server: &Process, cluster: &Process) {
@@ -149,10 +157,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     assert_eq!(run_commands(&explain(server, "shop")), 0);
 
-    let mut draining = Member::new(server.bootstrap(), 1, old).await;
-    assert_eq!(draining.heartbeat().await.error_code, 0);
-    assert!(explain(server, "shop").contains("A member has joined since."));
-    draining.leave().await;
+    run_old_version_again(server, old).await;
     commit_offsets(&mut client, "shop", keys, &[10, 10]).await;
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     let explanation = explain(server, "shop");
