@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use crate::platform::permissions::{owner_other_than_root, transfer_from_root};
-use crate::types::printable::shell_path;
+use crate::storage::disk::shell_path;
 
 /// The file whose owner is taken to be the broker's user. The directory's owner is less reliable, because the directory
 /// may be a volume that belongs to someone else.

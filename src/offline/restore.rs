@@ -13,11 +13,11 @@ use crate::protocol::batch::BatchHeader;
 use crate::runtime::dump::{DumpError, DumpItem, DumpTrailer, DumpWriter, read_dump};
 use crate::runtime::{Clock, OpenError, ReadOnlyDataDir, SegmentSettingsResolver, journal_options};
 use crate::state::partitions::LogEndOffsetValue;
+use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::journal::Journal;
 use crate::storage::log::{DirStatus, LogOptions, LogWriter, SegmentSettings};
 use crate::storage::store::{DataDir, Key, StoreBuilder, envelope, retention_hold};
-use crate::types::printable::shell_path;
 use crate::types::{Lsn, Offset, TopicId, TopicPartition};
 
 /// Restores a dump into a directory that is empty or does not exist. Returns the dump's record and batch counts.

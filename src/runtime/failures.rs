@@ -4,10 +4,10 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::disk_space::LowDiskSpace;
+use crate::storage::disk::shell_path;
 use crate::storage::journal::{JournalError, MARKER_ADVICE};
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
-use crate::types::printable::shell_path;
 use crate::types::{ErrorCode, Lsn, TopicName};
 
 /// The runtime's lifecycle state.

@@ -94,17 +94,6 @@ pub(crate) fn shell_quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// Quotes a path for a command that the user may run, if necessary.
-pub(crate) fn shell_path(path: &std::path::Path) -> String {
-    let text = path.to_string_lossy();
-    if cfg!(windows) {
-        // Only double quotes work in both cmd.exe and PowerShell.
-        let is_plain = |char: char| char.is_alphanumeric() || r"._-:/\~".contains(char);
-        return if text.chars().all(is_plain) { text.into_owned() } else { format!("\"{text}\"") };
-    }
-    shell_quoted(&text)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

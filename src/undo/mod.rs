@@ -25,10 +25,11 @@ use crate::client::records::earliest_and_latest_offsets;
 use crate::config::did_you_mean;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::signals::until_signal;
+use crate::storage::disk::shell_path;
 use crate::tools::advice::admin_error;
 use crate::tools::internal_topics::is_named_internal;
 use crate::types::CollectMap;
-use crate::types::printable::{printable, shell_path};
+use crate::types::printable::printable;
 
 const RESTORE_WHOLE_APPLICATION: &str = "Restoring only a part of an application can make its results wrong. To roll it \
     back, delete and restore all its internal topics, and restore its group with --group, all from the same backup. \

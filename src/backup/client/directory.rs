@@ -12,9 +12,9 @@ use super::manifest::{
 };
 use super::{BackupError, Progress};
 use crate::platform;
+use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private};
 use crate::storage::store::entry_names;
-use crate::types::printable::shell_path;
 
 /// The name of a manifest while it is written.
 const UNFINISHED_MANIFEST: &str = "unfinished";

@@ -11,9 +11,9 @@ use super::{BackupError, Progress};
 use crate::client::records::{BATCH_BYTES_MAX, Record};
 use crate::protocol::batch::{BatchError, BatchHeader, Compression, RecordIter, TimestampType, records};
 use crate::runtime::{BackupContents, StoredPartition, StoredTopic};
+use crate::storage::disk::shell_path;
 use crate::storage::log::{IntactBatch, IntactBatches};
 use crate::storage::store::exported_entries;
-use crate::types::printable::shell_path;
 use crate::types::{Offset, TopicPartition};
 
 impl BackupDir {

@@ -16,11 +16,11 @@ use super::salvage::{LenientReader, Loss, salvage};
 use super::stored::StoredBackup;
 use super::{BackupError, Progress};
 use crate::runtime::{BackupContents, finish_restore};
+use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, OpenMode, RealDisk, private};
 use crate::storage::log::partition_dir;
 use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries, last_backup, retention_hold};
 use crate::types::ClusterId;
-use crate::types::printable::shell_path;
 
 const GIVE_UP_ADVICE: &str = "pass --give-up to restore everything except the unreadable records";
 

@@ -22,6 +22,7 @@ use crate::runtime::segment_settings::segment_settings;
 use crate::runtime::{Clock, OpenError, persist};
 use crate::state::Env;
 use crate::state::partitions::TxnMarker;
+use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, Finding, RealDisk};
 use crate::storage::journal::{self, Journal, JournalError};
 use crate::storage::log::{
@@ -29,7 +30,6 @@ use crate::storage::log::{
     salvage,
 };
 use crate::storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
-use crate::types::printable::shell_path;
 use crate::types::{
     CollectMap, Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition,
 };

@@ -13,6 +13,7 @@ mod lock;
 pub(crate) mod private;
 mod real;
 mod retrying;
+mod shell;
 #[cfg(test)]
 pub(crate) mod sim;
 mod stream;
@@ -27,6 +28,7 @@ pub(crate) use finding::Finding;
 pub(crate) use lock::FileLock;
 pub(crate) use real::RealDisk;
 pub(crate) use retrying::{RetryPolicy, RetryingDisk};
+pub(crate) use shell::shell_path;
 pub(crate) use stream::Stream;
 pub(crate) use volume::{Volume, bytes_under, check_free, reserve, volume};
 

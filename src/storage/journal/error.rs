@@ -5,8 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::storage::disk::hint;
+use crate::storage::disk::shell_path;
 use crate::types::Lsn;
-use crate::types::printable::shell_path;
 
 /// A crash with relaxed durability leaves a marker with contents, which does not signal a rollback.
 pub(crate) const MARKER_ADVICE: &str = "create or empty the file `LOSS_MARKER` in the data directory";

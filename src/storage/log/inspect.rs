@@ -11,8 +11,8 @@ use super::index;
 use super::manifest::{Manifest, Slot};
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::recovery::{self, DirStatus, RecoveredOffsets, RecoveryPlan, SegmentFiles};
+use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, Finding, OpenMode};
-use crate::types::printable::shell_path;
 use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
 
 /// A callback that receives each batch of a partition, followed by `None` at the end of the partition.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::envelope::EnvelopeError;
 use crate::storage::disk::hint;
-use crate::types::printable::shell_path;
+use crate::storage::disk::shell_path;
 
 /// A backup has no `FORMAT` file, but restoring it writes one with the same cluster id.
 const FORMAT_ADVICE: &str = "restore a backup into a new directory and copy only its FORMAT file";
