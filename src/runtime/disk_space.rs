@@ -39,6 +39,8 @@ pub(crate) struct LowDiskSpace {
     pub(crate) usable_bytes: u64,
     /// The space that must stay free.
     pub(crate) floor_bytes: u64,
+    /// Whether half of `disk.free.min.bytes` is used up too. The rest is kept for deletions.
+    pub(crate) is_half_used: bool,
 }
 
 impl fmt::Display for LowDiskSpace {
@@ -84,6 +86,12 @@ impl Floor {
         }
     }
 
+    /// The part of the floor that is kept for deletions and the next startup: the store, and half of the minimum.
+    fn reserved_bytes(&self, volume: Volume) -> u64 {
+        let floor_bytes = self.bytes(volume);
+        floor_bytes - floor_bytes.saturating_sub(self.store_bytes) / 2
+    }
+
     fn is_near(&self, volume: Volume) -> bool {
         let floor_bytes = self.bytes(volume);
         let margin = NEAR_FLOOR_BYTES.min(volume.total_bytes / 4);
@@ -98,7 +106,7 @@ impl Floor {
         if usable_bytes >= enough_bytes {
             return None;
         }
-        Some(LowDiskSpace { usable_bytes, floor_bytes })
+        Some(LowDiskSpace { usable_bytes, floor_bytes, is_half_used: usable_bytes < self.reserved_bytes(volume) })
     }
 }
 
@@ -112,6 +120,7 @@ pub(crate) struct DiskMonitor {
     /// The free space at the last poll.
     usable_bytes: AtomicU64,
     floor_bytes: AtomicU64,
+    reserved_bytes: AtomicU64,
     is_near_floor: AtomicBool,
     /// `Some` while the disk is nearly full. Receivers are also notified when `is_near_floor` changes.
     low_disk_space: watch::Sender<Option<LowDiskSpace>>,
@@ -130,6 +139,7 @@ impl DiskMonitor {
             written_bytes: AtomicU64::new(0),
             usable_bytes: AtomicU64::new(u64::MAX),
             floor_bytes: AtomicU64::new(0),
+            reserved_bytes: AtomicU64::new(0),
             is_near_floor: AtomicBool::new(false),
             low_disk_space: watch::Sender::new(None),
             near_floor_polls: watch::Sender::new(()),
@@ -185,10 +195,10 @@ impl DiskMonitor {
         self.usable_bytes.load(Ordering::Acquire).saturating_sub(self.written_bytes.load(Ordering::Relaxed))
     }
 
-    /// How many bytes can be written before free space drops to half the floor. The remaining half is reserved for the
-    /// journal and checkpoints.
+    /// How many bytes can be written before half of `disk.free.min.bytes` is used up. The rest is reserved for the
+    /// journal, checkpoints and the next startup.
     pub(crate) fn spare_bytes(&self) -> u64 {
-        self.usable_bytes().saturating_sub(self.floor_bytes() / 2)
+        self.usable_bytes().saturating_sub(self.reserved_bytes.load(Ordering::Acquire))
     }
 
     /// If `bytes` exceeds [`DiskMonitor::spare_bytes`], returns the disk state that writing them would cause.
@@ -197,7 +207,7 @@ impl DiskMonitor {
         if floor_bytes == 0 || bytes <= self.spare_bytes() {
             return None;
         }
-        Some(LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes })
+        Some(LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes, is_half_used: true })
     }
 
     pub(crate) fn metrics(&self) -> &Metrics {
@@ -251,6 +261,7 @@ impl DiskMonitor {
         self.metrics.disk.update(volume.usable_bytes, floor.bytes(volume), after.is_some());
         self.usable_bytes.store(volume.usable_bytes, Ordering::Release);
         self.floor_bytes.store(floor.bytes(volume), Ordering::Release);
+        self.reserved_bytes.store(floor.reserved_bytes(volume), Ordering::Release);
 
         let is_near = after.is_some() || floor.is_near(volume);
         let was_near = self.is_near_floor.swap(is_near, Ordering::AcqRel);
@@ -266,7 +277,7 @@ impl DiskMonitor {
             (None, Some(low_space)) => {
                 tracing::warn!(
                     dir = %self.dir.display(),
-                    "{low_space}; rejecting records, offset commits and new topics until space is freed (other requests are unaffected)"
+                    "{low_space}; rejecting records, offset commits and new topics until space is freed"
                 );
             }
             (Some(_), None) => {
@@ -301,6 +312,13 @@ mod tests {
         let recovering = floor.check(volume(1000, 89), true).unwrap().to_string();
         assert!(recovering.ends_with("(disk.free.min.bytes); writes resume at 90 MiB"), "{recovering}");
         assert_eq!(floor.check(volume(1000, 90), true), None);
+    }
+
+    #[test]
+    fn half_of_the_minimum_does_not_include_the_store_copy() {
+        let floor = Floor { min_bytes: Some(80 * MIB), store_bytes: 200 * MIB };
+        let is_half_used = |usable_mib| floor.check(volume(1000, usable_mib), true).unwrap().is_half_used;
+        assert_eq!([240, 239].map(is_half_used), [false, true]);
     }
 
     #[test]

@@ -4,7 +4,8 @@
 //!
 //! While the disk is nearly full, all inputs that can grow the data without bound are rejected.
 //! Inputs that free disk space are still accepted (deletions, `DeleteRecords`, retention). So are inputs whose size is
-//! bounded by the existing state: heartbeats, config changes and ending a transaction.
+//! bounded by the existing state: heartbeats, config changes and ending a transaction. Members can join their groups
+//! until half of the minimum is used up, so that a restarted consumer can still read.
 
 use super::{Engine, OutgoingReply, Step, offsets_topic};
 use crate::protocol::any_of;
@@ -25,7 +26,7 @@ impl Engine {
         }
 
         let Some(low_space) = self.low_disk_space else { return Some(input) };
-        if !grows_data(&input) {
+        if !(grows_data(&input) || low_space.is_half_used && is_join(&input)) {
             return Some(input);
         }
 
@@ -49,6 +50,18 @@ pub(crate) fn append_of(input: &Input) -> Option<&partitions::Append> {
     match input {
         Input::Partitions(partitions::Input::Append(append)) | Input::TransactionalAppend(_, append) => Some(append),
         _ => None,
+    }
+}
+
+fn is_join(input: &Input) -> bool {
+    let Input::Coordinator(input) = input else { return false };
+    match input {
+        Groups::JoinGroup(_) | Groups::StreamsGroupJoin(_) => true,
+        Groups::ConsumerGroupHeartbeat(context) => context.request.member_epoch == 0,
+        Groups::ShareGroupHeartbeat(context) => context.request.member_epoch == 0,
+        Groups::StreamsGroupHeartbeat(context) => context.request.member_epoch == 0,
+        Groups::DraftStreamsGroupHeartbeat(context) => context.request.member_epoch == 0,
+        _ => false,
     }
 }
 
@@ -88,9 +101,9 @@ fn grows_data(input: &Input) -> bool {
         Input::Transactions(input) => match input {
             // With a transactional id, the request makes the broker store that id. Without one, the producer is about
             // to write records.
-            transactions::Input::InitProducerId(_) => true,
-            transactions::Input::AddPartitionsToTxn(_)
-            | transactions::Input::AddOffsetsToTxn(_)
+            // Each added partition gets a marker, which can create its directory and first segment.
+            transactions::Input::InitProducerId(_) | transactions::Input::AddPartitionsToTxn(_) => true,
+            transactions::Input::AddOffsetsToTxn(_)
             | transactions::Input::EndTxn(_)
             | transactions::Input::DescribeTransactions(_)
             | transactions::Input::ListTransactions(_)
@@ -133,7 +146,7 @@ mod tests {
     #[test]
     fn streams_group_receives_the_reason_its_internal_topics_were_not_created() {
         let mut engine = Engine::new(Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0)));
-        engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20 }));
+        engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20, is_half_used: true }));
         let topic = metadata::TopicSpec {
             name: "app-changelog".into(),
             partition_count: 1,

@@ -31,6 +31,10 @@ const ROLL_CHECK_MS_MIN: i64 = 100;
 const WARNING_INTERVAL_MS: i64 = 60_000;
 /// A pass submits its pending log start offsets and rolls once it has collected this many.
 const CHANGES_MAX: usize = 256;
+/// The disk space that a pass allows for each roll of a small log. Its index takes a block, however small the segment is.
+const ROLL_BYTES: u64 = 16 * 1024;
+/// The index of a larger log is negligible, and a roll may let compaction free much of that log.
+const SMALL_LOG_BYTES_MAX: u64 = 1024 * 1024;
 /// Maximum bytes that trimming may copy per byte it frees. The first factor applies while free space is near the floor,
 /// and the second while it is below the floor.
 const COPY_FACTOR_NEAR_FLOOR: u64 = 2;
@@ -129,6 +133,7 @@ impl RetentionTask {
     ) -> Result<(), Unavailable> {
         let mut changes = Changes::default();
         let mut candidates = Vec::new();
+        let mut rolls_left = self.trimmer.space.spare_bytes() / ROLL_BYTES;
         if let Some(topic) = forced_topic {
             for log in handle.logs_of(topic) {
                 if let Some(base_offset) = log.nonempty_active_segment() {
@@ -137,7 +142,7 @@ impl RetentionTask {
             }
         }
         for topic in handle.image().topics.values() {
-            self.check_topic(handle, topic, should_delete, &mut changes, &mut candidates);
+            self.check_topic(handle, topic, should_delete, &mut changes, &mut candidates, &mut rolls_left);
             if changes.log_starts.len() + changes.rolls.len() >= CHANGES_MAX {
                 self.submit(handle, std::mem::take(&mut changes)).await?;
             }
@@ -185,6 +190,7 @@ impl RetentionTask {
         should_delete: bool,
         changes: &mut Changes,
         candidates: &mut Vec<TrimCandidate>,
+        rolls_left: &mut u64,
     ) {
         let config = TopicConfig::from_metadata(handle.config(), &handle.image(), topic);
         let settings = segment_settings_of(&config);
@@ -205,7 +211,10 @@ impl RetentionTask {
             if roll.is_none() && compacts_early {
                 roll = log.segment_to_compact(space.is_below_floor());
             }
-            if let Some(base_offset) = roll {
+            if let Some(base_offset) = roll
+                && (*rolls_left > 0 || log.size_bytes() > SMALL_LOG_BYTES_MAX)
+            {
+                *rolls_left = rolls_left.saturating_sub(1);
                 changes.rolls.push((partition, base_offset));
             }
 

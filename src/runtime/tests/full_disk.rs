@@ -1,13 +1,17 @@
 //! Tests of the runtime on a disk that fills up.
 
+use super::requests::{join_classic, join_consumers, join_shares, join_streams};
 use super::workload::{TOPIC, append, commit, committed_offsets, context, create_topic, partition_of};
 use super::*;
 use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse};
+use crate::protocol::messages::{
+    AddPartitionsToTxnRequest, CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse,
+};
 use crate::protocol::{Response, message};
 use crate::runtime::Call;
-use crate::state::{ReplyTo, metadata, partitions};
+use crate::state::{ReplyTo, metadata, partitions, transactions};
 use crate::storage::disk::Disk;
+use crate::storage::disk::sim::SimDisk;
 use crate::types::{ErrorCode, Offset};
 
 async fn submit(handle: &Handle, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, Unavailable> {
@@ -47,6 +51,59 @@ async fn append_until_rejected(handle: &Handle) -> Unavailable {
     panic!("the disk never fills up")
 }
 
+/// Sets the free space to a value below the minimum, and waits until the runtime has seen it.
+async fn leave_free(disk: &SimDisk, handle: &Handle, free_bytes: u64, is_half_used: bool) {
+    disk.set_free_bytes(free_bytes);
+    let mut low_disk_space = handle.shared.low_disk_space.clone();
+    low_disk_space.wait_for(|low| low.is_some_and(|low| low.is_half_used == is_half_used)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_segment_is_rolled_by_age_only_if_there_is_space_for_its_index() {
+    let clock = Clock::system();
+    let settings = [("disk.free.min.bytes", "40000000"), ("log.roll.ms", "3600000"), ("log.retention.ms", "-1")];
+    let harness = Harness::new(1, Durability::Synced).with(clock.clone(), &settings);
+    let disk = harness.disk();
+    disk.set_capacity(160_000_000);
+    let runtime = harness.start_without_images(&disk).unwrap();
+    let handle = runtime.handle();
+    create_topic(handle).await;
+    append_one(handle).await.unwrap();
+    let log = handle.logs().get(partition_of(handle, 0)).unwrap();
+
+    for (free_bytes, is_half_used) in [(10_000_000, true), (35_000_000, false)] {
+        leave_free(&disk, handle, free_bytes, is_half_used).await;
+        clock.advance(Duration::from_hours(2));
+        handle.catch_up().await.unwrap();
+        assert_eq!(log.nonempty_active_segment().is_some(), is_half_used);
+    }
+    runtime.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_can_join_until_half_of_the_minimum_is_used() {
+    let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &[("disk.free.min.bytes", "40000000")]);
+    let disk = harness.disk();
+    disk.set_capacity(160_000_000);
+    let runtime = harness.start_without_images(&disk).unwrap();
+    let handle = runtime.handle();
+    create_topic(handle).await;
+    let joins: [fn(ReplyTo) -> Input; 4] = [
+        |to| join_classic(to, 4, "classic", 1),
+        |to| join_consumers(to, "consumers", "m"),
+        |to| join_shares(to, "shares", "m"),
+        |to| join_streams(to, "streams", "m"),
+    ];
+
+    for (free_bytes, is_rejected) in [(35_000_000, false), (10_000_000, true)] {
+        leave_free(&disk, handle, free_bytes, is_rejected).await;
+        for join in joins {
+            assert_eq!(matches!(submit(handle, join).await, Err(Unavailable::LowDiskSpace(_))), is_rejected);
+        }
+    }
+    runtime.stop().await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn low_disk_space_rejects_only_requests_that_add_data() {
     // Disable retention, which would delete the old records and free the disk.
@@ -72,7 +129,11 @@ async fn low_disk_space_rejects_only_requests_that_add_data() {
         "the reserved space is still free"
     );
     assert!(handle.low_disk_space().is_some());
-    for input in [|to| commit(to, 2, &[0]), |to| create(to, "more")] {
+    let add_partitions = |to| {
+        let request = AddPartitionsToTxnRequest::default();
+        Input::Transactions(transactions::Input::AddPartitionsToTxn(context(to, 3, request)))
+    };
+    for input in [|to| commit(to, 2, &[0]), |to| create(to, "more"), add_partitions] {
         assert!(matches!(submit(handle, input).await, Err(Unavailable::LowDiskSpace(_))));
     }
 
