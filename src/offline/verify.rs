@@ -2,10 +2,12 @@
 
 use std::error::Error;
 use std::io::{self, Write};
+use std::iter::successors;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::OfflineError;
+use crate::platform::fs::DEVICE_FAILED;
 use crate::runtime::dump::read_dump;
 use crate::runtime::{OpenError, ReadOnlyDataDir, check_journal, check_logs_alone, check_store, dumps_in};
 use crate::storage::disk::{Finding, RealDisk};
@@ -81,24 +83,15 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
     findings.finish(path, &format!("checked all data up to LSN {}", data.lsn()))
 }
 
-/// Whether the error comes from the environment (disk space, permissions, a missing path) rather than from corrupt
-/// data.
+/// Whether the error comes from the environment, such as disk space, permissions or a limit, and so says nothing about
+/// the data. That is any I/O error except invalid or unreadable data.
 pub(super) fn is_environment_error(error: &OpenError) -> bool {
-    use io::ErrorKind::{FileTooLarge, NotFound, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    if error.lacks_temp_dir() {
-        return true;
-    }
-    let mut cause: Option<&(dyn Error + 'static)> = Some(error);
-    while let Some(error) = cause {
-        if let Some(error) = error.downcast_ref::<io::Error>() {
-            return matches!(
-                error.kind(),
-                FileTooLarge | NotFound | PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull
-            );
-        }
-        cause = error.source();
-    }
-    false
+    use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
+    let mut causes = successors(Some::<&(dyn Error + 'static)>(error), |error| (*error).source());
+    causes.find_map(|cause| cause.downcast_ref::<io::Error>()).is_some_and(|error| {
+        !matches!(error.kind(), InvalidData | InvalidInput | Other | UnexpectedEof)
+            && error.raw_os_error() != Some(DEVICE_FAILED)
+    })
 }
 
 /// Prints findings and counts those that are corruption.
@@ -135,5 +128,24 @@ impl Findings<'_> {
         self.print_line(&format!("{} is {state}; {detail}", path.display()));
         self.write_result?;
         Ok(self.corruption_count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::platform::fs::{DISK_FULL, READ_ONLY, TOO_MANY_FILES};
+
+    #[test]
+    fn only_invalid_or_unreadable_data_is_corruption() {
+        let is_environment = |error| is_environment_error(&StoreError::io("copy", Path::new("db"))(error).into());
+        for code in [DISK_FULL, READ_ONLY, TOO_MANY_FILES] {
+            assert!(is_environment(io::Error::from_raw_os_error(code)), "{code}");
+        }
+        for kind in [io::ErrorKind::NotADirectory, io::ErrorKind::OutOfMemory, io::ErrorKind::ResourceBusy] {
+            assert!(is_environment(kind.into()), "{kind}");
+        }
+        assert!(!is_environment(io::Error::from_raw_os_error(DEVICE_FAILED)));
+        assert!(!is_environment(io::ErrorKind::UnexpectedEof.into()));
     }
 }

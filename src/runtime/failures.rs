@@ -152,12 +152,6 @@ pub(super) enum OpenFailure {
     CorruptLog { cause: LogError, data_dir: PathBuf, topic: TopicName, partition: i32 },
 }
 
-impl OpenError {
-    pub(crate) const fn lacks_temp_dir(&self) -> bool {
-        matches!(self.0, OpenFailure::Store(StoreError::NoTempDir { .. }))
-    }
-}
-
 impl<E: Into<OpenFailure>> From<E> for OpenError {
     fn from(error: E) -> Self {
         Self(error.into())

@@ -20,7 +20,7 @@ pub(crate) enum JournalError {
     /// A durable entry is missing or unreadable. Nothing on disk has been changed.
     #[error(
         "the journal is corrupt in {} at byte {offset}: {problem}; LSN {lsn} was durable and cannot be read. \
-         Nothing has been changed. Restore the data directory from a backup. Alternatively, to discard this \
+         No data has been changed. Restore the data directory from a backup. Alternatively, to discard this \
          entry and all later ones, {}every later journal file and the file `synced` out of the directory, \
          {MARKER_ADVICE}, and restart",
         file.display(),
@@ -40,7 +40,7 @@ pub(crate) enum JournalError {
     /// checkpoint.
     #[error(
         "the journal in {} starts at LSN {first}, but the KV store ends at LSN {checkpoint}: either \
-         the KV store is corrupt or missing, or journal files are missing. Nothing has been changed. If the \
+         the KV store is corrupt or missing, or journal files are missing. No data has been changed. If the \
          server has written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a \
          backup",
         dir.display(),
@@ -50,7 +50,7 @@ pub(crate) enum JournalError {
     /// A frame was written by a newer version of Streamkeeper.
     #[error(
         "{} at byte {offset} uses journal format {version}, but this version of Streamkeeper reads format \
-         {supported}. Nothing has been changed. Start the version that wrote it, or a later one",
+         {supported}. No data has been changed. Start the version that wrote it, or a later one",
         file.display()
     )]
     NewerFormat { file: PathBuf, offset: u64, version: u16, supported: u16 },

@@ -16,7 +16,7 @@ pub(crate) enum LogError {
     Io { action: &'static str, path: PathBuf, source: io::Error },
     /// Durable data is missing or has been altered.
     #[error(
-        "partition log {} is corrupt at offset {offset} (byte {position}): {reason}. Nothing was changed. \
+        "partition log {} is corrupt at offset {offset} (byte {position}): {reason}. No data has been changed. \
          To recover from a backup without losing newer records, follow \"Restoring a segment\" in docs/operations.md",
         path.display()
     )]

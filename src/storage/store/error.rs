@@ -17,9 +17,6 @@ pub(crate) enum StoreError {
     /// A file system operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
     Io { action: &'static str, path: PathBuf, source: io::Error },
-    /// There is no place for a temporary copy of the KV store.
-    #[error("cannot create a directory in {}, the system's temporary directory: {source}{}", path.display(), hint(source))]
-    NoTempDir { path: PathBuf, source: io::Error },
     /// Another process holds the lock.
     #[error("the data directory {} is in use by another process{holder}; stop it, or use another directory", path.display())]
     InUse { path: PathBuf, holder: String },
@@ -98,7 +95,7 @@ pub(crate) enum StoreError {
     Corrupt { path: PathBuf, reason: String },
     /// The directory of the store's active copy is missing.
     #[error(
-        "the KV store directory {} is missing. Nothing has been changed. Put it back, or, if the broker has \
+        "the KV store directory {} is missing. No data has been changed. Put it back, or, if the broker has \
          written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a backup",
         path.display(),
         shell_path(path.parent().map_or(path.as_path(), data_dir))

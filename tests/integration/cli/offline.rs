@@ -153,7 +153,7 @@ fn unusable_temporary_directory_is_not_taken_for_corruption() {
     for temp_dir in [parent.path().join("missing"), dir.join("FORMAT")] {
         for command in ["verify", "repair"] {
             let error = expect_failure(streamkeeper(&[command, path_str(&dir)]).env(TEMP_DIR_VARIABLE, &temp_dir));
-            assert!(error.starts_with("cannot create a directory in"), "{error}");
+            assert!(error.starts_with("cannot create a temporary directory in"), "{error}");
         }
     }
 }

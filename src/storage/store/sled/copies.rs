@@ -105,7 +105,7 @@ impl WorkingCopy {
         let active = Listing::read(parent)?.active(parent)?;
         let temp_root = std::env::temp_dir();
         let created = private::temp_dir(&temp_root, "streamkeeper-look-");
-        let temp_dir = created.map_err(|source| StoreError::NoTempDir { path: temp_root, source })?;
+        let temp_dir = created.map_err(StoreError::io("create a temporary directory in", &temp_root))?;
         let mut working_copy = Self::next_unused(temp_dir.path(), &Listing::default());
         working_copy.temp_dir = Some(temp_dir);
         match active {
@@ -392,7 +392,7 @@ mod tests {
         fs::remove_dir_all(parent.join("1")).unwrap();
         fs::create_dir(parent.join("7")).unwrap();
         let error = WorkingCopy::begin(&parent).unwrap_err().to_string();
-        assert!(error.replace('\\', "/").contains("state/1 is missing. Nothing has been changed."), "{error}");
+        assert!(error.replace('\\', "/").contains("state/1 is missing. No data has been changed."), "{error}");
         assert_eq!(content(&parent), ["1.whole", "7"]);
     }
 

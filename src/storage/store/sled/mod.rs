@@ -85,7 +85,12 @@ impl SledStore {
     pub(crate) fn open_read_only(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         let copy = WorkingCopy::temporary(&dir)?;
-        Self::open_in(dir, copy)
+        let path = copy.path();
+        Self::open_in(dir, copy).map_err(|error| match error {
+            // Name the copy, because it may be on another disk.
+            StoreError::Io { action, source, .. } => StoreError::Io { action, path, source },
+            other => other,
+        })
     }
 
     /// Whether the data directory at `path` has a copy of a sled database.
