@@ -325,6 +325,16 @@ groups:
           description: >-
             New clients hang until another client disconnects. The server log and /readyz report which limit to raise.
 
+      - alert: StreamkeeperListenerBlocked
+        expr: streamkeeper_listeners_blocked > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A listener of {{ $labels.instance }} rejects all clients"
+          description: >-
+            A dynamic TLS or SASL setting was unusable at startup. The server log names it. Put its file back, or correct
+            the setting through another listener.
+
       - alert: StreamkeeperConnectionsRejected
         expr: >-
           rate(streamkeeper_connections_refused_total[5m]) > 0

@@ -22,7 +22,8 @@ pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::
         // rustls reports its own errors as `InvalidData`. They already name the cause.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
         Err(error) => {
-            Err(io::Error::new(error.kind(), "closed during the TLS handshake; the listener may not use TLS"))
+            let reason = "closed during the TLS handshake; check that the listener uses TLS, and see the broker's log";
+            Err(io::Error::new(error.kind(), reason))
         }
     }
 }

@@ -1,7 +1,5 @@
 //! The handlers of the health checks, the metrics and the explanation of a group.
 
-use std::sync::atomic::Ordering;
-
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
@@ -60,7 +58,7 @@ pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
     if let Some(max) = running.metrics.requests.reached_connection_limit() {
         problems.push(limit_reached(max, connections_max(running.handle.config())));
     }
-    if running.metrics.authentication.has_blocked_listener.load(Ordering::Relaxed) {
+    if running.metrics.authentication.blocked_listeners.get() > 0 {
         problems.push("a listener rejects all clients: its dynamic TLS or SASL settings are unusable".to_owned());
     }
     if problems.is_empty() {

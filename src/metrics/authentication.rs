@@ -1,19 +1,15 @@
 //! Metrics for SASL authentication and TLS handshakes.
 
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry};
 
-use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
-
-use super::instruments::{counter, register};
+use super::instruments::{counter, gauge, register};
 
 const MECHANISMS: [&str; 5] = ["SSL", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
 pub(crate) struct AuthenticationMetrics {
     attempts: IntCounterVec,
     pub(crate) dropped: IntCounter,
-    /// Whether a listener rejects all clients because of its dynamic settings. Only the readiness probe reports it.
-    pub(crate) has_blocked_listener: Arc<AtomicBool>,
+    pub(crate) blocked_listeners: IntGauge,
 }
 
 impl AuthenticationMetrics {
@@ -30,7 +26,9 @@ impl AuthenticationMetrics {
         let help =
             "Connections closed before authentication because of a timeout or too many unauthenticated connections";
         let dropped = counter(registry, "streamkeeper_logins_dropped_total", help)?;
-        Ok(Self { attempts, dropped, has_blocked_listener: Arc::default() })
+        let help = "Listeners that reject all clients because their dynamic TLS or SASL settings are unusable";
+        let blocked_listeners = gauge(registry, "streamkeeper_listeners_blocked", help)?;
+        Ok(Self { attempts, dropped, blocked_listeners })
     }
 
     pub(crate) fn record(&self, mechanism: &'static str, result: &'static str) {

@@ -1,7 +1,6 @@
 //! The TLS and SASL configuration of a listener, and its periodic reload.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::sasl_mechanisms::SaslMechanisms;
@@ -109,8 +108,8 @@ pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], shar
         // A panic has already been reported, and the previous configuration stays in effect.
         let _ = run_blocking(refresh).await;
     }
-    let is_any_blocked = listeners.iter().any(|security| security.is_blocked());
-    shared.metrics.authentication.has_blocked_listener.store(is_any_blocked, Ordering::Relaxed);
+    let blocked = listeners.iter().map(|security| i64::from(security.is_blocked())).sum();
+    shared.metrics.authentication.blocked_listeners.set(blocked);
 }
 
 #[cfg(test)]

@@ -165,6 +165,7 @@ fn unusable_dynamic_sasl_setting_blocks_the_listener_after_a_restart_until_it_is
     assert_blocked(&secrets, server.listener("SASL_SSL"), &client);
     let readiness = || http::get(server.http(), "/readyz").unwrap().1;
     assert!(readiness().starts_with("ready, but a listener rejects all clients"), "{}", readiness());
+    assert!(http::get(server.http(), "/metrics").unwrap().1.contains("\nstreamkeeper_listeners_blocked 1\n"));
     configs(&format!("unset broker 1 {name}"), server.listener("PLAINTEXT")).unwrap();
     wait_until(|| readiness() == "ready\n");
     wait_until(|| list_topics(&secrets, server.listener("SASL_SSL"), &client).is_ok());

@@ -21,6 +21,8 @@ tests:
       - {series: 'streamkeeper_checkpoint_running{instance="bad"}', values: "1x30"}
       - {series: 'streamkeeper_checkpoint_duration_seconds_count{instance="bad"}', values: "7x30"}
       - {series: 'streamkeeper_dump_failed{instance="bad"}', values: "1x30"}
+      - {series: 'streamkeeper_listeners_blocked{instance="bad"}', values: "1x30"}
+      - {series: 'streamkeeper_listeners_blocked{instance="well"}', values: "0x30"}
       - {series: 'streamkeeper_journal_live_bytes{instance="bad"}', values: "2000000000x30"}
       - {series: 'streamkeeper_memory_wait_seconds_total{instance="bad", pool="produce"}', values: "0+600x30"}
       - {series: 'streamkeeper_disk_short{instance="bad"}', values: "1x30"}
@@ -122,6 +124,7 @@ tests:
           - {labels: '{alertname="StreamkeeperFilesRunOut", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperConnectionsNearLimit", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperConnectionsBlocked", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperListenerBlocked", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperConnectionsRejected", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperConnectionsRejected", instance="flooded"}', value: 1}
           - {labels: '{alertname="StreamkeeperRebalanceStuck", instance="bad"}', value: 1}
