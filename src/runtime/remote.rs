@@ -124,10 +124,10 @@ impl RemoteRuntime {
                     timing.done();
                     let bytes = u64::try_from(total_bytes(&batch.entries)).unwrap_or(u64::MAX);
                     metrics.record_group_commit(batch.entries.len(), bytes);
-                    if let Some(new_image) = batch.image {
-                        image.send_replace(new_image);
-                    }
                     progress.durable_lsn.store(last.lsn.0, Ordering::Release);
+                }
+                if let Some(new_image) = batch.image {
+                    image.send_replace(new_image);
                 }
                 for (sender, outcome) in batch.replies {
                     // The client may have disconnected.

@@ -59,7 +59,7 @@ export interface Group {
     topic: string;
     partition: number;
     offset: number | null;
-    end: number;
+    end: number | null;
     lag: number | null;
     members: number[];
     trail: number[];
@@ -84,6 +84,7 @@ export interface Streams {
   } | null;
   takes_descriptions: boolean;
   partition_counts: Record<string, number>;
+  may_omit_topics: boolean;
   members: {
     id: string;
     process_id: string;

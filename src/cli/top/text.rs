@@ -106,7 +106,7 @@ fn push_group(out: &mut Lines, group: &GroupView) {
             row.topic.to_string(),
             row.partition.to_string(),
             or_dash(row.offset),
-            row.end.to_string(),
+            or_dash(row.end),
             or_dash(row.lag),
             consumers,
         ];

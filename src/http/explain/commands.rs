@@ -14,6 +14,7 @@ const STOP_SECONDS: u64 = 60;
 /// Builds commands about one group. There is no command if a name cannot be printed without escaping.
 pub(in crate::http) struct Commands<'a> {
     pub(super) group: &'a str,
+    pub(super) is_gateway: bool,
     bootstrap: &'a str,
     /// The URL at which the caller reached the HTTP server.
     http_url: Option<String>,
@@ -23,7 +24,8 @@ impl<'a> Commands<'a> {
     pub(in crate::http) fn new(call: &Call<'_>, running: &'a Running, group: &'a str) -> Self {
         let scheme = if call.context.auth.has_tls() { "https" } else { "http" };
         let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
-        Self { group, bootstrap: &running.bootstrap, http_url: host.map(|host| format!("{scheme}://{host}")) }
+        let http_url = host.map(|host| format!("{scheme}://{host}"));
+        Self { group, is_gateway: super::is_gateway(&running.handle), bootstrap: &running.bootstrap, http_url }
     }
 
     pub(super) fn allow_topology_updates(&self) -> Option<String> {

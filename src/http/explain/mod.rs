@@ -174,7 +174,7 @@ pub(super) async fn query_group(handle: &Handle, group: &str) -> Result<GroupExp
 }
 
 /// Whether this is the runtime of a gateway, which has no data directory.
-fn is_gateway(handle: &Handle) -> bool {
+pub(super) fn is_gateway(handle: &Handle) -> bool {
     handle.disk().is_none()
 }
 

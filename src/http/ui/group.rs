@@ -11,7 +11,7 @@ use super::listing::{ListQuery, Listing};
 pub(crate) use super::streams::StreamsView;
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{Commands, Explanation, diagnoses, find_group, to_explanation, warnings};
+use crate::http::explain::{Commands, Explanation, diagnoses, find_group, is_gateway, to_explanation, warnings};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample};
@@ -61,7 +61,8 @@ pub(crate) struct PartitionRow {
     pub(crate) topic: TopicName,
     pub(crate) partition: i32,
     pub(crate) offset: Option<i64>,
-    pub(crate) end: i64,
+    /// `None` in a gateway.
+    pub(crate) end: Option<i64>,
     pub(crate) lag: Option<i64>,
     /// The members assigned to the partition, as indexes into the explanation's members.
     pub(crate) members: Vec<usize>,
@@ -98,7 +99,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect_map();
     let group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
 
-    let mut rows = partition_rows(&group, owners, &topics);
+    let mut rows = partition_rows(&group, owners, &topics, !is_gateway(handle));
     let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();
     rows.retain(|row| list_query.matches(&format!("{}-{}", row.topic, row.partition)));
     if order == PartitionOrder::Lag {
@@ -152,6 +153,7 @@ fn partition_rows(
     group: &GroupSample,
     mut owners: PartitionOwners,
     topics: &BTreeMap<TopicName, TopicSample>,
+    has_logs: bool,
 ) -> Vec<PartitionRow> {
     let mut positions = BTreeMap::new();
     for topic in &group.topics {
@@ -168,6 +170,7 @@ fn partition_rows(
         let position = positions.get(&key);
         let (topic, partition) = key;
         let Some(end) = topics.get(&topic).and_then(|logs| logs.end(partition)) else { continue };
+        let end = has_logs.then_some(end);
         let offset = position.map(|position| position.offset);
         let lag = position.map(|position| position.lag);
         rows.push(PartitionRow { topic, partition, offset, end, lag, members, trail: Vec::new() });

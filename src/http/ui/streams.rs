@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::http::explain::is_gateway;
 use crate::runtime::Handle;
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyDescriptionValue, TopicInfo};
 use crate::state::coordinator::streams::stats::{Health, StreamsDetails, StreamsMemberDetails};
@@ -20,6 +21,9 @@ pub(crate) struct StreamsView {
     takes_descriptions: bool,
     /// The partition count of each existing topic in the topology.
     partition_counts: BTreeMap<TopicName, i32>,
+    /// Whether a topic without a partition count may exist. A gateway knows only the topics that it has looked up.
+    #[serde(default)]
+    may_omit_topics: bool,
     /// In the same order as the explanation's members.
     members: Vec<Member>,
     task_offset_interval_ms: i32,
@@ -101,6 +105,7 @@ impl StreamsView {
         Self {
             topology_epoch: details.topology_epoch,
             partition_counts: topics.map(|topic| (topic.name.clone(), topic.partition_count)).collect_map(),
+            may_omit_topics: is_gateway(handle),
             subtopologies,
             description: details.description,
             takes_descriptions: handle.config().group_streams_topology_description_plugin_class.is_some(),

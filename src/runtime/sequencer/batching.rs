@@ -32,7 +32,7 @@ use crate::runtime::state_monitor::StateMonitor;
 use crate::runtime::{Clock, Input, Turn, assignments};
 use crate::state::ReplyTo;
 use crate::state::coordinator::{self, AssignmentTask, TimerKey};
-use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs};
+use crate::types::{IS_CHECKED_BUILD, Lsn, MetadataImage, TimestampMs};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
@@ -90,7 +90,8 @@ pub(crate) struct Batcher {
     journal_usage: JournalUsage,
     space: Option<Arc<DiskMonitor>>,
     heartbeat_memory: Option<HeartbeatMemory>,
-    image_lsn: Lsn,
+    /// The last image that was put into a batch. Its LSN cannot tell a change, because a gateway does not journal topics.
+    image: Arc<MetadataImage>,
     access_lsn: Lsn,
     registry_lsn: Lsn,
     /// The counts last published to the metrics.
@@ -142,7 +143,7 @@ impl Batcher {
             running_checkpoint: None,
             checkpoint_bytes: 0,
             backups: Vec::new(),
-            image_lsn: engine.image().lsn,
+            image: Arc::clone(engine.image()),
             access_lsn: engine.access().lsn,
             registry_lsn: engine.registry().lsn,
             counts,
@@ -486,8 +487,8 @@ impl Batcher {
             batch.registry = Some(Arc::clone(registry));
         }
         let image = self.engine.image();
-        if image.lsn != self.image_lsn {
-            self.image_lsn = image.lsn;
+        if !Arc::ptr_eq(image, &self.image) {
+            self.image = Arc::clone(image);
             batch.image = Some(Arc::clone(image));
         }
 

@@ -208,6 +208,10 @@ fn check_http_reports_no_unknown_lag(active: &Process, standby: &Process) {
     assert!((metric(active, "streamkeeper_gateway_seats") - 1.0).abs() < f64::EPSILON);
     assert!(!get(active, "/api/groups").1.contains(r#""lag":0"#));
     assert!(!get(active, "/metrics").1.contains("group_lag_max"));
+    let (_, view) = http::json(active.http(), "GET", &format!("/api/group?id={GROUP}"), "");
+    assert!(view["streams"]["partition_counts"][format!("{GROUP}-changelog")].is_number(), "{view}");
+    let rows = view["partitions"]["rows"].as_array().expect("a list");
+    assert!(!rows.is_empty() && rows.iter().all(|row| row["end"].is_null()), "{view}");
     for path in ["/groups/any/wait?for=empty", "/groups/any/explain"] {
         assert!(get(standby, path).1.contains("on standby; use the HTTP address of the active gateway"));
     }

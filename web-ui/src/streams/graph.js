@@ -111,7 +111,8 @@ const arrows = ({ arrows }) =>
 /** @type {(app: Application, topic: Topic, box: Drawing['boxes'][number]) => unknown} */
 function topicBox(app, { name, kind }, box) {
   const [partitions, lag] = [app.partitionCounts.get(name), app.lags.get(name)];
-  const isMissing = !partitions && kind === 'source';
+  const isMissing = !partitions && kind === 'source' && !app.streams.may_omit_topics;
+  const absence = isMissing ? 'does not exist' : !app.streams.may_omit_topics && 'not created yet';
   return html`<a
     class="box topic ${kind} ${isMissing ? 'bad' : ''}"
     style=${boxStyle(box)}
@@ -121,7 +122,7 @@ function topicBox(app, { name, kind }, box) {
     <small class="kind">${kind}</small>
     <b>${shortTopicName(app.id, name)}</b>
     <small
-      >${partitions ? count(partitions, 'partition') : isMissing ? 'does not exist' : 'not created yet'}${!!lag && html` · <em>lag ${short(lag)}</em>`}</small
+      >${partitions ? count(partitions, 'partition') : absence}${!!lag && html` · <em>lag ${short(lag)}</em>`}</small
     >
   </a>`;
 }

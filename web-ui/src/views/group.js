@@ -95,8 +95,9 @@ function partitions({ summary, explanation, partitions }, app, sort) {
       explanation.deliveries?.find(({ topic, partition }) => topic === row.topic && partition === row.partition)
         ?.in_flight,
     );
-  /** @param {{ offset: number | null, lag: number | null, end: number }} row */
+  /** @param {{ offset: number | null, lag: number | null, end: number | null }} row */
   const lag = (row) => {
+    if (row.end == null) return number(null);
     if (row.offset != null && row.offset > row.end)
       return html`<span class="beyond">${number(row.offset - row.end)} beyond log end</span>`;
     return row.lag == null && row.end > 0

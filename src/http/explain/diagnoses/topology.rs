@@ -16,6 +16,10 @@ const START_OVER: &str = "If the change cannot be made safe, use a new applicati
                           as it is. The new application can rebuild its state only from the input that is still \
                           retained, and writes its output again.";
 
+const CLASSIC_DEPLOYMENT: &str = "A gateway does not see deployments that use the classic protocol. If the changed \
+                                  topology was the last to run, with that protocol, the comparison is with an older \
+                                  version. Then change no names, and use the override.";
+
 pub(super) fn diagnosis(
     change: &TopologyChange,
     group: &ExplainedGroup,
@@ -116,6 +120,9 @@ fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) ->
 fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
     let mut steps: Vec<Step> = remedies(change, group).collect();
     let needs_remedy = !steps.is_empty();
+    if needs_remedy && commands.is_gateway {
+        steps.insert(0, Step::new(CLASSIC_DEPLOYMENT, None));
+    }
     if change.problem.is_some() && !has(change, Severity::Unusable) {
         steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
     }
