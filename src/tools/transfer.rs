@@ -174,7 +174,8 @@ pub(super) async fn check_and_write(
     written.await.map_err(|reason| {
         let others = if changes.len() > 1 { ", and the groups that sort before it have all theirs" } else { "" };
         ToolError::failed(format!(
-            "{reason}. Group {current} may have some of its new offsets{others}. To finish, run the command again."
+            "{reason}. Group {current} may have some of its new offsets{others}. To finish, remove the cause and \
+             run the command again."
         ))
     })
 }

@@ -27,7 +27,8 @@ pub(super) async fn restore_group(
     backup.warn_if_streams_application(id);
     if !options.dry_run {
         let state = format!(
-            "Some offsets of group {id} may have changed. To finish, run the command again with --number {}",
+            "Some offsets of group {id} may have changed. To finish, remove the cause and run the command again with \
+             --number {}",
             backup.manifest.number
         );
         writing(&state, Box::pin(async { Ok(plan.change.apply(admin).await?) })).await?;

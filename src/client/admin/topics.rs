@@ -57,15 +57,25 @@ impl Admin {
     /// Returns the descriptions of all topics, by name.
     ///
     /// # Errors
-    /// Returns an [`AdminError`] if no broker responds in time.
+    /// Returns an [`AdminError`] if no broker responds in time, or if it cannot describe a topic that exists.
     pub async fn list_topics(&mut self) -> Result<BTreeMap<String, TopicDescription>, AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
             match self.cluster.metadata(message!(MetadataRequest { topics: None })).await {
                 Ok(response) => {
-                    // Skip topics with an error instead of failing the whole listing.
-                    let described = response.topics.iter().filter_map(|topic| self.topic_description(topic).ok());
-                    return Ok(described.map(|topic| (topic.name.clone(), topic)).collect_map());
+                    let mut topics = BTreeMap::new();
+                    for topic in &response.topics {
+                        match self.topic_description(topic) {
+                            Ok(topic) => drop(topics.insert(topic.name.clone(), topic)),
+                            // The topic is being created or deleted, or the client may not see it.
+                            Err(error)
+                                if error.is_retriable()
+                                    || error.is_unknown_topic()
+                                    || error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {}
+                            Err(error) => return Err(error),
+                        }
+                    }
+                    return Ok(topics);
                 }
                 Err(error) if error.is_retriable() => retries.wait(Some(error)).await?,
                 Err(error) => return Err(error),

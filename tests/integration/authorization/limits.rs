@@ -1,12 +1,14 @@
 //! Resource limits: a request that exceeds one fails with an error that names the setting, and existing resources keep
 //! working.
 
+use streamkeeper::client::admin::{Admin, AdminOptions};
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::{
     CreateAclsRequest, DeleteAclsRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest,
     SaslHandshakeRequest,
 };
 use streamkeeper::types::ErrorCode;
+use streamkeeper::{Config, NewTopic, Server};
 
 use super::fixture::{Fixture, NO_ERRORS, acl, any_acl, errors, mentions};
 use super::scenarios::commit_request;
@@ -76,6 +78,16 @@ async fn an_error_before_authentication_is_counted() {
     assert_eq!(call!(client, SaslHandshake 1, handshake).error_code, ErrorCode::UnsupportedSaslMechanism.code());
     let series = r#"streamkeeper_request_errors_total{api="SaslHandshake",error="UNSUPPORTED_SASL_MECHANISM"}"#;
     assert_eq!(fixture.metric(series), Some(1.0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_listing_above_the_response_limit_fails_instead_of_omitting_topics() {
+    let settings = [("max.response.bytes".to_owned(), "2000".to_owned())];
+    let (config, _) = Config::from_sources(&[], &settings).expect("a valid setting");
+    let builder = Server::builder().config(config).topic(NewTopic::new("wide").partitions(200));
+    let kafka = streamkeeper::Fixture::embedded(builder).await.expect("the broker starts");
+    let mut admin = Admin::connect(&[kafka.bootstrap()], AdminOptions::default()).await.expect("a connection");
+    assert_eq!(admin.list_topics().await.expect_err("too large").code(), Some(ErrorCode::PolicyViolation));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -217,7 +217,7 @@ impl Case {
         };
         self.control("faults", &fault);
         if let Err(error) = self.restore(&[]) {
-            assert!(error.contains("To finish, run the command again") || error.contains("add --group"), "{error}");
+            assert!(error.contains("and run the command again with") || error.contains("add --group"), "{error}");
         }
         let cleared = http::send(self.broker.http(), "DELETE", "/test/v1/faults", &[("Host", "localhost")], "");
         assert_eq!(cleared.expect("a response").0, 200);
