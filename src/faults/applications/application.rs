@@ -166,7 +166,10 @@ impl Application {
     }
 
     /// Cleans up after the current process, and decides whether another one follows.
-    pub(crate) async fn exited(&self, code: i32, handle: &Handle) {
+    pub(crate) async fn exited(&self, code: i32, handle: &Handle, on_failure: impl FnOnce()) {
+        if code != 0 && self.state.borrow().phase == Phase::Running {
+            on_failure();
+        }
         let process = self.process();
         let is_gone = process.disconnected().await;
         process.release(handle).await;

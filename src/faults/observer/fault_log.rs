@@ -37,6 +37,8 @@ pub(super) enum Origin {
     },
     /// An operation of test control, such as a restart.
     Test,
+    /// An application has failed. The broker learns of that only after the application's connections have closed.
+    Exit,
 }
 
 #[derive(Clone, Debug)]
@@ -115,7 +117,7 @@ impl LoggedFault {
     fn relevance(&self, group: &str, period: Period) -> Option<Relevance> {
         let is_in_period = match &self.group {
             Some(named) => named == group,
-            None => period.closed_at.is_none_or(|closed_at| self.last_at < closed_at),
+            None => self.origin == Origin::Exit || period.closed_at.is_none_or(|closed_at| self.last_at < closed_at),
         };
         if !is_in_period || self.last_at < period.since {
             return None;

@@ -120,6 +120,14 @@ impl Observer {
         self.record(LoggedFault::of_test(name, FaultKind::Restart, None));
     }
 
+    /// Records that an application has exited with an error by itself.
+    pub(crate) fn record_failure(&self, application: &Application, code: i32) {
+        let name = format!("exit of application {} with code {code}", application.name);
+        let mut fault = LoggedFault::of_test(name, FaultKind::Restart, None);
+        fault.origin = Origin::Exit;
+        self.record(fault);
+    }
+
     pub(super) fn record_revocation(&self, event: &ChaosEvent, groups: &BTreeSet<GroupId>) {
         let only_group = groups.first().filter(|_| groups.len() == 1).map(|group| &**group);
         self.record_event(event, FaultKind::Revocation, only_group);

@@ -105,8 +105,8 @@ fn fault_lines(faults: &FaultLog, consequences: &Consequences, unclear: &BTreeSe
     let mut undecided = Vec::new();
     for (id, fault) in faults.iter() {
         let texts = consequences.get(&Some(*id));
-        // Most tests stop their application.
-        let is_routine = fault.origin == Origin::Test && fault.kind == FaultKind::Restart;
+        // Most tests stop their application, and the report shows an exit with the application's output.
+        let is_routine = matches!(fault.origin, Origin::Test | Origin::Exit) && fault.kind == FaultKind::Restart;
         if unclear.contains(id) {
             undecided.push(name_with_hits(fault));
         } else if texts.is_none() && !is_routine {
@@ -117,7 +117,7 @@ fn fault_lines(faults: &FaultLog, consequences: &Consequences, unclear: &BTreeSe
         if harmful_count <= FAULTS_MAX {
             lines.push(match &fault.origin {
                 Origin::Chaos { detail } => format!("  {} ({detail})", fault.name),
-                Origin::Injected(_) | Origin::Test => format!("  {}", name_with_hits(fault)),
+                Origin::Injected(_) | Origin::Test | Origin::Exit => format!("  {}", name_with_hits(fault)),
             });
             lines.extend(first_of(texts, CONSEQUENCES_MAX).map(|text| format!("    {text}")));
         }

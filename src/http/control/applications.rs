@@ -61,8 +61,10 @@ pub(in crate::http) async fn add_events(call: &Call<'_>) -> HttpResult {
     let application = find(call)?;
     application.add_output(&output);
     if let Some(code) = exit_code {
-        let _no_restart = enabled(call.context)?.replacement.read().await;
-        application.exited(code, &call.running()?.handle).await;
+        let control = enabled(call.context)?;
+        let _no_restart = control.replacement.read().await;
+        let record_failure = || control.faults.observer.record_failure(&application, code);
+        application.exited(code, &call.running()?.handle, record_failure).await;
     }
     Ok(done())
 }

@@ -222,6 +222,23 @@ async fn redelivery_is_reported_only_within_a_group_and_beside_the_fence() {
 }
 
 #[tokio::test]
+async fn redelivery_after_an_application_has_failed_is_blamed_on_its_exit() {
+    let broker = Broker::start(3).await;
+    let id = &broker.post("applications", &json!({ "name": "shop", "restart_on_failure": true }))["id"];
+    let mut billing = Consumer::join(&broker, "billing").await;
+    assert!(billing.fetch(0).await && billing.commit(&broker, 1).await && billing.fetch(3).await);
+    drop(billing);
+    // The broker sees a closed connection before the supervisor reports the exit.
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    broker.post(&format!("applications/{id}/events"), &json!({ "exit_code": 3 }));
+
+    assert!(Consumer::join(&broker, "billing").await.fetch(1).await);
+    let report = broker.kafka.explain().await.expect("a report");
+    let expected = "  exit of application \"shop\" with code 3\n    Delivered twice: offsets 1 to 2 of orders-0";
+    assert!(report.contains(expected), "{report}");
+}
+
+#[tokio::test]
 async fn dropped_fetch_response_was_not_delivered() {
     let broker = Broker::start(3).await;
     let mut billing = Consumer::join(&broker, "billing").await;
