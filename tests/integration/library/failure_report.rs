@@ -221,7 +221,7 @@ async fn redelivery_is_reported_only_within_a_group_and_beside_the_fence() {
     broker.assert_report(&expected).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn redelivery_after_an_application_has_failed_is_blamed_on_its_exit() {
     let broker = Broker::start(3).await;
     let id = &broker.post("applications", &json!({ "name": "shop", "restart_on_failure": true }))["id"];
