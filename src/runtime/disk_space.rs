@@ -51,6 +51,9 @@ impl fmt::Display for LowDiskSpace {
             out,
             "the disk is nearly full: {usable} MiB are free and {floor} MiB must stay free (disk.free.min.bytes)"
         )?;
+        if self.is_half_used {
+            write!(out, "; no member can join a group")?;
+        }
         if self.usable_bytes >= self.floor_bytes {
             write!(out, "; writes resume at {} MiB", recovery_bytes(self.floor_bytes).div_ceil(MIB))?;
         }
@@ -207,7 +210,7 @@ impl DiskMonitor {
         if floor_bytes == 0 || bytes <= self.spare_bytes() {
             return None;
         }
-        Some(LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes, is_half_used: true })
+        Some(LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes, is_half_used: false })
     }
 
     pub(crate) fn metrics(&self) -> &Metrics {

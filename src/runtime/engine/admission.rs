@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn streams_group_receives_the_reason_its_internal_topics_were_not_created() {
         let mut engine = Engine::new(Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0)));
-        engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20, is_half_used: true }));
+        engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20, is_half_used: false }));
         let topic = metadata::TopicSpec {
             name: "app-changelog".into(),
             partition_count: 1,

@@ -47,6 +47,8 @@ pub(crate) struct RetentionTask {
     /// The earliest time for the next warning about a failed trim.
     next_warning: TimestampMs,
     hold: Option<Hold>,
+    /// The number of small logs that the current pass has the disk space to roll.
+    rolls_left: u64,
 }
 
 /// Suspends retention after a restore. Limits that have been lowered since the startup, and the limits of new topics,
@@ -91,7 +93,7 @@ struct TrimResults {
 
 impl RetentionTask {
     pub(crate) fn new(committer: mpsc::WeakSender<CommitBatch>, trimmer: Trimmer, hold: Option<Hold>) -> Self {
-        Self { committer, trimmer, trimming: None, next_warning: TimestampMs(i64::MIN), hold }
+        Self { committer, trimmer, trimming: None, next_warning: TimestampMs(i64::MIN), hold, rolls_left: 0 }
     }
 
     /// Runs until the runtime has stopped.
@@ -133,7 +135,7 @@ impl RetentionTask {
     ) -> Result<(), Unavailable> {
         let mut changes = Changes::default();
         let mut candidates = Vec::new();
-        let mut rolls_left = self.trimmer.space.spare_bytes() / ROLL_BYTES;
+        self.rolls_left = self.trimmer.space.spare_bytes() / ROLL_BYTES;
         if let Some(topic) = forced_topic {
             for log in handle.logs_of(topic) {
                 if let Some(base_offset) = log.nonempty_active_segment() {
@@ -142,7 +144,7 @@ impl RetentionTask {
             }
         }
         for topic in handle.image().topics.values() {
-            self.check_topic(handle, topic, should_delete, &mut changes, &mut candidates, &mut rolls_left);
+            self.check_topic(handle, topic, should_delete, &mut changes, &mut candidates);
             if changes.log_starts.len() + changes.rolls.len() >= CHANGES_MAX {
                 self.submit(handle, std::mem::take(&mut changes)).await?;
             }
@@ -190,7 +192,6 @@ impl RetentionTask {
         should_delete: bool,
         changes: &mut Changes,
         candidates: &mut Vec<TrimCandidate>,
-        rolls_left: &mut u64,
     ) {
         let config = TopicConfig::from_metadata(handle.config(), &handle.image(), topic);
         let settings = segment_settings_of(&config);
@@ -211,10 +212,7 @@ impl RetentionTask {
             if roll.is_none() && compacts_early {
                 roll = log.segment_to_compact(space.is_below_floor());
             }
-            if let Some(base_offset) = roll
-                && (*rolls_left > 0 || log.size_bytes() > SMALL_LOG_BYTES_MAX)
-            {
-                *rolls_left = rolls_left.saturating_sub(1);
+            if let Some(base_offset) = roll {
                 changes.rolls.push((partition, base_offset));
             }
 
@@ -258,7 +256,7 @@ impl RetentionTask {
     }
 
     /// Submits the changes, and waits until the log start offsets are durable and the segments have rolled.
-    async fn submit(&self, handle: &Handle, Changes { log_starts, rolls }: Changes) -> Result<(), Unavailable> {
+    async fn submit(&mut self, handle: &Handle, Changes { log_starts, mut rolls }: Changes) -> Result<(), Unavailable> {
         if !log_starts.is_empty() {
             let slot = handle.reserve().await?;
             let inputs = log_starts.into_iter().map(|(partition, offset)| {
@@ -271,6 +269,11 @@ impl RetentionTask {
             }
         }
 
+        rolls.retain(|(partition, _)| {
+            let has_space = self.rolls_left > 0;
+            self.rolls_left = self.rolls_left.saturating_sub(1);
+            has_space || handle.logs().get(*partition).is_some_and(|log| log.size_bytes() > SMALL_LOG_BYTES_MAX)
+        });
         if rolls.is_empty() {
             return Ok(());
         }
