@@ -220,7 +220,7 @@ pub(super) async fn explain(call: &Call<'_>, running: &Running, group: &str) -> 
         lookups::attribute_missing_topics(&mut stats.findings, &lookups, &image);
         let rise = ui.sampler.history().lag_rise(group);
         let streams = page.details.and_then(|details| details.streams);
-        explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, &image);
+        explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, handle);
     }
     explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, running, group), handle.now());
     if explanation.members.is_empty() {

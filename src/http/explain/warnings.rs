@@ -1,10 +1,11 @@
-//! Warnings about problems that a group's state does not show: missing topics, idle members, tags and rising lag.
+//! Warnings about problems that a group's state does not show: a full disk, missing topics, idle members, tags and rising lag.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{nearest_topic, tags, with_suggestion};
 use crate::http::sampler::LagRise;
+use crate::runtime::Handle;
 use crate::server::lookups::Lookup;
 use crate::state::coordinator::GroupType;
 use crate::state::coordinator::stats::GroupStats;
@@ -20,9 +21,10 @@ pub(in crate::http) fn for_group(
     stats: &GroupStats,
     streams: Option<&StreamsDetails>,
     rise: Option<LagRise>,
-    image: &MetadataImage,
+    handle: &Handle,
 ) -> Vec<String> {
-    let mut warnings = about_topics(stats, image);
+    let mut warnings = Vec::from_iter(about_disk(handle));
+    warnings.extend(about_topics(stats, &handle.image()));
     warnings.extend(idle_members(stats));
     warnings.extend(streams.into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
@@ -33,6 +35,11 @@ pub(in crate::http) fn for_group(
         ));
     }
     warnings
+}
+
+/// Returns a warning if the disk is nearly full, which stalls every application that writes or commits.
+pub(in crate::http) fn about_disk(handle: &Handle) -> Option<String> {
+    handle.low_disk_space().map(|low_space| format!("The broker rejects records and commits, because {low_space}."))
 }
 
 /// Returns a short form of the most important warning, for the group list.

@@ -90,7 +90,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let image = handle.image();
     lookups::attribute_missing_topics(&mut stats.findings, &ui.connections.lookups.all(), &image);
     let rise = ui.sampler.history().lag_rise(&id);
-    explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, &image);
+    explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, handle);
     explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, &running, &id), handle.now());
 
     let committed = stats.positions.iter().map(|(topic, _)| &topic.name);

@@ -41,6 +41,10 @@ pub(super) async fn append(
     condition: &WaitCondition,
     reason: String,
 ) -> String {
+    let needs_writes = !matches!(condition, WaitCondition::Group { wait, .. } if wait.goal == Goal::Empty);
+    if let Some(warning) = warnings::about_disk(handle).filter(|_| needs_writes) {
+        return join(reason, &[warning]);
+    }
     let image = handle.image();
     match condition {
         WaitCondition::Group { group, wait } => {

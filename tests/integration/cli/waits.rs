@@ -139,6 +139,17 @@ async fn group_is_caught_up_when_no_readable_records_remain() {
 }
 
 #[test]
+fn timeout_names_a_nearly_full_disk() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::on(dir.path()).set("disk.free.min.bytes", "1000000000000000").quiet().start();
+    for path in ["/groups/billing/wait?for=caught-up", "/topics/orders/wait?records=1"] {
+        let reason = timeout_reason(&server, path);
+        assert!(reason.contains("The broker rejects records and commits, because the disk is nearly full"), "{reason}");
+        assert!(reason.ends_with("; no member can join a group."), "{reason}");
+    }
+}
+
+#[test]
 fn invalid_waits_are_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).start();
