@@ -165,9 +165,14 @@ impl Application {
         self.state.send_modify(|state| lines.iter().for_each(|line| state.add_line(line)));
     }
 
-    /// Cleans up after the current process, and decides whether another one follows.
+    /// Cleans up after the current process, and decides whether another one follows. Calls `on_failure` if a fault has made
+    /// the process fail.
     pub(crate) async fn exited(&self, code: i32, handle: &Handle, on_failure: impl FnOnce()) {
-        if code != 0 && self.state.borrow().phase == Phase::Running {
+        let is_caused_by_fault = {
+            let state = self.state.borrow();
+            code != 0 && state.phase == Phase::Running && state.may_fail
+        };
+        if is_caused_by_fault {
             on_failure();
         }
         let process = self.process();

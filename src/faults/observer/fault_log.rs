@@ -37,7 +37,7 @@ pub(super) enum Origin {
     },
     /// An operation of test control, such as a restart.
     Test,
-    /// An application has failed. The broker learns of that only after the application's connections have closed.
+    /// A fault has made an application fail. The broker learns of that only after the application's connections have closed.
     Exit,
 }
 

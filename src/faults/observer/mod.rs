@@ -120,7 +120,7 @@ impl Observer {
         self.record(LoggedFault::of_test(name, FaultKind::Restart, None));
     }
 
-    /// Records that an application has exited with an error by itself.
+    /// Records that an application has exited with an error after a fault.
     pub(crate) fn record_failure(&self, application: &Application, code: i32) {
         let name = format!("exit of application {} with code {code}", application.name);
         let mut fault = LoggedFault::of_test(name, FaultKind::Restart, None);

@@ -61,10 +61,12 @@ impl Observer {
 
         let mut consequences = Consequences::new();
         let mut kinds = BTreeSet::new();
+        let mut is_any_kind_caused = false;
         for Finding { cause, consequence, text } in found.listed {
-            kinds.extend(consequence);
             // The fault is unknown if it occurred before the test began.
             let cause = cause.filter(|id| faults.kind_of(*id).is_some());
+            is_any_kind_caused |= cause.is_some() && consequence.is_some();
+            kinds.extend(consequence);
             consequences.entry(cause).or_default().push(text);
         }
         if found.is_exhausted {
@@ -73,7 +75,7 @@ impl Observer {
             limits.push(PARTIAL_SEARCH);
         }
         // What happened without a fault, such as a deliberate seek, cannot explain a failure by itself.
-        if !limits.is_empty() || consequences.keys().all(Option::is_none) {
+        if !limits.is_empty() || !is_any_kind_caused {
             kinds.clear();
         }
         let mut lines = fault_lines(&faults, &consequences, &found.unclear);

@@ -222,20 +222,28 @@ async fn redelivery_is_reported_only_within_a_group_and_beside_the_fence() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redelivery_after_an_application_has_failed_is_blamed_on_its_exit() {
-    let broker = Broker::start(3).await;
-    let id = &broker.post("applications", &json!({ "name": "shop", "restart_on_failure": true }))["id"];
-    let mut billing = Consumer::join(&broker, "billing").await;
-    assert!(billing.fetch(0).await && billing.commit(&broker, 1).await && billing.fetch(3).await);
-    drop(billing);
-    // The broker sees a closed connection before the supervisor reports the exit.
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    broker.post(&format!("applications/{id}/events"), &json!({ "exit_code": 3 }));
+async fn redelivery_is_blamed_on_an_exit_only_if_a_fault_made_the_application_fail() {
+    for has_fault in [false, true] {
+        let broker = Broker::start(3).await;
+        let application = broker.post("applications", &json!({ "name": "shop", "restart_on_failure": true }));
+        let mut billing = Consumer::join(&broker, "billing").await;
+        assert!(billing.fetch(0).await && billing.commit(&broker, 1).await && billing.fetch(3).await);
+        if has_fault {
+            broker.post("chaos/replay", &json!({"faults": "Produce#1:final_error"}));
+            let mut producer = connect(application["bootstrap"].as_str().expect("an address")).await;
+            assert!(!succeeds(&mut producer, broker.batch(1, &["a"], 0, Compression::None), 9).await);
+        }
+        drop(billing);
+        // The broker sees a closed connection before the supervisor reports the exit.
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        broker.post(&format!("applications/{}/events", application["id"]), &json!({ "exit_code": 3 }));
 
-    assert!(Consumer::join(&broker, "billing").await.fetch(1).await);
-    let report = broker.kafka.explain().await.expect("a report");
-    let expected = "  exit of application \"shop\" with code 3\n    Delivered twice: offsets 1 to 2 of orders-0";
-    assert!(report.contains(expected), "{report}");
+        assert!(Consumer::join(&broker, "billing").await.fetch(1).await);
+        let report = broker.kafka.explain().await.expect("a report");
+        let cause =
+            if has_fault { "exit of application \"shop\" with code 3\n  " } else { "without a related fault:\n" };
+        assert!(report.contains(&format!("{cause}  Delivered twice: offsets 1 to 2 of orders-0")), "{report}");
+    }
 }
 
 #[tokio::test]
