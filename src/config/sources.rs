@@ -65,7 +65,7 @@ impl Config {
             warnings.push(Warning::new(setting, text));
         }
 
-        config.apply_aliases(&settings)?;
+        config.apply_aliases(&settings, &mut warnings)?;
         warnings.extend(config.fit_to_bounds_in(&settings));
         config.check_fitted().map_err(|error| config.with_values(error, &settings))?;
         config.client_listeners().map_err(|error| with_location(error, &settings))?;
@@ -128,12 +128,18 @@ impl Config {
         self.explicit.insert(setting.key.clone(), setting.value.trim().to_owned());
     }
 
-    fn apply_aliases(&mut self, settings: &[Setting]) -> Result<(), ConfigError> {
+    fn apply_aliases(&mut self, settings: &[Setting], warnings: &mut Vec<Warning>) -> Result<(), ConfigError> {
         for (alias, key) in ALIASES {
             let Some(setting) = last_setting(settings, alias) else { continue };
             // The default `broker.id` of -1 lets the broker choose.
             let is_automatic_id = *alias == "broker.id" && setting.value.trim() == "-1";
-            if is_automatic_id || self.explicit_text(key).is_some() {
+            if is_automatic_id {
+                continue;
+            }
+            if let Some(winner) = last_setting(settings, key) {
+                if winner.value.trim() != setting.value.trim() {
+                    warnings.push(Warning::new(setting, format!("{alias} has no effect, because {key} is set")));
+                }
                 continue;
             }
             let outcome = self.set(key, &setting.value);
@@ -367,6 +373,7 @@ mod tests {
         assert_eq!(read("broker.id=5").unwrap().0.node_id, 5);
         assert_eq!(read("broker.id=-1").unwrap().0.node_id, 1);
         assert_eq!(read("broker.id=5\nnode.id=6").unwrap().0.node_id, 6);
+        assert!(warnings("node.id=6\nbroker.id=5")[0].contains("broker.id has no effect, because node.id is set"));
         assert_eq!(read("log.dir=/a").unwrap().0.data_dir(), Some("/a"));
         assert_eq!(read("log.dirs=/b,/c\nlog.dir=/a").unwrap().0.data_dir(), Some("/b"));
         assert!(warnings("log.dirs=/b,/c")[0].contains("only the first directory"));
