@@ -29,7 +29,7 @@ pub(crate) enum JournalError {
     Corrupt { file: PathBuf, offset: u64, lsn: Lsn, problem: &'static str },
     /// There are no journal files, although the checkpoint or the sync marker shows that entries were written.
     #[error(
-        "{} contains no journal file, but everything up to LSN {durable} was durable. Nothing has been \
+        "{} contains no journal file, but everything up to LSN {durable} was durable. No data has been \
          changed. Put the directory back, or restore the data directory from a backup. Alternatively, to \
          continue from the KV store's checkpoint and discard all later changes, re-create the directory with \
          only an empty file named {empty_file} in it, and {MARKER_ADVICE}",
