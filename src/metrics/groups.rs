@@ -119,7 +119,10 @@ impl GroupMetrics {
                 "streams_group_topology_description_set_error_count",
                 "Topology descriptions rejected as too large since startup",
             )?,
-            offset_commits: kafka_gauge("offset_commit_count", "Offsets committed since startup")?,
+            offset_commits: kafka_gauge(
+                "offset_commit_count",
+                "Offsets committed since startup, including those sent in transactions",
+            )?,
             offset_expirations: kafka_gauge("offset_expiration_count", "Offsets expired since startup")?,
             offset_deletions: kafka_gauge("offset_deletion_count", "Offsets removed by OffsetDelete since startup")?,
         })

@@ -34,7 +34,10 @@ impl ShareMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
         let states = ["empty", "stable", "dead"];
         let [empty, stable, _] = labelled(registry, "share_group_count", "Share groups by state", "state", states)?;
-        let events = Opts::new("streamkeeper_share_records_total", "Share group records by delivery event");
+        let events = Opts::new(
+            "streamkeeper_share_records_total",
+            "Share group offsets by delivery event; deliveries include transaction markers",
+        );
         let events = register(registry, IntCounterVec::new(events, &["event"])?)?;
         Ok(Self {
             empty,
@@ -48,7 +51,7 @@ impl ShareMetrics {
             in_flight: gauge(
                 registry,
                 "streamkeeper_share_records_in_flight",
-                "Records currently acquired by share group members",
+                "Offsets currently acquired by share group members, including transaction markers",
             )?,
             events: EVENTS.map(|event| events.with_label_values(&[event])),
         })

@@ -61,13 +61,13 @@ impl Meter {
             | Input::AssignmentComputed { .. }
             | Input::Expired(TimerKey::StreamsHeldJoin(..))
             | Input::StreamsGroupInitialize(_) => Some(Self::StreamsRebalances),
-            Input::OffsetCommit(_) => Some(Self::OffsetCommits),
+            Input::OffsetCommit(_) | Input::TxnOffsetCommit(..) => Some(Self::OffsetCommits),
             Input::Expired(TimerKey::OffsetRetention) => Some(Self::OffsetExpirations),
             Input::OffsetDelete(_) => Some(Self::OffsetDeletions),
             Input::Expired(any_of! { TimerKey: Session Rebalance StreamsInitialRebalance ClassicJoin ClassicSync })
             | any_of! { Input:
                 JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
-                StreamsGroupTopologyDescriptionUpdate TxnOffsetCommit OffsetFetch Describe ListGroups DeleteGroups
+                StreamsGroupTopologyDescriptionUpdate OffsetFetch Describe ListGroups DeleteGroups
                 InternalTopicsCreated RegexScan TopicsDeleted JoinAbandoned
             } => None,
         }
@@ -86,9 +86,10 @@ impl Meter {
             Self::ConsumerRebalances => matches!(record, Record::ConsumerGroupMetadata { .. }),
             Self::ShareRebalances => matches!(record, Record::ShareGroupMetadata { .. }),
             Self::StreamsRebalances => matches!(record, Record::StreamsGroupMetadata { .. }),
-            Self::OffsetCommits | Self::OffsetExpirations | Self::OffsetDeletions => {
-                matches!(record, Record::OffsetCommit { .. })
+            Self::OffsetCommits => {
+                matches!(record, Record::OffsetCommit { .. } | Record::PendingOffset { value: Some(_), .. })
             }
+            Self::OffsetExpirations | Self::OffsetDeletions => matches!(record, Record::OffsetCommit { .. }),
         }
     }
 }

@@ -74,6 +74,14 @@ const NO_OFFSET: &str = "a 0 = -1 @ -1 \"\"\n";
 const UNSTABLE: &str = "a 0 = -1 @ -1 \"\" UNSTABLE_OFFSET_COMMIT\n";
 
 #[test]
+fn offsets_in_a_transaction_count_as_commits_once() {
+    let mut fixture = Fixture::new(&[("a", 2)]);
+    fixture.txn_commit("g", 7, &[("a", 0, 5), ("a", 1, 5)]);
+    fixture.end_txn(7, true);
+    assert_eq!(fixture.harness.soft.meters().offset_commits, 2);
+}
+
+#[test]
 fn offsets_are_unstable_until_transaction_commits_or_aborts() {
     let mut fixture = Fixture::new(&[("a", 2)]);
     fixture.txn_commit("g", 7, &[("a", 0, 5)]);
