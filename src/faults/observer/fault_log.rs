@@ -163,6 +163,10 @@ impl FaultLog {
         self.faults.get(&id).map(|fault| fault.kind)
     }
 
+    pub(super) fn is_due_to_chaos(&self, id: FaultId) -> bool {
+        self.faults.get(&id).is_some_and(|fault| matches!(fault.origin, Origin::Chaos { .. } | Origin::Exit))
+    }
+
     /// The last fault that meets a condition.
     pub(super) fn latest(&self, is_wanted: impl Fn(&LoggedFault) -> bool) -> Option<FaultId> {
         self.faults.iter().rfind(|(_, fault)| is_wanted(fault)).map(|(id, _)| *id)

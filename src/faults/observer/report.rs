@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Observer;
 use super::fault_log::{FaultId, FaultKind, FaultLog, LOGGED_MAX, LoggedFault, Origin};
 use super::findings::{DeletedTopic, Finding, Findings, Notes};
-use crate::faults::chaos::exploration::Observation;
+use crate::faults::chaos::exploration::{Consequence, Observation};
 use crate::runtime::Handle;
 use crate::types::TopicId;
 use crate::types::printable::printable;
@@ -60,13 +60,10 @@ impl Observer {
         }
 
         let mut consequences = Consequences::new();
-        let mut kinds = BTreeSet::new();
-        let mut is_any_kind_caused = false;
-        for Finding { cause, consequence, text } in found.listed {
+        let mut kinds = symptoms(&found.listed, &faults);
+        for Finding { cause, text, .. } in found.listed {
             // The fault is unknown if it occurred before the test began.
             let cause = cause.filter(|id| faults.kind_of(*id).is_some());
-            is_any_kind_caused |= cause.is_some() && consequence.is_some();
-            kinds.extend(consequence);
             consequences.entry(cause).or_default().push(text);
         }
         if found.is_exhausted {
@@ -74,8 +71,7 @@ impl Observer {
         } else if found.is_partial {
             limits.push(PARTIAL_SEARCH);
         }
-        // What happened without a fault, such as a deliberate seek, cannot explain a failure by itself.
-        if !limits.is_empty() || !is_any_kind_caused {
+        if !limits.is_empty() {
             kinds.clear();
         }
         let mut lines = fault_lines(&faults, &consequences, &found.unclear);
@@ -97,6 +93,16 @@ impl Observer {
             limits: limits.into_iter().filter_map(|(is_reached, text)| is_reached.then_some(text)).collect(),
         }
     }
+}
+
+/// The symptoms of all findings, if chaos mode caused at least one. What the test does in every run, such as a seek or a
+/// kill, cannot explain a failure by itself.
+fn symptoms(findings: &[Finding], faults: &FaultLog) -> BTreeSet<Consequence> {
+    let with_symptom = || findings.iter().filter_map(|finding| Some((finding.consequence.as_ref()?, finding.cause)));
+    if !with_symptom().any(|(_, cause)| cause.is_some_and(|id| faults.is_due_to_chaos(id))) {
+        return BTreeSet::new();
+    }
+    with_symptom().map(|(symptom, _)| symptom.clone()).collect()
 }
 
 /// `unclear` has the faults whose failed sends could not be followed.
@@ -161,4 +167,26 @@ fn first_of(texts: &[String], count_max: usize) -> impl Iterator<Item = String> 
 
 fn name_with_hits(fault: &LoggedFault) -> String {
     if fault.hits == 1 { fault.name.clone() } else { format!("{} {} times", fault.name, fault.hits) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::chaos::exploration::ConsequenceKind;
+    use crate::faults::observer::Tick;
+
+    #[test]
+    fn only_chaos_mode_can_make_a_consequence_a_symptom() {
+        let chaos = Origin::Chaos { detail: String::new() };
+        for (origin, count) in [(Origin::Test, 0), (Origin::Injected(1), 0), (Origin::Exit, 1), (chaos, 1)] {
+            let mut fault = LoggedFault::of_test("kill".to_owned(), FaultKind::Restart, None);
+            fault.origin = origin;
+            let mut faults = FaultLog::default();
+            let cause = faults.add(fault, Tick::default());
+            let duplicate = Some(Consequence { kind: ConsequenceKind::DeliveredTwice, topic: "in".to_owned() });
+            let finding = |cause, consequence| Finding { cause, consequence, text: String::new() };
+            assert_eq!(symptoms(&[finding(cause, duplicate.clone())], &faults).len(), count);
+            assert!(symptoms(&[finding(cause, None), finding(None, duplicate)], &faults).is_empty());
+        }
+    }
 }
