@@ -25,6 +25,7 @@ pub(in crate::http) fn for_group(
 ) -> Vec<String> {
     let mut warnings = Vec::from_iter(about_disk(handle));
     warnings.extend(about_topics(stats, &handle.image()));
+    warnings.extend(streams.and_then(|streams| about_uneven_sources(streams, &handle.image())));
     warnings.extend(idle_members(stats));
     warnings.extend(streams.into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
@@ -40,6 +41,21 @@ pub(in crate::http) fn for_group(
 /// Returns a warning if the disk is nearly full, which stalls every application that writes or commits.
 pub(in crate::http) fn about_disk(handle: &Handle) -> Option<String> {
     handle.low_disk_space().map(|low_space| format!("The broker rejects records and commits, because {low_space}."))
+}
+
+/// Returns a warning if a subtopology with tasks reads topics of different partition counts. With the streams protocol,
+/// the 4.4.0 client waits for the lag of the partitions that the smaller topic lacks.
+pub(in crate::http) fn about_uneven_sources(streams: &StreamsDetails, image: &MetadataImage) -> Option<String> {
+    let uneven = streams.subtopologies.iter().find(|subtopology| {
+        let counts: BTreeSet<i32> =
+            subtopology.sources().filter_map(|name| Some(image.topic(name)?.partition_count)).collect();
+        counts.len() > 1 && streams.task_counts.contains_key(&subtopology.subtopology_id)
+    })?;
+    Some(format!(
+        "Subtopology {} reads topics with different partition counts. Kafka Streams 4.4.0 may never process the extra \
+         partitions, unless max.task.idle.ms=-1.",
+        uneven.subtopology_id
+    ))
 }
 
 /// Returns a short form of the most important warning, for the group list.

@@ -87,6 +87,7 @@ async fn for_group(
         }
         Some(expected) if count > expected => hints.push(TOO_MANY_MEMBERS.to_owned()),
         _ if wait.goal == Goal::CaughtUp && hints.is_empty() => {
+            hints.extend(details.streams.as_ref().and_then(|streams| warnings::about_uneven_sources(streams, &image)));
             hints.extend(lag_cause(handle, connections, group, &details.explained).await?);
         }
         _ => {}

@@ -317,6 +317,20 @@ async fn group_list_names_the_pending_moves_of_a_stable_group() {
 }
 
 #[tokio::test]
+async fn subtopology_with_unequal_source_topics_is_reported() {
+    let (_dir, server, mut client) = start().await;
+    crate::support::kafka::create_topic(&mut client, "wide", 3).await;
+    for (second_source, is_reported) in [("payments", false), ("wide", true)] {
+        let mut join = Member::join_request(second_source, "anna", "orders");
+        let subtopology = join.topology.as_mut().and_then(|topology| topology.subtopologies.first_mut());
+        subtopology.expect("a subtopology").source_topics.push(second_source.into());
+        assert_eq!(Member::new(server.bootstrap(), 1, join).await.heartbeat().await.error_code, 0);
+        let warnings = warnings(&server, second_source).to_string();
+        assert_eq!(warnings.contains("reads topics with different partition counts"), is_reported, "{warnings}");
+    }
+}
+
+#[tokio::test]
 async fn topic_view_lists_groups_of_every_type_before_their_first_commit() {
     let (_dir, server, mut client) = start().await;
     join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;
