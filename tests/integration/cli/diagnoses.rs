@@ -111,6 +111,10 @@ async fn run_old_version_again(server: &Process, join: StreamsGroupHeartbeatRequ
     member.leave().await;
 }
 
+const GATEWAY_CAVEAT: &str = " A gateway does not see deployments that use the classic protocol. If the changed topology \
+    was the last to run, with that protocol, the comparison is with an older version. In that case skip the steps that \
+    change the topology, and use the override.";
+
 /// Deploys a topology that renames one store and drops a repartition topic. `server` is `cluster` itself or a gateway in
 /// front of it.
 async fn deploy_as_explained(server: &Process, cluster: &Process) {
@@ -131,6 +135,9 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
 
     let request = join_request("shop", "new", &[("orders", visits)]);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
+    let section = first_section(server, "shop");
+    let without_caveat = section.replace(GATEWAY_CAVEAT, "");
+    assert_eq!(section == without_caveat, std::ptr::eq(server, cluster));
     expect![[r"
         Topology change rejected:
           A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject.
@@ -152,7 +159,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
                streamkeeper configs set -b BOOTSTRAP group shop streams.topology.updates=when-empty
             5. Start the application with the changed topology.
             6. If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override from that rejection and start it once more.
-            7. If the change cannot be made safe, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&first_section(server, "shop"));
+            7. If the change cannot be made safe, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&without_caveat);
     assert_eq!(run_commands(&explain(server, "shop")), 1);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     assert_eq!(run_commands(&explain(server, "shop")), 0);

@@ -36,10 +36,14 @@ pub(super) fn diagnosis(
             ("rejected", deployment_steps(change, group, commands))
         }
     };
+    let mut summary = summary(change, group, now);
+    if commands.is_gateway && change.outcome != Outcome::Accepted && has(change, Severity::Unsafe) {
+        summary = format!("{summary} {CLASSIC_DEPLOYMENT}");
+    }
     Diagnosis {
         kind: format!("topology_{verdict}"),
         title: format!("Topology change {verdict}"),
-        summary: summary(change, group, now),
+        summary,
         differences: sentences(&change.diff.differences, ToString::to_string),
         state_changes: sentences(&change.diff.findings, labeled),
         steps,
@@ -120,9 +124,6 @@ fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) ->
 fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
     let mut steps: Vec<Step> = remedies(change, group).collect();
     let needs_remedy = !steps.is_empty();
-    if needs_remedy && commands.is_gateway {
-        steps.insert(0, Step::new(CLASSIC_DEPLOYMENT, None));
-    }
     if change.problem.is_some() && !has(change, Severity::Unusable) {
         steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
     }
