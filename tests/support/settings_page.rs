@@ -27,7 +27,8 @@ or an admin client can change the setting at run time, and the change persists a
 always dynamic.
 
 A default that is outside a `group.*.min.*` or `group.*.max.*` bound that you set moves to that bound, with a warning. The heartbeat
-interval must still be less than the session timeout.
+interval must still be less than the session timeout. A stored group setting outside a bound is limited to it without a
+warning, and `configs describe` still shows the stored value.
 
 `broker.id` is an alias of `node.id`, and `log.dir` of `log.dirs`.
 ";
