@@ -111,9 +111,15 @@ async fn run_old_version_again(server: &Process, join: StreamsGroupHeartbeatRequ
     member.leave().await;
 }
 
-const GATEWAY_CAVEAT: &str = " A gateway does not see deployments that use the classic protocol. If the changed topology \
-    was the last to run, with that protocol, the comparison is with an older version. In that case skip the steps that \
-    change the topology, and use the override.";
+/// Asserts that only a gateway adds its caveat to a rejection, and returns the rest of the section.
+fn section_without_caveat(server: &Process, cluster: &Process) -> String {
+    let caveat = " A gateway does not see deployments that use the classic protocol. If the changed topology was the last \
+        to run, with that protocol, the comparison is with an older version. In that case skip the steps that change \
+        the topology, and use the override.";
+    let section = first_section(server, "shop");
+    assert_eq!(section.contains(caveat), !std::ptr::eq(server, cluster));
+    section.replace(caveat, "")
+}
 
 /// Deploys a topology that renames one store and drops a repartition topic. `server` is `cluster` itself or a gateway in
 /// front of it.
@@ -135,9 +141,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
 
     let request = join_request("shop", "new", &[("orders", visits)]);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
-    let section = first_section(server, "shop");
-    let without_caveat = section.replace(GATEWAY_CAVEAT, "");
-    assert_eq!(section == without_caveat, std::ptr::eq(server, cluster));
+    let without_caveat = section_without_caveat(server, cluster);
     expect![[r"
         Topology change rejected:
           A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject.
