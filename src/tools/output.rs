@@ -47,6 +47,8 @@ pub(super) struct Output {
     style: Style,
     out: String,
     err: String,
+    /// The changes that were made without a confirmation.
+    changes: String,
     rows: Vec<Value>,
     has_failed: bool,
     /// The exit code if a signal ended the command.
@@ -60,6 +62,7 @@ impl Output {
             style,
             out: String::new(),
             err: String::new(),
+            changes: String::new(),
             rows: Vec::new(),
             has_failed: false,
             signal_exit_code: None,
@@ -138,6 +141,20 @@ impl Output {
         }
     }
 
+    /// Confirms a change on a terminal. A script gets the confirmation only if the command fails.
+    pub(super) fn confirm(&mut self, change: impl Display) {
+        if self.style.shows_tips() {
+            self.warning(change);
+        } else {
+            self.record_change(change);
+        }
+    }
+
+    /// Records a change. A native command that fails prints it to stderr, to show which part of its work is done.
+    pub(super) fn record_change(&mut self, change: impl Display) {
+        self.changes += &line(&abbreviated(&change.to_string(), MESSAGE_BYTES_MAX));
+    }
+
     /// Like [`Output::error`], with the prefix of Kafka's group tools.
     pub(super) fn failure(&mut self, text: impl Display) {
         self.error("\nError: ", text);
@@ -177,6 +194,9 @@ impl Output {
         if let Err(error) = stdout::print(&self.out) {
             self.stderr_error("Error: ", error);
             self.signal_exit_code = None;
+        }
+        if self.has_failed && self.style == Style::Native {
+            self.err.insert_str(0, &self.changes);
         }
         // A failure to write to stderr cannot be reported.
         let _ = std::io::stderr().write_all(self.err.as_bytes());

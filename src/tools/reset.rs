@@ -21,6 +21,7 @@ use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, 
 use crate::config::{read_bounded, unicode_text};
 use crate::memory::process_limit;
 use crate::types::CollectMap;
+use crate::types::printable::pluralize;
 
 const NOT_EXECUTED: &str = "WARN: No offsets are changed without --execute. Pass --dry-run to preview a reset; Kafka 5.0 will require one \
  of the two.";
@@ -274,6 +275,10 @@ pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> 
         let committed = offsets.iter().map(|(partition, offset)| (partition.clone(), CommittedOffset::new(*offset)));
         session.admin.alter_offsets(group_id, &committed.collect_map()).await?
     };
+    let set_count = results.values().filter(|result| result.is_ok()).count();
+    if set_count > 0 {
+        session.output.record_change(format_args!("Set {} of group {group_id}.", pluralize(set_count, "offset")));
+    }
     let Some(error) = results.values().find_map(|result| result.as_ref().err()) else { return Ok(()) };
     let failed = results.iter().filter(|(_, result)| result.is_err());
     let partitions: Vec<String> = failed.map(|(partition, _)| partition.to_string()).collect();

@@ -139,14 +139,15 @@ async fn list(
 
 async fn add(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
     for (resource, entries) in acls {
+        let pattern = text::pattern(resource);
         if prints_table(session) {
             session.admin.create_acls(resource, &entries.iter().collect::<Vec<_>>()).await?;
+            session.output.record_change(format_args!("Added the ACLs for `{pattern}`."));
             continue;
         }
 
         let described = session.admin.describe_acls(Some(resource)).await?;
         let existing = by_resource(described).remove(resource).unwrap_or_default();
-        let pattern = text::pattern(resource);
         for entry in entries.intersection(&existing) {
             let entry = text::entry(entry);
             session.output.notice(format_args!("Acl (pattern={pattern}, entry={entry}) already exists."));

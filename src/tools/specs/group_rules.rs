@@ -247,6 +247,7 @@ pub(super) const COPY: &[Rule] = &[
     ),
     Requires("scan-limit", mirror::options::TARGET, "--scan-limit requires --target-bootstrap-server"),
     Check(|options| mirror::options::scan_limit(options).map(drop)),
+    Check(|options| reject_if(options.value("to") == Some(""), "--to must not be empty")),
     Unless(
         mirror::options::TARGET,
         &[Required(&["from"], MISSING_GROUPS), Required(&["to"], MISSING_GROUPS), Check(different_groups)],

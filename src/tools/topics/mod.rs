@@ -76,7 +76,7 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
             let topics = selected_topics(session).await?;
             let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
             let deleted = session.admin.delete_topics(&names).await?;
-            report(session, deleted, |output, name| output.note(format_args!("Deleted topic {name}.")));
+            report(session, deleted, |output, name| output.confirm(format_args!("Deleted topic {name}.")));
             Ok(())
         }
     }
@@ -135,12 +135,12 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
             altered.insert(topic.name.clone(), session.admin.alter_topic_configs(&topic.name, &configs).await);
         }
         topics.retain(|topic| altered.get(&topic.name).is_some_and(Result::is_ok));
-        report(session, altered, |output, name| output.note(format_args!("Updated the configs of topic {name}.")));
+        report(session, altered, |output, name| output.confirm(format_args!("Updated the configs of topic {name}.")));
     }
     if let Some(count) = partition_count {
         let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
         let altered = session.admin.create_partitions(&counts).await?;
-        report(session, altered, |output, name| output.note(format_args!("Added partitions to topic {name}.")));
+        report(session, altered, |output, name| output.confirm(format_args!("Added partitions to topic {name}.")));
     }
     Ok(())
 }

@@ -154,6 +154,37 @@ fn created_user_authenticates_and_is_subject_to_acls() {
 }
 
 #[test]
+fn failed_command_reports_the_changes_that_it_made() {
+    let broker = Broker::with_authorizer();
+    broker.call_with_input("streamkeeper users create ann", b"secret\n");
+    broker.call("streamkeeper topics create own");
+    broker.call("kafka-consumer-groups --reset-offsets --group a --group b --topic own --to-latest --execute");
+    broker.call("streamkeeper acls allow ann --topic own --group a");
+    broker.call("streamkeeper acls allow ann --topic orders --group b --operation describe");
+    broker.call("streamkeeper acls allow ann --cluster --operation alter");
+    for (line, change) in [
+        ("groups reset-offsets a --topic own --topic orders --to-latest --execute", "Set 1 offset of group a."),
+        ("groups reset-offsets --group a --group b --topic own --to-latest --execute", "Set 1 offset of group a."),
+        ("topics delete orders own", "Deleted topic own."),
+        // Denying the cluster takes away the permission to add the last ACL.
+        ("acls deny ann --topic orders --cluster --transactional-id t", &format!("Added the ACLs for `{ORDERS}`.")),
+    ] {
+        let output = broker.call_as_ann(&format!("streamkeeper {line}"), "SCRAM-SHA-256", "secret");
+        assert!(output.starts_with(&format!("err| {change}\n")) && output.ends_with("exit code 1"), "{output}");
+    }
+}
+
+#[test]
+fn acl_for_a_host_that_matches_no_client_gets_a_warning() {
+    let broker = Broker::with_authorizer();
+    for (host, warns) in [("10.0.0.256", true), ("db1", true), ("10.0.0.0/8", false), ("::1", false), ("*", false)] {
+        let output = broker.call(&format!("streamkeeper acls deny ann --topic orders --deny-host {host}"));
+        assert!(output.ends_with("exit code 0"), "{output}");
+        assert_eq!(output.contains("matches no client"), warns, "{output}");
+    }
+}
+
+#[test]
 fn invalid_password_input_creates_no_user_and_is_not_shown() {
     let broker = Broker::with_authorizer();
     for (arguments, input, expected) in [

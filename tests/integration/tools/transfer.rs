@@ -36,6 +36,7 @@ async fn offsets_are_copied_between_groups() {
             "streamkeeper groups copy-offsets --from a --to a",
             "err| --from and --to must be different groups\nexit code 1",
         ),
+        ("streamkeeper groups copy-offsets --from a --to=", "err| --to must not be empty\nexit code 1"),
         ("streamkeeper groups copy-offsets --from a", "err| Missing required option(s) --from, --to\nexit code 1"),
     ]);
 }
