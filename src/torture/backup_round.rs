@@ -29,7 +29,7 @@ impl Runner {
             tokio::join!(self.workload.work(&address, &control), take_backup, limit_workload);
         work_result?;
         let backup = backup?;
-        self.after_crash(DiskState::Healthy)?;
+        self.after_crash(DiskState::Healthy, report)?;
 
         let backups = &self.backups;
         backups.verify().await?;

@@ -69,7 +69,7 @@ impl Runner {
             }
             server.kill().await;
         }
-        self.after_crash(DiskState::Failed)?;
+        self.after_crash(DiskState::Failed, report)?;
         self.host.set_free_bytes(None)?;
         Ok(())
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use super::Mode;
 use super::fault::{Fault, FaultKind};
 
 /// The maximum number of violations that a report lists individually.
@@ -31,6 +32,8 @@ pub struct Report {
     pub endings: BTreeMap<&'static str, u64>,
     /// The number of rounds by feature of the drawn configuration, such as `relaxed` or `static members`.
     pub features: BTreeMap<&'static str, u64>,
+    /// The number of simulated power losses. A round with a failed fsync may have none.
+    pub power_losses: u64,
     /// The number of power losses with `durability=relaxed`. Each may lose recent writes without being a violation.
     pub rollbacks: u64,
     /// The number of successful broker startups.
@@ -127,6 +130,9 @@ impl Display for Report {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         writeln!(out, "{} rounds in {} mode, {:.1} s, seed {}", self.rounds, self.mode, self.seconds, self.seed)?;
         writeln!(out, "  crashes   {}", format_counts(&self.endings))?;
+        if self.mode == Mode::Power.name() {
+            writeln!(out, "  power     lost {} times", self.power_losses)?;
+        }
         if !self.features.is_empty() {
             writeln!(out, "  features  {}", format_counts(&self.features))?;
         }

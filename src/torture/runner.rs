@@ -250,7 +250,7 @@ impl Runner {
         }
 
         let disk = if crash_point == CrashPoint::Failing { DiskState::Failed } else { DiskState::Healthy };
-        let has_lost_power = self.after_crash(disk)?;
+        let has_lost_power = self.after_crash(disk, report)?;
         self.may_have_lost_writes =
             has_lost_power && self.configuration.is_relaxed && crash_point != CrashPoint::Stopped;
         report.record_crash_point(crash_point.name());
@@ -261,7 +261,7 @@ impl Runner {
             let starting = self.host.launch(&configuration)?;
             random_sleep(&mut self.rng, self.ready_after.mul_f64(1.2)).await;
             starting.kill().await;
-            self.after_crash(DiskState::Healthy)?;
+            self.after_crash(DiskState::Healthy, report)?;
         }
         Ok(())
     }
@@ -271,7 +271,7 @@ impl Runner {
     ///
     /// After a disk error the power loss is usually skipped. The next broker then finds data that is in the page cache
     /// but not on disk, and must write that data again.
-    pub(super) fn after_crash(&mut self, disk: DiskState) -> Result<bool, RoundFailure> {
+    pub(super) fn after_crash(&mut self, disk: DiskState, report: &mut Report) -> Result<bool, RoundFailure> {
         // On a full disk, only panics in this crate count, not those in its dependencies.
         let location_prefix = if self.mode == Mode::DiskFull { "src/" } else { "" };
         if self.host.command.is_own()
@@ -292,6 +292,7 @@ impl Runner {
             };
             if has_lost_power {
                 shim.lose_power(&mut self.rng.split())?;
+                report.power_losses += 1;
             }
         }
         if self.host.command.is_own() {

@@ -101,6 +101,9 @@ fn acknowledged_data_survives_power_loss() {
     let report = check_survives("power", 10, 1);
     let is_default_run = report["seed"] == 1 && report["rounds"] == 10;
     assert!(!is_default_run || report["rollbacks"].as_u64() > Some(0), "no round was relaxed: {report:#}");
+    let count = |value: &serde_json::Value| value.as_u64().unwrap_or(0);
+    let healthy_rounds = count(&report["rounds"]) - count(&report["endings"]["failing"]);
+    assert!(count(&report["power_losses"]) >= healthy_rounds, "{report:#}");
 }
 
 #[cfg(target_os = "linux")]
