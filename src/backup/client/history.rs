@@ -104,10 +104,10 @@ impl<'a> History<'a> {
         let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
         let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
         let shares_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
-        if shares_topic || last_backup.is_some() {
+        if shares_topic || last_backup.is_some() || broker.run == backup.run {
             None
-        } else if !topics.is_empty() && listing.last_backup_ms == Some(TimestampMs(0)) {
-            Some("that data has never been backed up and has none of their records".to_owned())
+        } else if !topics.is_empty() && listing.last_backup_ms.is_some() {
+            Some("the broker has none of their records, and none of them is its last backup".to_owned())
         } else if broker.lsn < backup.lsn {
             Some("the broker has a shorter history and none of their records".to_owned())
         } else {

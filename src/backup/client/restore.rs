@@ -60,6 +60,8 @@ pub(crate) fn restore(
     let result = fill(&mut dir, backup, options, progress);
     if result.is_err() {
         dir.discard();
+        // On Windows, the open lock file would keep the directory from being removed.
+        drop(dir);
         if !existed {
             let _ = fs::remove_dir(path);
         }

@@ -31,7 +31,7 @@ pub(crate) struct Scrub {
 }
 
 impl BackupDir {
-    /// Verifies the files that are due, and those that `--verify` covers.
+    /// Verifies the files that are due, or all files with `--verify`.
     pub(crate) fn scrub(
         &self,
         now: TimestampMs,
@@ -49,18 +49,7 @@ impl BackupDir {
         let last_backup = manifests.last().map(|manifest| manifest.origin.time_ms);
         let previous = read_time(self).or(last_backup).unwrap_or(now);
 
-        let mut reused = BTreeSet::new();
-        if !options.is_full
-            && let Some(newest) = history.newest()
-        {
-            reused.extend(newest.files.iter().map(|file| file.path.as_str()));
-        }
-
-        let is_selected = |path: &str| {
-            let is_covered_by_verify = reused.contains(path) || FileKind::of(path) == Some(FileKind::State);
-            is_small || (options.verifies && is_covered_by_verify) || is_due(path, previous, now)
-        };
-
+        let is_selected = |path: &str| is_small || options.verifies || is_due(path, previous, now);
         let mut problems = check_manifests(self, &manifests);
         problems.extend(check_files(self, &manifests, &is_selected, progress));
         let time = if is_small { None } else { Some(now) };

@@ -61,14 +61,15 @@ pub(super) struct BackupArguments {
     http: Option<Endpoint>,
     #[command(flatten)]
     access: AuthArguments,
-    /// How many backups the directory keeps. The oldest are deleted after the new one is complete. The directory
-    /// remembers this number [default: 7 for a new directory].
+    /// How many backups the directory keeps. The oldest are deleted after the new one is complete, or before it if
+    /// space is short. The directory remembers this number [default: 7 for a new directory].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
     /// Copy everything, instead of sharing files with the previous backup.
     #[arg(long)]
     full: bool,
-    /// Read the whole backup back before it counts as complete. By default, each file is read back once a week.
+    /// Read all backups back, including the new one before it counts as complete. By default, each file is read back
+    /// once a week.
     #[arg(long)]
     verify: bool,
     /// The maximum rate per second, or 0 for no limit. The limit leaves bandwidth to clients. A number without a unit

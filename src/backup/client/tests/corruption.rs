@@ -131,12 +131,12 @@ fn large_directory_is_read_only_when_it_is_due_and_not_again_by_a_retry() {
             flip(&disk, &format!("logs/{FIRST}"), 100);
         }
         broker.time_ms = weeks * WEEK_MS;
-        assert!(broker.back_up(&disk, Options { verifies, ..OPTIONS }).is_err());
+        assert!(broker.back_up(&disk, Options { verifies, is_full: verifies, ..OPTIONS }).is_err());
         !broker.messages.is_empty()
     };
     assert!(!finds_corruption(1, false, false));
     assert!(!finds_corruption(1, true, false), "a retry does not read the file again");
-    assert!(finds_corruption(1, false, true), "--verify does");
+    assert!(finds_corruption(1, false, true), "--verify does, even if the new backup does not use the file");
     assert!(finds_corruption(2, true, false), "so does the next week's backup");
 }
 

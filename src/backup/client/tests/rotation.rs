@@ -91,12 +91,15 @@ fn backup_of_another_broker_is_rejected() {
         (Broker { cluster_id: "other", ..Broker::default() }, "the broker's is other"),
         (Broker::default(), "a shorter history and none of their records"),
         (Broker { last_backup_ms: Some(10), ..Broker::default() }, "at LSN 0, behind its last backup at LSN 1"),
-        (Broker { last_backup_ms: Some(0), ..busy }, "never been backed up"),
+        (Broker { last_backup_ms: Some(0), ..busy.clone() }, "none of them is its last backup"),
+        (Broker { last_backup_ms: Some(20), ..busy.clone() }, "none of them is its last backup"),
     ] {
         let error = broker.back_up(&disk, OPTIONS).unwrap_err();
         assert!(error.to_string().contains(reason), "{error}");
         assert_eq!(disk.contents(), before);
     }
+    // A broker that has not restarted has deleted the topics itself.
+    Broker { run: "a", last_backup_ms: Some(20), ..busy }.back_up(&disk, OPTIONS).unwrap();
 }
 
 #[test]
