@@ -26,7 +26,7 @@ def broken_setup(streamkeeper):
 """
 
 SUITE = """
-import json, pytest
+import json, pytest, unittest
 from streamkeeper import Streamkeeper
 
 @pytest.fixture
@@ -59,6 +59,18 @@ def test_wraps(streamkeeper):
     group = RuntimeError()
     group.exceptions = (pytest.raises(ValueError, parse, "").value, group)
     raise group from KeyError()
+def test_replaces(streamkeeper):
+    try:
+        raise KeyError
+    finally:
+        raise OSError
+@pytest.mark.usefixtures("streamkeeper")
+class TestCleanups(unittest.TestCase):
+    def tearDown(self):
+        raise OSError
+    def test_fails_three_times(self):
+        self.addCleanup(parse, "")
+        raise KeyError
 def test_without_a_broker(): assert False
 def test_after_stop(streamkeeper_server):
     streamkeeper_server.stop()
@@ -81,6 +93,8 @@ def test_a_failure_is_reported_with_its_check(tmp_path: Path) -> None:
         'Failed at pytest.fail("lost")',
         'JSONDecodeError at parse( "" ) > json.loads(text)\nOSError at raise OSError',
         "JSONDecodeError at json.loads(text)\nKeyError\nRuntimeError at raise group from KeyError()",
+        "KeyError at raise KeyError\nOSError at raise OSError",
+        "JSONDecodeError at json.loads(text)\nKeyError at raise KeyError\nOSError at raise OSError",
         {"outcome": "passed"},
     ]
     assert ends[0]["failure"].startswith(f"AssertionError: assert {list(range(50))} == []")

@@ -236,7 +236,7 @@ class Streamkeeper:
     def produce(self, topic: str, *records: Record | str | bytes | Mapping[str, object]) -> None:
         """Append records to a topic. A string, bytes object or mapping is a record with only a value.
 
-        A mapping is encoded with the schema of the topic's subject. Strings and bytes are written as they are.
+        A mapping is encoded with the schema of the topic's subject. String and bytes values are written unchanged.
         One call takes up to 10,000 records and about 3 MB of keys, values and headers.
         """
         if any(isinstance(record, (list, tuple)) for record in records):
@@ -278,7 +278,7 @@ class Streamkeeper:
         self._request("POST", f"/test/v1{self._group_path(group)}/offsets", body)
 
     def explain(self) -> str:
-        """Explain all groups, and list pending and chaos faults. On a shared broker, explain only this test's."""
+        """Explain up to 20 groups, and list pending and chaos faults. On a shared broker, only this test's."""
         body = {"groups": list(self._used_groups), "topics": list(self._used_topics)} if self.is_shared else {}
         return str(self._request("POST", "/test/v1/report", body)["text"])
 

@@ -25,7 +25,9 @@ def describe(error: BaseException, test_file: Path) -> Failure:
     errors = [error]
     for outer in errors:
         members = getattr(outer, "exceptions", ())
-        wrapped = [outer.__cause__, *(members if isinstance(members, tuple) else ())]
+        # An error in a `finally` block replaces the one before it.
+        replaced = None if outer.__suppress_context__ else outer.__context__
+        wrapped = [outer.__cause__, replaced, *(members if isinstance(members, tuple) else ())]
         errors += [inner for inner in wrapped if isinstance(inner, BaseException)][: ERRORS_MAX - len(errors)]
     return _merge([_locate(each, test_file) for each in errors])
 

@@ -185,7 +185,9 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     report: pytest.TestReport = (yield).get_result()
     test = _tests.get(item) or _Test(item)
     if report.failed and call.excinfo is not None:
-        test.fail(call.excinfo.value)
+        # pytest holds back the errors of unittest's `tearDown` and cleanups, possibly until the broker has stopped.
+        for info in (call.excinfo, *(getattr(item, "_excinfo", None) or ())):
+            test.fail(info.value)
     elif report.failed or report.when == "call":
         test.record(report.outcome)
     is_known = any(report.when == "teardown" or server._reporter.is_open for server in test.servers)
