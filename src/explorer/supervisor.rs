@@ -111,11 +111,21 @@ fn spawn(command: &mut Command, directory: &Path) -> io::Result<(Child, ProcessG
     let appends = Os::CURRENT != Os::Windows;
     let output = File::options().write(true).append(appends).open(directory.join(OUTPUT_FILE))?;
     // Without this flag, `go test` prints a cached result instead of running the tests.
-    let mut go_flags = std::env::var_os("GOFLAGS").unwrap_or_default();
+    let mut go_flags = configured_go_flags();
     go_flags.push(" -count=1");
 
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
     command.env(DIRECTORY_VARIABLE, directory).env("GOFLAGS", go_flags);
     command.env_remove("STREAMKEEPER_CHAOS").env_remove("STREAMKEEPER_KEEP");
     ProcessGroup::spawn(command)
+}
+
+/// The user's `GOFLAGS`. Setting the variable hides the flags that `go env -w` has stored, such as build tags.
+fn configured_go_flags() -> OsString {
+    if let Some(flags) = std::env::var_os("GOFLAGS").filter(|flags| !flags.is_empty()) {
+        return flags;
+    }
+    // Without `GOTOOLCHAIN=local`, the command may download another version of Go.
+    let output = std::process::Command::new("go").args(["env", "GOFLAGS"]).env("GOTOOLCHAIN", "local").output();
+    output.map(|output| String::from_utf8_lossy(&output.stdout).trim().into()).unwrap_or_default()
 }

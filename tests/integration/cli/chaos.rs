@@ -183,3 +183,17 @@ fn a_search_stops_an_application_at_a_read() {
     let outcome = explore("--kinds stop_app --runs 2 --jobs 2", &[START, SEND, application], &[]);
     outcome.assert(1, &["BROKEN", "Fetch#1:stop_app_before_read", "*:stop_app"]);
 }
+
+#[test]
+fn the_go_flags_of_the_user_are_kept() {
+    use std::os::unix::fs::PermissionsExt;
+    let tools = tempfile::tempdir().expect("a temporary directory");
+    let go = tools.path().join("go");
+    fs::write(&go, "#!/bin/sh\necho -tags=stored\n").expect("the file is written");
+    fs::set_permissions(&go, fs::Permissions::from_mode(0o755)).expect("the file exists");
+    let path = format!("{}:{}", tools.path().display(), std::env::var("PATH").expect("PATH is set"));
+    for (variable, expected) in [("", "-tags=stored -count=1\n"), ("-race", "-race -count=1\n")] {
+        let outcome = explore("", &[r#"echo "$GOFLAGS" >flags"#], &[("PATH", &path), ("GOFLAGS", variable)]);
+        assert_eq!(outcome.file("flags"), expected);
+    }
+}
