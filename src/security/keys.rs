@@ -63,7 +63,8 @@ pub(super) fn signing_key(
     let Some(loaded) = loaded else {
         return Err(match unsupported_type(public) {
             Some(kind) => format!(
-                "the key is {kind}; create one that is RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519"
+                "the key is {kind}; create one that is RSA (2048, 3072 or 4096 bits), \
+                 ECDSA (P-256, P-384) or Ed25519"
             ),
             None => "the key is corrupt, or the first certificate does not match the key".to_owned(),
         });
@@ -105,7 +106,7 @@ fn unsupported_type(public: &SubjectPublicKeyInfo<'_>) -> Option<String> {
     match public.parsed() {
         Ok(PublicKey::RSA(key)) => {
             let bits = key.modulus.iter().skip_while(|byte| **byte == 0).count() * 8;
-            if (2048..=4096).contains(&bits) { None } else { Some(format!("RSA with {bits} bits")) }
+            if [2048, 3072, 4096].contains(&bits) { None } else { Some(format!("RSA with {bits} bits")) }
         }
         Ok(PublicKey::EC(_)) => Some("ECDSA on another curve, or with explicit curve parameters".to_owned()),
         Ok(PublicKey::DSA(_)) => Some("DSA (keytool's default without -keyalg in older Java versions)".to_owned()),

@@ -154,6 +154,7 @@ fn openssl_keys_load_or_are_rejected_with_the_specific_reason() {
          openssl ec -in ann.key -no_public -out bare.key; cat bare.key ann.crt >bare.pem; cat bare.key next.crt >mixed.pem
          openssl pkcs12 -export -nokeys -in ca.crt -passout pass:secret -out trust.p12
          openssl req -x509 -nodes -newkey rsa:1024 -subj /CN=a -keyout small.pem -out small.pem
+         openssl req -x509 -nodes -newkey rsa:2560 -subj /CN=a -keyout odd.pem -out odd.pem
          openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-521 -subj /CN=a -keyout big.pem -out big.pem",
     );
     let server = secrets.start("ssl.truststore.location=trust.p12\nssl.truststore.password=secret");
@@ -167,5 +168,6 @@ fn openssl_keys_load_or_are_rejected_with_the_specific_reason() {
     assert_rejected(list_with("two-key.pem", "secret"), "convert it with: openssl pkcs8");
     assert_rejected(list_with("mixed.pem", ""), "the first certificate does not match the key");
     assert_rejected(list_with("small.pem", ""), "the key is RSA with 1024 bits");
+    assert_rejected(list_with("odd.pem", ""), "the key is RSA with 2560 bits");
     assert_rejected(list_with("big.pem", ""), "the key is ECDSA on another curve");
 }

@@ -126,3 +126,12 @@ fn broker_accepts_the_users_mechanisms_and_keys_of_its_settings() {
     assert_accepted(list_with(sasl_config("OAUTHBEARER", "", "") + "sasl.oauthbearer.token.endpoint.url=file:ann.jwt"));
     assert_rejected(list_with(sasl_config("SCRAM-SHA-256", "cy", "first")), "but the broker supports");
 }
+
+#[test]
+fn client_auth_that_does_not_apply_to_a_sasl_listener_is_logged() {
+    let secrets = SecretsDir::new();
+    for (setting, warns) in [("", true), ("listener.name.sasl_ssl.ssl.client.auth=none", false)] {
+        let _server = secrets.start(setting);
+        assert_eq!(secrets.read("log").contains("does not apply to a SASL_SSL listener"), warns, "{setting}");
+    }
+}
