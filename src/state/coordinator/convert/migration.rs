@@ -24,7 +24,8 @@ use crate::types::{CollectMap, ErrorCode, GroupId, MetadataImage, TimestampMs, T
 // Reasons why a classic group cannot be upgraded.
 const NOT_CONSUMER_PROTOCOL: &str = "the group does not use the consumer embedded protocol";
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
-const CUSTOM_ASSIGNOR: &str = "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default assignor before re-attempting the upgrade";
+const USER_DATA: &str =
+    "its assignor adds user data to the assignments. Stop all members first, or use an assignor such as range";
 
 /// Upgrades a non-empty classic group to a consumer group when a KIP-848 member joins. If the join is rejected, the
 /// group stays classic.
@@ -40,6 +41,10 @@ pub(super) fn upgrade(
         Err(reason) => {
             let text = format!("Cannot upgrade classic group {group_id} to consumer group because {reason}.");
             let error = GroupError::new(ErrorCode::GroupIdNotFound, text);
+            // librdkafka reports only the error code, which says that the group does not exist.
+            if let Some(history) = soft.classic.history_mut(&group_id) {
+                history.record_rejected_join(env.now, &context.request.member_id, &error);
+            }
             return consumer::heartbeat::decide(coordinator, soft, env, context, Err(error));
         }
     };
@@ -123,7 +128,7 @@ fn to_consumer_member(
     let member_subscription = bytes.and_then(subscription).ok_or(MALFORMED)?;
     let assignment = member.assignment.clone().into();
     if has_user_data(&assignment) {
-        return Err(CUSTOM_ASSIGNOR);
+        return Err(USER_DATA);
     }
     let assigned = match assigned_partitions(&assignment) {
         Some(assigned) => assigned,

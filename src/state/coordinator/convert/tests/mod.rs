@@ -270,6 +270,8 @@ fn migration_policy_limits_the_direction() {
         let classic_member = fixture.create_classic_group();
         assert_eq!(fixture.consumer_heartbeat(0), Err(ErrorCode::GroupIdNotFound.code()));
         assert_eq!((fixture.group_type(), fixture.heartbeat(&classic_member, 1)), (GroupType::Classic, 0));
+        let rejected = fixture.harness.soft.classic.history_mut("g").unwrap().rejected_join.as_ref().unwrap();
+        assert!(rejected.reason.contains("online upgrade is disabled"), "{rejected:?}");
     }
     let mut fixture = Fixture::new("upgrade");
     let classic_member = fixture.create_classic_group();
