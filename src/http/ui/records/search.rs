@@ -151,9 +151,16 @@ fn characters(word: &str) -> String {
 
 /// Matches a non-ASCII character or its JSON escape, which serializers such as Python's write by default.
 fn literal_or_escaped(char: char) -> String {
-    let mut units = [0; 2];
-    let escapes: Vec<_> = char.encode_utf16(&mut units).iter().map(|unit| format!(r"\\u{unit:04x}")).collect();
-    format!("(?:{char}|{})", escapes.concat())
+    // The regex ignores the case of a literal, but each case has its own escape.
+    let cases = [char.to_string(), char.to_lowercase().to_string(), char.to_uppercase().to_string()];
+    let mut alternatives = vec![char.to_string()];
+    for case in cases {
+        let escape = case.encode_utf16().map(|unit| format!(r"\\u{unit:04x}")).collect::<Vec<_>>().concat();
+        if !alternatives.contains(&escape) {
+            alternatives.push(escape);
+        }
+    }
+    format!("(?:{})", alternatives.join("|"))
 }
 
 /// Runs a search over the records of one request.

@@ -122,6 +122,7 @@ fn search_finds_characters_that_json_has_escaped() {
     let values = [r#"["M\u00fcller \uD83D\uDE00"]"#, "Müller 😀", "Muller"];
     broker.append(values.map(|value| json!({ "value": base64(value) })));
     assert_eq!(broker.search("müller 😀", "in=value"), [0, 1]);
+    assert_eq!(broker.search("MÜLLER", "in=value"), [0, 1]);
 }
 
 #[test]
