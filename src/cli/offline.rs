@@ -202,7 +202,7 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
                 .map_err(|error| OfflineError::Rejected(error.to_string()))?;
             let trailer = restore(file, dir, config)?;
             print(format_args!(
-                "restored {} records and {} batches to {}\n",
+                "restored {} KV store keys and {} record batches to {}\n",
                 trailer.records,
                 trailer.batches,
                 dir.display()

@@ -60,7 +60,7 @@ fn intact_checkpoint(dir: &DataDir) -> Result<Lsn, OfflineError> {
     let mut is_corrupt = false;
     match check_store(dir, &mut |finding| is_corrupt |= finding.is_corruption) {
         Ok(checkpoint) if !is_corrupt => Ok(checkpoint),
-        Err(error) if is_environment_error(&error) => Err(error.into()),
+        Err(error) if is_environment_error(&error, &dir.store_dir()) => Err(error.into()),
         _ => Ok(Lsn(0)),
     }
 }

@@ -21,13 +21,13 @@ use crate::storage::store::{DataDir, Key, StoreBuilder, envelope, retention_hold
 use crate::types::{Lsn, Offset, TopicId, TopicPartition};
 
 /// Restores a dump into a directory that is empty or does not exist. Returns the dump's record and batch counts.
+/// An error leaves no restored files, so the command can be repeated.
 ///
 /// Retention deletes whole segments, so the restored logs roll their segments according to each topic's settings.
 /// `config` supplies the broker's static defaults for those settings, which a dump does not contain.
 pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTrailer, OfflineError> {
     // Verify the entire dump first, so that a corrupt or truncated dump creates nothing.
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
-    let (header, _) = read_dump(&*disk, file, &mut |_, _| Ok(()))?;
+    let (header, _) = read_dump(&RealDisk::new(), file, &mut |_, _| Ok(()))?;
     if !header.has_batches {
         let file = shell_path(file);
         return Err(OfflineError::Rejected(format!(
@@ -35,12 +35,18 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
              corrupt KV store of the data directory it came from, run `streamkeeper repair DIR --from {file}`"
         )));
     }
-    let dir = DataDir::begin(path, header.cluster_id.clone())?;
-    let mut logs = LogRestorer::begin(&disk, &dir, config)?;
-    let mut store = StoreBuilder::begin(&dir, false)?;
+    let dir = Arc::new(DataDir::begin(path, header.cluster_id.clone())?);
+    fill(&dir, file, header.lsn, config).inspect_err(|_| dir.discard())
+}
+
+/// Writes the files of the new data directory, `FORMAT` last. `lsn` is that of the dump.
+fn fill(dir: &Arc<DataDir>, file: &Path, lsn: Lsn, config: Config) -> Result<DumpTrailer, OfflineError> {
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
+    let mut logs = LogRestorer::begin(&disk, dir, config)?;
+    let mut store = StoreBuilder::begin(dir, false)?;
     // Compute the trailer that a dump of the restored directory must have. The file's own trailer may have another
     // checksum, because values of an earlier version are converted.
-    let mut expected = DumpWriter::begin(std::io::sink(), &header.cluster_id, header.lsn, true)?;
+    let mut expected = DumpWriter::begin(std::io::sink(), dir.cluster_id(), lsn, true)?;
     read_dump(&*disk, file, &mut |_, item| match item {
         DumpItem::Record { key, value } => {
             if let Ok(Key::LogEndOffset(partition)) = Key::decode(&key) {
@@ -58,22 +64,21 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
         }
     })?;
     let (_, trailer) = expected.finish()?;
-    logs.finish(header.lsn)?;
-    drop(store.finish(header.lsn)?);
-    let options = journal_options(&dir, &disk);
+    logs.finish(lsn)?;
+    drop(store.finish(lsn)?);
+    let options = journal_options(dir, &disk);
     Journal::create(&options).map_err(OpenError::from)?;
     // Opening the journal writes the LSN to its sync marker. Without it, a lost KV store would look like a new one.
-    Journal::open(&options, header.lsn, &mut |_| Ok(())).map_err(OpenError::from)?;
+    Journal::open(&options, lsn, &mut |_| Ok(())).map_err(OpenError::from)?;
 
-    let dir = Arc::new(dir);
-    let (_, restored_trailer) = ReadOnlyDataDir::from_locked(Arc::clone(&dir))?.dump(std::io::sink(), true)?;
+    let (_, restored_trailer) = ReadOnlyDataDir::from_locked(Arc::clone(dir))?.dump(std::io::sink(), true)?;
     if restored_trailer != trailer {
-        let path = path.display();
+        let path = dir.path().display();
         return Err(OfflineError::Rejected(format!(
-            "the restored directory {path} does not match the dump; remove it and try again"
+            "the restored directory {path} does not match the dump; check its disk, and try again"
         )));
     }
-    retention_hold::create(&*disk, path)?;
+    retention_hold::create(&*disk, dir.path())?;
     dir.finish()?;
     Ok(trailer)
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::OfflineError;
-use crate::platform::fs::DEVICE_FAILED;
+use crate::platform::fs::is_unreadable;
 use crate::runtime::dump::read_dump;
 use crate::runtime::{OpenError, ReadOnlyDataDir, check_journal, check_logs_alone, check_store, dumps_in};
 use crate::storage::disk::{Finding, RealDisk};
@@ -45,13 +45,13 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
             if let Err(error) = checked
                 && findings.corruption_count == count_before
             {
-                if is_environment_error(&error) {
+                if is_environment_error(&error, &dir.store_dir()) {
                     return Err(error.into());
                 }
                 findings.report_error(&error);
             }
         }
-        Err(error) if is_environment_error(&error) => return Err(error.into()),
+        Err(error) if is_environment_error(&error, &dir.store_dir()) => return Err(error.into()),
         Err(error) => findings.report_error(&error),
     }
     let disk = RealDisk::new();
@@ -85,12 +85,13 @@ pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineE
 
 /// Whether the error comes from the environment, such as disk space, permissions or a limit, and so says nothing about
 /// the data. That is any I/O error except invalid or unreadable data.
-pub(super) fn is_environment_error(error: &OpenError) -> bool {
-    use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
+pub(super) fn is_environment_error(error: &OpenError, store_dir: &Path) -> bool {
+    use io::ErrorKind::{InvalidData, InvalidInput, UnexpectedEof};
+    let is_in_temporary_copy = error.store_path().is_some_and(|path| !path.starts_with(store_dir));
     let mut causes = successors(Some::<&(dyn Error + 'static)>(error), |error| (*error).source());
     causes.find_map(|cause| cause.downcast_ref::<io::Error>()).is_some_and(|error| {
-        !matches!(error.kind(), InvalidData | InvalidInput | Other | UnexpectedEof)
-            && error.raw_os_error() != Some(DEVICE_FAILED)
+        let is_invalid = matches!(error.kind(), InvalidData | InvalidInput | UnexpectedEof);
+        !is_invalid && (is_in_temporary_copy || !is_unreadable(error))
     })
 }
 
@@ -134,11 +135,16 @@ impl Findings<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::platform::fs::{DISK_FULL, READ_ONLY, TOO_MANY_FILES};
+    use crate::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
 
     #[test]
     fn only_invalid_or_unreadable_data_is_corruption() {
-        let is_environment = |error| is_environment_error(&StoreError::io("copy", Path::new("db"))(error).into());
+        let is_environment_at = |path: &str, error| {
+            is_environment_error(&StoreError::io("read", Path::new(path))(error).into(), Path::new("state"))
+        };
+        assert!(is_environment_at("tmp/db", io::Error::from_raw_os_error(DEVICE_FAILED)));
+        assert!(is_environment_at("tmp/db", io::Error::other("could not acquire lock")));
+        let is_environment = |error| is_environment_at("state/db", error);
         for code in [DISK_FULL, READ_ONLY, TOO_MANY_FILES] {
             assert!(is_environment(io::Error::from_raw_os_error(code)), "{code}");
         }

@@ -122,3 +122,11 @@ fn the_system_describes_itself() {
     let usage = system::usage();
     assert!(usage.cpu_time.is_some() && usage.resident_bytes > Some(100_000), "{usage:?}");
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn corrupt_file_system_metadata_makes_a_file_unreadable() {
+    use rustix::io::Errno;
+    let codes = [Errno::UCLEAN, Errno::BADMSG, Errno::NOLCK];
+    assert_eq!(codes.map(|code| fs::is_unreadable(&code.into())), [true, true, false]);
+}

@@ -152,6 +152,14 @@ pub(super) enum OpenFailure {
     CorruptLog { cause: LogError, data_dir: PathBuf, topic: TopicName, partition: i32 },
 }
 
+impl OpenError {
+    /// The path at which an I/O operation of the KV store failed.
+    #[cfg(feature = "cli")]
+    pub(crate) fn store_path(&self) -> Option<&PathBuf> {
+        if let OpenFailure::Store(StoreError::Io { path, .. }) = &self.0 { Some(path) } else { None }
+    }
+}
+
 impl<E: Into<OpenFailure>> From<E> for OpenError {
     fn from(error: E) -> Self {
         Self(error.into())

@@ -22,6 +22,17 @@ pub(crate) const DISK_FULL: i32 = Errno::NOSPC.raw_os_error();
 pub(crate) const READ_ONLY: i32 = Errno::ROFS.raw_os_error();
 pub(crate) const TOO_MANY_FILES: i32 = Errno::MFILE.raw_os_error();
 
+/// Whether a file's sectors or metadata are corrupt. ext4 and XFS report the latter as `EBADMSG` or `EUCLEAN`.
+#[cfg(feature = "cli")]
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    match Errno::from_io_error(error) {
+        Some(Errno::IO | Errno::BADMSG) => true,
+        #[cfg(target_os = "linux")]
+        Some(Errno::UCLEAN) => true,
+        _ => false,
+    }
+}
+
 /// Whether the process or the system has too many open files.
 pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
     error.raw_os_error().is_some_and(|code| code == TOO_MANY_FILES || code == Errno::NFILE.raw_os_error())

@@ -276,3 +276,11 @@ impl DirClaim {
         fs::symlink_metadata(path).ok()?.is_dir().then_some(Self { _handle: None })
     }
 }
+
+/// Whether a file's sectors or metadata are corrupt.
+#[cfg(feature = "cli")]
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    const ERROR_CRC: i32 = 23;
+    const ERROR_FILE_CORRUPT: i32 = 1392;
+    matches!(error.raw_os_error(), Some(DEVICE_FAILED | ERROR_CRC | ERROR_FILE_CORRUPT))
+}

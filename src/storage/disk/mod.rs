@@ -46,7 +46,7 @@ pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
 /// Advice to append to the message of a disk error, or "" if there is none.
 pub(crate) fn hint(error: &io::Error) -> &'static str {
     match error.kind() {
-        _ if is_out_of_space(error) => "; free up space on that disk",
+        _ if is_out_of_space(error) => "; free up space or inodes on that disk",
         io::ErrorKind::PermissionDenied => "; change its owner or permissions",
         io::ErrorKind::ReadOnlyFilesystem => "; remount that disk read-write",
         io::ErrorKind::ResourceBusy => "; close the program that uses it, or exclude it from virus scans",

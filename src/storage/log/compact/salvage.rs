@@ -9,6 +9,7 @@
 //! is either unchanged or fully repaired, and running the repair again handles the rest.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,6 +31,8 @@ use crate::types::Offset;
 /// The maximum number of offsets in a segment.
 const SEGMENT_OFFSETS_MAX: i64 = i32::MAX as i64;
 const COPY_BYTES: usize = 1024 * 1024;
+/// An allowance for the index of a rewritten segment.
+const INDEX_BYTES: u64 = 8 << 20;
 
 /// Abort markers, by offset, that must be re-created if they are lost. If a marker is missing, consumers treat the same
 /// producer's later transactions as aborted too.
@@ -78,6 +81,7 @@ pub(crate) fn salvage(
     }
 
     if corrupt.iter().any(|segment| segment.bytes.is_some()) {
+        check_space(&**disk, dir, &corrupt)?;
         let quarantine_dir = quarantine_path(&**disk, dir, &dir_name(offsets.partition))?;
         copy_to_quarantine(&**disk, &partition_dir, &corrupt, &quarantine_dir)?;
         summary.quarantine_dir = Some(quarantine_dir);
@@ -148,6 +152,18 @@ fn add_missing(expected: &mut Vec<ExpectedSegment>, from: Offset, to: Offset) {
         expected.push(ExpectedSegment { name: SegmentName { base_offset, compacted: None }, end, bytes: None });
         base_offset = end;
     }
+}
+
+/// Fails unless the quarantined copies and one rewritten segment fit. The copies of a failed attempt stay, so retries
+/// would fill the disk.
+fn check_space(disk: &dyn Disk, dir: &Path, corrupt: &[ExpectedSegment]) -> Result<(), LogError> {
+    let sizes = || corrupt.iter().filter_map(|segment| segment.bytes);
+    let needed_bytes = sizes().chain(sizes().max()).fold(INDEX_BYTES, u64::saturating_add);
+    if disk.volume(dir).is_ok_and(|volume| volume.usable_bytes < needed_bytes) {
+        let reason = format!("{} MiB of free space are needed", needed_bytes.div_ceil(1 << 20));
+        return Err(LogError::io("repair a log in", dir)(io::Error::other(reason)));
+    }
+    Ok(())
 }
 
 fn copy_to_quarantine(

@@ -191,3 +191,14 @@ fn search_without_an_index_skips_a_batch_inside_a_record() {
     let found: Vec<_> = std::iter::from_fn(|| batches.next().unwrap()).map(|(_, batch)| batch).collect();
     assert_eq!(found, real);
 }
+
+#[test]
+fn repair_without_enough_space_changes_nothing() {
+    let disk = log_of_ten().disk.clone();
+    disk.flip_bit(&log_path(partition(0), 4), 70, 2).unwrap();
+    disk.set_free_bytes(500);
+    let before = disk.contents();
+    let error = run_salvage(&disk, &BTreeMap::new()).unwrap_err().to_string();
+    assert!(error.ends_with("9 MiB of free space are needed"), "{error}");
+    assert_eq!(disk.contents(), before);
+}

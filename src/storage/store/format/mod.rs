@@ -211,7 +211,7 @@ impl DataDir {
     }
 
     /// Removes the files of a directory that was begun but not finished.
-    pub(crate) fn discard(self) {
+    pub(crate) fn discard(&self) {
         for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
             let _ = platform::fs::remove_dir_all(&dir);
         }

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use super::StoreError;
 use crate::platform;
-use crate::storage::disk::{Volume, bytes_under, is_out_of_space, private, volume};
+use crate::storage::disk::{Volume, bytes_under, private, volume};
 use crate::storage::store::files::sync_dir;
 
 /// An empty marker file `N.whole` marks directory `N` as the active copy.
@@ -281,10 +281,12 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Names the destination if its disk is full, because the source may be on another disk.
+/// Names the file that caused the error, because the two may be on different disks.
 fn copy_error(from: &Path, to: &Path, error: io::Error) -> StoreError {
-    let (action, path) = if is_out_of_space(&error) { ("write", to) } else { ("copy", from) };
-    StoreError::io(action, path)(error)
+    match File::open(from).and_then(|mut file| io::copy(&mut file, &mut io::sink())) {
+        Ok(_) => StoreError::io("copy to", to)(error),
+        Err(error) => StoreError::io("read", from)(error),
+    }
 }
 
 /// Syncs every file under a directory, and the directories themselves.
@@ -333,10 +335,11 @@ mod tests {
     }
 
     #[test]
-    fn failed_copy_names_the_disk_that_is_full() {
-        let message = |kind: ErrorKind| copy_error(Path::new("data"), Path::new("tmp"), kind.into()).to_string();
-        assert!(message(ErrorKind::StorageFull).starts_with("cannot write tmp: "));
-        assert!(message(ErrorKind::PermissionDenied).starts_with("cannot copy data: "));
+    fn failed_copy_names_the_source_only_if_it_is_unreadable() {
+        let (_dir, parent) = parent();
+        let message = |name| copy_error(&parent.join(name), Path::new("tmp"), ErrorKind::Other.into()).to_string();
+        assert!(message("1.whole").starts_with("cannot copy to tmp: "));
+        assert!(message("missing").starts_with("cannot read "));
     }
 
     #[test]
