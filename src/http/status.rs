@@ -10,7 +10,7 @@ use super::parameters::{GROUP, Parameter, ParameterValue};
 use super::responses::{HttpError, HttpResponse, HttpResult, ok, text, with_content_type};
 use crate::metrics::StateNames;
 use crate::runtime::Status;
-use crate::server::limits::{connections_max, limit_reached};
+use crate::server::limits::{configured_max, limit_reached};
 use crate::server::{Running, ServerState};
 
 pub(super) const STATES: Parameter<Option<RequestedStateNames>> = Parameter::new("states")
@@ -55,8 +55,11 @@ pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
     if let Some(low_disk_space) = running.handle.low_disk_space() {
         problems.push(format!("records, commits and new topics are rejected: {low_disk_space}"));
     }
+    if running.handle.disk().is_some_and(|disk| disk.has_waiting_write()) {
+        problems.push("writes wait for disk space, quota or inodes".to_owned());
+    }
     if let Some(max) = running.metrics.requests.reached_connection_limit() {
-        problems.push(limit_reached(max, connections_max(running.handle.config())));
+        problems.push(limit_reached(max, configured_max(&running.handle)));
     }
     if running.metrics.authentication.blocked_listeners.get() > 0 {
         problems.push("a listener rejects all clients: its dynamic TLS or SASL settings are unusable".to_owned());

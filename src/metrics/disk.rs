@@ -27,7 +27,7 @@ impl DiskMetrics {
             is_low: gauge(
                 registry,
                 "streamkeeper_disk_short",
-                "1 while records, offset commits and new topics are rejected because disk space is low, \
+                "1 while records, offset commits and new topics are rejected or wait because disk space is low, \
                  otherwise 0",
             )?,
             spool_bytes: gauge(

@@ -125,6 +125,8 @@ pub(crate) struct DiskMonitor {
     floor_bytes: AtomicU64,
     reserved_bytes: AtomicU64,
     is_near_floor: AtomicBool,
+    /// Each write that waits for space holds a clone.
+    waiting_writes: Arc<()>,
     /// `Some` while the disk is nearly full. Receivers are also notified when `is_near_floor` changes.
     low_disk_space: watch::Sender<Option<LowDiskSpace>>,
     /// Notifies after each poll that finds free space near or below the floor.
@@ -144,6 +146,7 @@ impl DiskMonitor {
             floor_bytes: AtomicU64::new(0),
             reserved_bytes: AtomicU64::new(0),
             is_near_floor: AtomicBool::new(false),
+            waiting_writes: Arc::default(),
             low_disk_space: watch::Sender::new(None),
             near_floor_polls: watch::Sender::new(()),
             metrics,
@@ -170,6 +173,16 @@ impl DiskMonitor {
     /// Whether free space is near or below the floor, so that tasks that free space should run now.
     pub(crate) fn is_near_floor(&self) -> bool {
         self.is_near_floor.load(Ordering::Acquire)
+    }
+
+    /// Counts a write as waiting for space until the result is dropped.
+    pub(crate) fn track_waiting_write(&self) -> Arc<()> {
+        Arc::clone(&self.waiting_writes)
+    }
+
+    /// Whether a write waits for space. With a quota or without inodes, that happens above the floor too.
+    pub(crate) fn has_waiting_write(&self) -> bool {
+        Arc::strong_count(&self.waiting_writes) > 1
     }
 
     /// Completes once free space is so close to the floor that writes are about to be rejected.
@@ -261,7 +274,7 @@ impl DiskMonitor {
 
         let before = *self.low_disk_space.borrow();
         let after = floor.check(volume, before.is_some());
-        self.metrics.disk.update(volume.usable_bytes, floor.bytes(volume), after.is_some());
+        self.metrics.disk.update(volume.usable_bytes, floor.bytes(volume), after.is_some() || self.has_waiting_write());
         self.usable_bytes.store(volume.usable_bytes, Ordering::Release);
         self.floor_bytes.store(floor.bytes(volume), Ordering::Release);
         self.reserved_bytes.store(floor.reserved_bytes(volume), Ordering::Release);

@@ -44,13 +44,12 @@ impl SpaceWait {
         is_full: impl Fn(&E) -> bool,
         mut call: impl FnMut() -> Result<T, E>,
     ) -> Result<T, E> {
-        let mut failures = 0_u64;
+        let mut is_retry = false;
+        let mut waiting = None;
         loop {
             let error = match call() {
                 Ok(value) => {
-                    // The first failure is retried at once, without waiting.
-                    let has_waited = failures > 1;
-                    if has_waited {
+                    if waiting.is_some() {
                         tracing::info!("disk space is available again; the waiting write has completed");
                     }
                     return Ok(value);
@@ -67,8 +66,8 @@ impl SpaceWait {
                 return Err(error);
             }
 
-            failures += 1;
-            if failures == 1 {
+            if !is_retry {
+                is_retry = true;
                 // Deleting the spare journal files may free enough space for this write. New appends cannot use up that
                 // space, because admission control is already rejecting them.
                 if let Err(error) = journal::remove_spares(&*self.disk, &self.journal_dir) {
@@ -76,8 +75,9 @@ impl SpaceWait {
                 }
                 continue;
             }
-            if failures == 2 {
-                tracing::warn!(%error, "the disk is full; the write is retried until space is freed");
+            if waiting.is_none() {
+                waiting = Some(space.track_waiting_write());
+                tracing::warn!(%error, "the disk is full; the write is retried until space, quota or inodes are freed");
             }
             std::thread::park_timeout(RETRY_INTERVAL);
         }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::config::{Config, IP_OVERRIDES, parse_ip_overrides};
 use crate::memory::items_max;
+use crate::runtime::Handle;
 use crate::storage::disk::DescriptorBudget;
 
 /// The maximum time that new connections are delayed while the host names in the overrides are resolved.
@@ -65,16 +66,24 @@ pub(crate) fn connections_max(config: &Config) -> usize {
     DescriptorBudget::of_process().kafka_connections(config.schema_registry_listen.is_some())
 }
 
-/// Lowers the default of `max.connections` to fit the memory limit. Any other value is kept.
-pub(super) fn fit_default_to_memory(configured: usize) -> usize {
+/// A limit's dynamic value if one is set, otherwise its static value.
+pub(super) fn effective_limit(handle: &Handle, key: &str, static_value: i32) -> usize {
+    let image = handle.image();
+    let dynamic_value = image.broker_configs.get(key).and_then(|text| text.trim().parse().ok());
+    usize::try_from(dynamic_value.unwrap_or(static_value)).unwrap_or(0)
+}
+
+/// The value of `max.connections`. Its default is lowered to fit the memory limit.
+pub(crate) fn configured_max(handle: &Handle) -> usize {
+    let configured = effective_limit(handle, "max.connections", handle.config().max_connections);
     let is_default = configured == i32::MAX as usize;
     if is_default { configured.min(items_max(MEMORY_BYTES_PER_CONNECTION, 1)) } else { configured }
 }
 
 /// The warning that the limit of `max` connections is reached. It names the setting or resource limit to raise.
-/// `open_files_max` is the maximum number of connections that the open file limit allows.
-pub(crate) fn limit_reached(max: usize, open_files_max: usize) -> String {
-    let remedy = if max < open_files_max {
+/// `configured` is the [`configured_max`].
+pub(crate) fn limit_reached(max: usize, configured: usize) -> String {
+    let remedy = if max >= configured {
         "raise max.connections"
     } else {
         "raise the open file limit (ulimit -n, LimitNOFILE) and restart"

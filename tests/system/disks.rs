@@ -15,6 +15,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper::protocol::messages::{DescribeConfigsRequest, OffsetCommitRequest};
+use streamkeeper::torture::WorkloadRng;
 
 use crate::support::kafka::{call, connect, create_topic};
 use crate::support::tools::require;
@@ -52,7 +53,7 @@ fn startup_on_a_full_disk_reports_the_lack_of_space() {
     let prefix =
         format!("not enough disk space for the data directory {}: the KV store needs ", disk.join("data").display());
     // The free space of a full tmpfs varies by a few blocks, so startup may already fail to create its first file.
-    let is_enospc = error.ends_with("No space left on device (os error 28); free up space on that disk");
+    let is_enospc = error.ends_with("No space left on device (os error 28); free up space or inodes on that disk");
     assert!(is_enospc || error.starts_with(&prefix), "{error}");
 
     let with_existing_dir =
@@ -105,6 +106,32 @@ fn file_without_read_permission_is_not_reported_as_corrupt() {
 }
 
 #[test]
+fn restore_that_fills_the_disk_can_be_repeated() {
+    require(&["unshare"]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let run = |script: &str| {
+        let mut command = Command::new("unshare");
+        command.args(["-rm", "sh", "-ec", script, env!("CARGO_BIN_EXE_streamkeeper")]).current_dir(dir.path());
+        let output = command.output().expect("the shell starts");
+        assert!(output.status.success(), "{output:?}");
+    };
+    let server = Launcher::on(&dir.path().join("data")).start();
+    run(&format!(r#"seq -f %01000g 2000 | "$0" produce orders -b {}; "$0" backup backups"#, server.bootstrap()));
+    assert_eq!(server.terminate(), Some(0));
+    run(r#""$0" dump data >dump; mkdir disk"#);
+
+    for source in ["dump", "backups"] {
+        run(&format!(
+            r#"mount -t tmpfs -o size=1m tmpfs disk
+               if "$0" restore {source} disk/data; then exit 1; fi
+               mount -o remount,size=200m disk
+               "$0" restore {source} disk/data
+               "$0" verify disk/data"#
+        ));
+    }
+}
+
+#[test]
 fn data_directory_on_overlayfs_survives_a_topic_deletion_and_a_crash() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| dir.path().join(name);
@@ -141,8 +168,10 @@ fn data_directory_on_overlayfs_survives_a_topic_deletion_and_a_crash() {
 /// Commits 50 offsets with close to the maximum metadata size for group number `group`. Returns whether the broker
 /// responded.
 async fn commit(client: &mut Client, group: usize) -> bool {
-    let metadata = "x".repeat(4_000);
+    let mut rng = WorkloadRng::new(group as u64);
     let partitions = (0..50).map(|partition| {
+        // The KV store would compress repeated text.
+        let metadata = hex::encode((0..250).flat_map(|_| rng.seed().to_le_bytes()).collect::<Vec<u8>>());
         message!(OffsetCommitRequestPartition {
             partition_index: partition,
             committed_offset: 1,
@@ -264,6 +293,28 @@ async fn describe_configs_reports_the_segment_size_of_a_small_volume() {
     let response = call!(client, DescribeConfigs 4, request);
     let config = &response.results[0].configs[0];
     assert_eq!((config.value.as_deref(), config.synonyms[0].value.as_deref()), (Some("1048576"), Some("1048576")));
+}
+
+#[tokio::test]
+async fn burst_of_commits_leaves_the_space_for_a_restart() {
+    for free_mib in [12, 20, 28] {
+        let disk = SmallDisk::start(&[("disk.free.min.bytes", "10000000")]);
+        // The open directory keeps the tmpfs alive after the broker has exited.
+        let volume = fs::File::open(&disk.volume).expect("the volume exists");
+        let free_bytes = || rustix::fs::fstatvfs(&volume).map(|stats| stats.f_bavail * stats.f_frsize).expect("a size");
+        let mut client = connect(disk.server.bootstrap()).await;
+        create_topic(&mut client, "orders", 50).await;
+        let filler = vec![1; usize::try_from(free_bytes() - (free_mib << 20)).expect("the volume is small")];
+        fs::write(disk.volume.join("filler"), filler).expect("the file fits");
+        let store = fs::File::open(disk.volume.join("data/state/1/db")).expect("the KV store exists");
+
+        for group in 0..100 {
+            assert!(commit(&mut client, group).await);
+        }
+        assert_eq!(disk.server.terminate(), Some(0));
+        let needed_bytes = store.metadata().expect("a size").len() + (2 << 20);
+        assert!(free_bytes() >= needed_bytes, "from {free_mib} MiB: {} of {needed_bytes} bytes", free_bytes());
+    }
 }
 
 #[test]

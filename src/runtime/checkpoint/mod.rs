@@ -95,7 +95,6 @@ impl Checkpointer {
                         return;
                     }
                     timer.done();
-                    self.space.set_store_size(self.store.disk_bytes());
                 }
             }
         }
@@ -125,6 +124,8 @@ impl Checkpointer {
         if let Some(dumps) = &mut self.dumps {
             dumps.write_if_due(self.store.as_mut(), &batch);
         }
+        // The sequencer must know the new free space before it admits more changes.
+        self.space.set_store_size(self.store.disk_bytes());
         // Published after the dump attempt, because the dump decides how much of the journal must be kept.
         self.progress.stored_lsn.store(batch.lsn.0, Ordering::Release);
         self.done.send_replace(batch.lsn);

@@ -2,13 +2,15 @@
 //!
 //! A batch is rejected if there is no memory for the partition state that it adds.
 //!
-//! While the disk is nearly full, all inputs that can grow the data without bound are rejected.
+//! While the disk is nearly full, records, commits and the other inputs that grow the data are rejected.
 //! Inputs that free disk space are still accepted (deletions, `DeleteRecords`, retention). So are inputs whose size is
-//! bounded by the existing state: heartbeats, config changes and ending a transaction. Members can join their groups
-//! until half of the minimum is used up, so that a restarted consumer can still read.
+//! bounded by the existing state: heartbeats and ending a transaction. Changes to configs and permissions are accepted
+//! because an operator needs them to recover. Members can join their groups until half of the minimum is used up, so
+//! that a restarted consumer can still read.
 
 use super::{Engine, OutgoingReply, Step, offsets_topic};
 use crate::protocol::any_of;
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::runtime::{Input, Reply, Unavailable};
 use crate::state::coordinator::Input as Groups;
 use crate::state::{ReplyTo, metadata, partitions, registry, transactions};
@@ -57,10 +59,10 @@ fn is_join(input: &Input) -> bool {
     let Input::Coordinator(input) = input else { return false };
     match input {
         Groups::JoinGroup(_) | Groups::StreamsGroupJoin(_) => true,
-        Groups::ConsumerGroupHeartbeat(context) => context.request.member_epoch == 0,
-        Groups::ShareGroupHeartbeat(context) => context.request.member_epoch == 0,
-        Groups::StreamsGroupHeartbeat(context) => context.request.member_epoch == 0,
-        Groups::DraftStreamsGroupHeartbeat(context) => context.request.member_epoch == 0,
+        Groups::ConsumerGroupHeartbeat(context) => context.request.member_epoch == JOIN_EPOCH,
+        Groups::ShareGroupHeartbeat(context) => context.request.member_epoch == JOIN_EPOCH,
+        Groups::StreamsGroupHeartbeat(context) => context.request.member_epoch == JOIN_EPOCH,
+        Groups::DraftStreamsGroupHeartbeat(context) => context.request.member_epoch == JOIN_EPOCH,
         _ => false,
     }
 }

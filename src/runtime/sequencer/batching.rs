@@ -49,6 +49,11 @@ const RECLAIM_INTERVAL_MS: i64 = 1_000;
 /// work waits until the checkpoint has completed.
 const BACKPRESSURE_FACTOR: usize = 4;
 
+/// A changed byte takes up to three bytes in the KV store, and three more in the next startup's copy.
+const DISK_BYTES_PER_DIRTY_BYTE: usize = 6;
+/// The checkpoint threshold if there is no spare disk space.
+const DIRTY_BYTES_MIN: usize = 32 * 1024;
+
 /// The engine, and the state that the sequencer keeps between commit batches.
 #[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Batcher {
@@ -303,8 +308,17 @@ impl Batcher {
         self.engine.last_lsn()
     }
 
+    /// The size of the changes that starts a checkpoint. Admission control sees their disk usage only afterwards, so the
+    /// changes of the running and the next checkpoint must fit into the spare space.
+    fn checkpoint_threshold(&self) -> usize {
+        let Some(space) = &self.space else { return self.policy.dirty_bytes };
+        let spare_bytes = usize::try_from(space.spare_bytes()).unwrap_or(usize::MAX);
+        let fitting_bytes = spare_bytes / (2 * BACKPRESSURE_FACTOR * DISK_BYTES_PER_DIRTY_BYTE);
+        self.policy.dirty_bytes.min(fitting_bytes.max(DIRTY_BYTES_MIN))
+    }
+
     fn is_too_dirty(&self) -> bool {
-        self.dirty.bytes() >= self.policy.dirty_bytes.saturating_mul(BACKPRESSURE_FACTOR)
+        self.dirty.bytes() >= self.checkpoint_threshold().saturating_mul(BACKPRESSURE_FACTOR)
     }
 
     /// Whether the journal is at its size limit and a checkpoint would free some of it.
@@ -570,7 +584,7 @@ impl Batcher {
             return false;
         }
 
-        let is_large = self.dirty.bytes() >= self.policy.dirty_bytes
+        let is_large = self.dirty.bytes() >= self.checkpoint_threshold()
             || self.journal_usage.bytes_since_checkpoint_start() >= self.policy.journal_bytes
             || self.dirty.appended_bytes() >= self.policy.journal_bytes;
         let is_awaited = self.is_journal_full() || !self.backups.is_empty();

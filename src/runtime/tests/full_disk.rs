@@ -275,6 +275,7 @@ fn high_watermark(handle: &Handle) -> Offset {
 async fn write_waits_until_disk_space_is_freed() {
     let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &[("checkpoint.interval.ms", "86400000")]);
     let (runtime, pending) = stall_an_append(&harness).await;
+    assert!(runtime.handle().disk().unwrap().has_waiting_write());
     harness.disk().set_capacity(u64::MAX);
     pending.await.unwrap();
     runtime.crash().await;

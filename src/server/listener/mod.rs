@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::authentication::{self, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;
-use super::limits::{ConnectionPermit, IpOverrides, fit_default_to_memory, limit_reached};
+use super::limits::{ConnectionPermit, IpOverrides, configured_max, effective_limit, limit_reached};
 use super::{Endpoint, Shared, throttle};
 use crate::config::IP_OVERRIDES;
 use crate::faults::applications::{self, Applications, Caller};
@@ -164,7 +164,7 @@ impl Acceptor {
     async fn accept(&mut self, listeners: &[KafkaListener], shared: &Shared) -> Option<AcceptedConnection> {
         let max = self.wait_for_capacity(shared).await;
         let static_rate = shared.handle.config().max_connection_creation_rate;
-        let rate = effective_limit(shared, "max.connection.creation.rate", static_rate);
+        let rate = effective_limit(&shared.handle, "max.connection.creation.rate", static_rate);
         // Passing 0 only queries the wait. The connection is counted below, once it has been accepted.
         if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
             tokio::time::sleep(wait).await;
@@ -189,9 +189,8 @@ impl Acceptor {
     /// Waits until the number of open connections is below the limit, and returns the limit.
     async fn wait_for_capacity(&mut self, shared: &Shared) -> usize {
         loop {
-            let configured = effective_limit(shared, "max.connections", shared.handle.config().max_connections);
-            let descriptors_left = shared.spool.descriptors_left();
-            let max = fit_default_to_memory(configured).min(descriptors_left).max(1);
+            let configured = configured_max(&shared.handle);
+            let max = configured.min(shared.spool.descriptors_left()).max(1);
             shared.metrics.requests.set_connection_limit(max);
             let now = Instant::now();
             if let Some(since) = self.blocked_since.take() {
@@ -202,7 +201,7 @@ impl Acceptor {
             }
             self.blocked_since = Some(now);
             if self.may_warn() {
-                tracing::warn!("{}", limit_reached(max, descriptors_left));
+                tracing::warn!("{}", limit_reached(max, configured));
             }
             let _ = tokio::time::timeout(BLOCKED_CHECK_INTERVAL, shared.spool.connections.wait_below(max)).await;
         }
@@ -226,7 +225,7 @@ async fn acquire_permit(overrides: &mut IpOverrides, shared: &Shared, ip: IpAddr
     };
     let (key, per_ip_max) = match overrides.limit(overrides_text, ip).await {
         Some(max) => (IP_OVERRIDES, max),
-        None => (PER_IP_LIMIT, effective_limit(shared, PER_IP_LIMIT, config.max_connections_per_ip)),
+        None => (PER_IP_LIMIT, effective_limit(&shared.handle, PER_IP_LIMIT, config.max_connections_per_ip)),
     };
 
     let permit = shared.spool.connections.try_acquire(ip, per_ip_max);
@@ -236,13 +235,6 @@ async fn acquire_permit(overrides: &mut IpOverrides, shared: &Shared, ip: IpAddr
         shared.rejection_log.log(&host(ip), "", &reason);
     }
     permit
-}
-
-/// A limit's dynamic value if one is set, otherwise its static value.
-fn effective_limit(shared: &Shared, key: &str, static_value: i32) -> usize {
-    let image = shared.handle.image();
-    let dynamic_value = image.broker_configs.get(key).and_then(|text| text.trim().parse().ok());
-    usize::try_from(dynamic_value.unwrap_or(static_value)).unwrap_or(0)
 }
 
 /// An address in Kafka's format: `/127.0.0.1`.
