@@ -28,8 +28,8 @@ groups:
         annotations:
           summary: "{{ $value }} streams groups on {{ $labels.instance }} are not ready"
           description: >-
-            Source topics are missing, or co-partitioned topics have different partition counts. Run `streamkeeper top`
-            to see the groups and topics, then create the topics or add partitions.
+            Topics are missing, or partition counts do not match. Run `streamkeeper top` to find the groups, and
+            `streamkeeper explain GROUP` for the steps. Do not create or resize internal topics by hand.
 
       - alert: StreamkeeperGroupsNotStable
         expr: >-
@@ -230,10 +230,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is rejecting records and commits because its disk is nearly full"
+          summary: "{{ $labels.instance }} is rejecting or delaying records and commits because its disk is nearly full"
           description: >-
             Producers and consumers wait, and resume automatically once space is available. Delete topics or records,
-            lower retention.ms, or enlarge the disk. /readyz reports how much space is needed.
+            lower retention.ms, or enlarge the disk. /readyz reports what is needed. If writes wait, free it outside the
+            broker.
 
       - alert: StreamkeeperCompactionBlocked
         expr: streamkeeper_log_compaction_blocked_partitions > 0

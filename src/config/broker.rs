@@ -106,7 +106,7 @@ config_table! {
         listener_security_protocol_map: String = "listener.security.protocol.map", "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Bounds::Any, fixed;
         /// Names of controller listeners, which the broker ignores.
         controller_listener_names: Vec<String> = "controller.listener.names", "", Bounds::Any, fixed;
-        /// The data directory, unless the command line gives one. Only the first entry is used.
+        /// The data directory, unless `--data-dir` or `--ephemeral` is given. Only the first entry is used.
         log_dirs: Option<Vec<String>> = "log.dirs", unset, Bounds::NotEmpty, fixed;
 
         // Connections and requests

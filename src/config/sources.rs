@@ -173,8 +173,8 @@ impl Config {
         {
             let others = self.log_dirs.as_ref().map_or(0, |dirs| dirs.len().saturating_sub(1));
             let mut text = format!(
-                "{} is used as the data directory ({dir}) unless the command line gives one; it must not be a \
-                 directory written by Apache Kafka",
+                "{} is used as the data directory ({dir}) unless --data-dir or --ephemeral is given; it must not \
+                 be a directory written by Apache Kafka",
                 setting.key
             );
             if others > 0 {

@@ -24,8 +24,9 @@ pub(in crate::http) fn for_group(
     handle: &Handle,
 ) -> Vec<String> {
     let mut warnings = Vec::from_iter(about_disk(handle));
-    warnings.extend(about_topics(stats, &handle.image()));
-    warnings.extend(streams.and_then(|streams| about_uneven_sources(streams, &handle.image())));
+    let image = handle.image();
+    warnings.extend(about_topics(stats, &image));
+    warnings.extend(streams.and_then(|streams| about_uneven_sources(streams, &image)));
     warnings.extend(idle_members(stats));
     warnings.extend(streams.into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
@@ -48,7 +49,7 @@ pub(in crate::http) fn about_disk(handle: &Handle) -> Option<String> {
 pub(in crate::http) fn about_uneven_sources(streams: &StreamsDetails, image: &MetadataImage) -> Option<String> {
     let uneven = streams.subtopologies.iter().find(|subtopology| {
         let counts: BTreeSet<i32> =
-            subtopology.sources().filter_map(|name| Some(image.topic(name)?.partition_count)).collect();
+            subtopology.inputs().filter_map(|name| Some(image.topic(name)?.partition_count)).collect();
         counts.len() > 1 && streams.task_counts.contains_key(&subtopology.subtopology_id)
     })?;
     Some(format!(
