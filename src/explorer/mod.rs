@@ -42,7 +42,7 @@ const SHOWN_BYTES_MAX: usize = 64 << 10;
 /// An error of the `chaos` command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ChaosError {
-    #[error("cannot run {0}; give the program and its arguments as separate words")]
+    #[error("cannot run {0}; check the program's path, and give it and its arguments as separate words")]
     Start(String),
     #[error("cannot write the report to {}: {error}; set --report-dir to a writable directory", path.display())]
     Report { path: PathBuf, error: io::Error },

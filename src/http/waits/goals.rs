@@ -52,7 +52,8 @@ impl GroupWait {
     }
 
     /// The group has finished rebalancing, and every assigned partition has been fetched since it was assigned. A
-    /// record produced from now on is delivered even with `auto.offset.reset=latest`.
+    /// record produced from now on is delivered even with `auto.offset.reset=latest`, unless the group rebalances
+    /// before its first commit.
     #[must_use]
     pub const fn consuming() -> Self {
         Self { goal: Goal::Consuming, members: None }

@@ -157,7 +157,7 @@ fn member_wait(member: &str, wait: &MemberWait, loaded_at: Option<TimestampMs>, 
         }
         // -1 marks a member that has no topology epoch, and whose topology id differs from the group's.
         MemberWait::StaleTopology { own: -1, .. } => {
-            format!("{member} to be restarted: its topology differs from the group's")
+            format!("{member} to be stopped or redeployed: its topology differs from the group's")
         }
         MemberWait::StaleTopology { own, group } => {
             format!("{member} to be restarted: its topology epoch is {own}, but the group's is {group}")
