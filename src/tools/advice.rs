@@ -37,7 +37,9 @@ pub(crate) fn admin_error(error: &AdminError) -> String {
     match error {
         AdminError::Refused { subject, code, message: reason } => match code {
             ErrorCode::SecurityDisabled => {
-                "the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users".to_owned()
+                "the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users. By default, \
+                 other users then have no access until an ACL allows it"
+                    .to_owned()
             }
             ErrorCode::UnknownTopicOrPartition if reason.is_none() => format!("{subject} does not exist"),
             ErrorCode::InvalidTopicException if reason.is_none() => {
@@ -52,7 +54,10 @@ pub(crate) fn admin_error(error: &AdminError) -> String {
                 "not authorized to produce; check the user in --command-config and its ACLs".to_owned()
             }
             ErrorCode::InvalidConfig if message(error).contains("Not a number") => {
-                format!("{}; a duration takes ms, s, m, h or d, and a size KiB, MiB or GiB", message(error))
+                format!(
+                    "{}; check the range and the unit: a duration takes ms, s, m, h or d, and a size KiB, MiB or GiB",
+                    message(error)
+                )
             }
             ErrorCode::TopicAuthorizationFailed
             | ErrorCode::GroupAuthorizationFailed

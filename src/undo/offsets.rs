@@ -94,7 +94,7 @@ impl GroupPlan {
         topic: &StoredTopic,
     ) -> Result<Option<&'static str>, BackupError> {
         let Some(target) = describe_topic(admin, &topic.name).await? else {
-            return Ok(Some("which does not exist; restore it with --topic"));
+            return Ok(Some("which does not exist; restore it with --topic and without --group"));
         };
         let logs = logs_of(admin, Some(&target)).await?;
         let survey = if target.topic_id == topic.id { None } else { Some(Survey::take(backup, topic, &logs)?) };

@@ -67,7 +67,8 @@ pub(super) async fn restore(
     let start_over = plan.start_over();
     let state = format!(
         "Topic {name} may be partly restored, with temporary configs that turn off its retention and limits. To finish, \
-         remove the cause and run the command again with --number {}. To undo it, delete the topic",
+         remove the cause and run the command again with --number {}. To undo it, delete the topic, which also \
+         deletes any records that clients have written to it",
         backup.manifest.number
     );
     match writing(&state, Box::pin(plan.write(admin))).await? {

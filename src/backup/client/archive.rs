@@ -124,8 +124,8 @@ pub(super) fn read_archive(
 
     let foreign = || {
         rejected(
-            "was not written by `streamkeeper backup -`; if it contains a backup directory, extract that first. A dump \
-             must be an uncompressed file, not a pipe",
+            "was not written by `streamkeeper backup -`; if it contains a backup directory, extract that into an \
+             empty directory. A dump must be an uncompressed file, not a pipe",
         )
     };
     if !start.is_empty() && start.iter().all(|byte| *byte == 0) {

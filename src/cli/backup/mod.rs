@@ -142,7 +142,7 @@ fn check_directory_name(path: &Path) -> Result<(), BackupError> {
     if !path.is_dir() && name.split('.').skip(1).any(|extension| ["tar", "tgz"].contains(&extension)) {
         let path = shell_path(path);
         return Err(rejected(&format!(
-            "{path} would be a directory; for an archive, run `streamkeeper backup - >{path}`"
+            "{path} would be a directory; for an archive, specify - instead, and redirect stdout to a new file"
         )));
     }
     // As for scp and rclone, a colon in the first component names a host. A Windows drive is a prefix component.

@@ -45,7 +45,9 @@ pub(crate) struct UndoArguments {
 
 pub(in crate::cli) fn undo(path: &Path, options: RestoreOptions, arguments: &UndoArguments) -> Result<(), BackupError> {
     if path == Path::new("-") || path.is_file() {
-        return Err(rejected(&"--topic and --group need a backup directory; extract an archive with `tar -xf` first"));
+        return Err(rejected(
+            &"--topic and --group need a backup directory; extract an archive into an empty directory with `tar -xf`",
+        ));
     }
     let topic = arguments.topic.as_deref();
     let group = arguments.group.as_deref();

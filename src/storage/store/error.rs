@@ -36,7 +36,7 @@ pub(crate) enum StoreError {
     KafkaData { path: PathBuf },
     /// The target directory of a restore is not empty.
     #[error(
-        "{} is not empty; use an empty or new directory (files left by an interrupted restore can be deleted)",
+        "{} is not empty; use an empty or new directory",
         path.display()
     )]
     NotEmpty { path: PathBuf },

@@ -95,7 +95,9 @@ async fn check(session: &mut Session<()>, offsets: &Offsets) -> Result<ByPartiti
     rejected.retain(|_, result| result.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::OffsetOutOfRange)));
     for (partition, result) in &rejected {
         if result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::PolicyViolation)) {
-            session.output.warning(format_args!("{partition}: the topic's cleanup.policy must include delete."));
+            session
+                .output
+                .warning(format_args!("{partition}: the topic's cleanup.policy does not allow deleting records."));
         }
     }
     let accepted = offsets.keys().filter(|partition| !rejected.contains_key(*partition));

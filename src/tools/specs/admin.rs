@@ -106,7 +106,7 @@ replace TYPE and NAME. The options are those of kafka-configs, whose syntax is a
             "set topic orders cleanup.policy=compact,delete retention.ms=1d",
         ),
         ("Show every config of a group", "describe group billing --all"),
-        ("Limit each user to 1 MiB per second", "set --user-defaults producer_byte_rate=1MiB"),
+        ("Limit each user's writes to 1 MiB per second", "set --user-defaults producer_byte_rate=1MiB"),
     ],
 };
 

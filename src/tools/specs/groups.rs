@@ -169,7 +169,7 @@ pub(in crate::tools) static STREAMS: CommandSpec = CommandSpec {
     examples: &[
         ("Show the tasks assigned to each member", "--describe --group counts --members"),
         (
-            "Reset an application to reprocess all of its input",
+            "Reprocess all input; you must also delete the local state of each instance",
             "--reset-offsets --group counts --all-input-topics --to-earliest --delete-all-internal-topics --execute",
         ),
     ],

@@ -235,7 +235,8 @@ fn acls_report_a_broker_without_an_authorizer() {
     let printed = call(&format!("streamkeeper acls -b {}", server.bootstrap()));
     assert_eq!(
         printed,
-        "err| the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users\nexit code 1"
+        "err| the broker has no authorizer; to use ACLs, set authorizer.class.name and super.users. By default, \
+         other users then have no access until an ACL allows it\nexit code 1"
     );
 }
 

@@ -92,7 +92,7 @@ async fn one_invalid_partition_prevents_all_deletions() {
     for ((topic, partition, offset), exception, hint) in [
         (("tour-in", 1, 1), "OffsetOutOfRange", "tour-in-1: offset 1 is out of range; use 0 to 0"),
         (("tour-in", 1, -2), "OffsetOutOfRange", "tour-in-1: offset -2 is out of range"),
-        (("prices", 0, -1), "PolicyViolation", "prices-0: the topic's cleanup.policy must include delete."),
+        (("prices", 0, -1), "PolicyViolation", "prices-0: the topic's cleanup.policy does not allow deleting records."),
         (("tour-in", 2, 0), "UnknownTopicOrPartition", ""),
         (("missing", 0, 0), "UnknownTopicOrPartition", ""),
     ] {

@@ -204,7 +204,7 @@ fn mistakes_are_reported_and_change_nothing() {
     for (script, expected) in [
         ("sk backup photos", "photos is not empty and is not a backup directory"),
         ("sk backup data/copies", "is inside the data directory"),
-        ("sk backup all.tar", "run `streamkeeper backup - >all.tar`"),
+        ("sk backup all.tar", "specify - instead, and redirect stdout to a new file"),
         ("sk backup s3://bucket/copies", "would be a local directory"),
         ("sk restore - data </dev/null", "data is a data directory"),
         ("sk backup - --keep 3", "--keep applies only to a backup directory"),
