@@ -7,11 +7,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is down or still loading its data directory"
+          summary: "{{ $labels.instance }} cannot be scraped"
           description: >-
-            Applications cannot commit or rebalance. Check /readyz to see whether the server is still loading. If it has
-            exited, the last lines of its log give the cause. With the default durability, a restart recovers all
-            acknowledged data.
+            The server may be down or still loading its data directory. Check /readyz and the server log. If the server
+            is ready, check the target's error in Prometheus, such as a missing http.token.
 
       - alert: StreamkeeperRestartsOften
         expr: changes(process_start_time_seconds{job="streamkeeper"}[30m]) > 2
@@ -19,7 +18,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} restarted {{ $value }} times in 30 minutes"
           description: >-
-            The server exits when a disk write fails. Check its log for the file and the error.
+            Check the server log for a failed disk write, and the service manager for an out-of-memory kill or a failed
+            health check.
 
       - alert: StreamkeeperGroupsNotReady
         expr: kafka_server_group_coordinator_metrics_streams_group_count{state="not_ready"} > 0
@@ -38,10 +38,10 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} streams groups on {{ $labels.instance }} have been rebalancing for 15 minutes"
+          summary: "At least one streams group on {{ $labels.instance }} was rebalancing at each check for 15 minutes"
           description: >-
-            A member is not revoking its tasks, or members keep joining and leaving. Run `streamkeeper top` to identify
-            them.
+            It need not be the same group each time. Run `streamkeeper top` to find the groups, and `streamkeeper
+            explain GROUP` to see what they are waiting for.
 
       - alert: StreamkeeperRebalanceStuck
         expr: >-
@@ -63,10 +63,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The lag of {{ $labels.group }} keeps growing and is now {{ $value | humanize }} records"
+          summary: "The lag of {{ $labels.group }} keeps growing and is at least {{ $value | humanize }} records"
           description: >-
-            Run `streamkeeper top GROUP` to see the lag per partition. If all partitions lag, add instances. If only one
-            does, look for a hot key. If the group is no longer used, delete it.
+            Run `streamkeeper top GROUP` to see the members and the lag per partition. Check that the application runs
+            and commits. If it is too slow on all partitions, more instances may help. If only one lags, look for a hot
+            key.
 
       - alert: StreamkeeperPartitionStuck
         # Transaction markers can leave a small permanent lag.
@@ -81,6 +82,7 @@ groups:
           description: >-
             Run `streamkeeper top GROUP` to find the client, and check its log for a record that it fails to process.
             Also check the topic in the web UI, because an open transaction may be holding back the last stable offset.
+            The alert also fires for the remaining offsets of a topic that the group no longer reads.
 
       - alert: StreamkeeperRestoreSlow
         expr: sum without (task, role) (streamkeeper_streams_task_restore_lag{role="active"}) > 0
@@ -158,10 +160,10 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The last state dump on {{ $labels.instance }} failed"
+          summary: "The last state dump on {{ $labels.instance }} failed or may be unusable"
           description: >-
-            If the KV store is corrupted now, it can only be restored from a backup. Check the server log for the cause.
-            The next dump is attempted after dump.interval.ms.
+            If the KV store is corrupted now, `streamkeeper repair` may be unable to rebuild it. Check the server log
+            for the cause. No dump is written while the disk is nearly full.
 
       - alert: StreamkeeperBackupFailed
         # The counter shows a failure that a backup to another destination has followed.
@@ -222,8 +224,9 @@ groups:
         annotations:
           summary: "Clients of {{ $labels.instance }} keep waiting for the {{ $labels.pool }} memory pool"
           description: >-
-            The disk or the clients cannot keep up with the load, or the memory budget is too small. Raise
-            memory.budget.bytes, or the memory limit from which its default is derived.
+            The disk or the clients cannot keep up with the load, or the memory budget is too small. Check the disk
+            first, because a larger budget does not help with a slow one. Raise memory.budget.bytes only if the process
+            has memory to spare.
 
       - alert: StreamkeeperDiskFull
         expr: streamkeeper_disk_short == 1
@@ -232,9 +235,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is rejecting or delaying records and commits because its disk is nearly full"
           description: >-
-            Producers and consumers wait, and resume automatically once space is available. Delete topics or records,
-            lower retention.ms, or enlarge the disk. /readyz reports what is needed. If writes wait, free it outside the
-            broker.
+            Clients retry only until their timeouts, so producers can lose records. Enlarge the disk, or delete data
+            that no application needs. Deleting records of a Kafka Streams changelog or repartition topic, or lowering
+            its retention, can lose state. /readyz reports what is needed. If writes wait, free space outside the data
+            directory.
 
       - alert: StreamkeeperCompactionBlocked
         expr: streamkeeper_log_compaction_blocked_partitions > 0
@@ -255,10 +259,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left and will be full within hours"
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left and will be full within hours at this rate"
           description: >-
-            Records and commits are rejected once free space falls below streamkeeper_disk_floor_bytes. Lower
-            retention.ms or enlarge the disk.
+            Records and commits are rejected once free space falls below streamkeeper_disk_floor_bytes. Enlarge the
+            disk, or delete data that no application needs. Deleting records of a Kafka Streams changelog or repartition
+            topic, or lowering its retention, can lose state.
 
       - alert: StreamkeeperServerErrors
         # A series first appears with its first error, which increase() misses, so also match new series.
@@ -296,8 +301,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps receiving malformed requests"
           description: >-
-            A non-Kafka client is connecting to the Kafka port, or a client is using TLS on a plaintext listener. Check
-            the server log for its address.
+            The server log gives the client's address and the reason, such as an unsupported API version, an oversized
+            request, TLS on a plaintext listener, or a protocol other than Kafka's.
 
       - alert: StreamkeeperFilesRunOut
         expr: process_open_fds{job="streamkeeper"} > 0.8 * process_max_fds
@@ -306,7 +311,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} open file descriptors, close to its limit"
           description: >-
-            Raise the open file limit (ulimit -n, LimitNOFILE) or lower max.connections.
+            Raise the open file limit (ulimit -n, LimitNOFILE), or look for a client that leaks connections.
 
       - alert: StreamkeeperConnectionsNearLimit
         expr: streamkeeper_connections > 0.9 * (streamkeeper_connections_max > 0)

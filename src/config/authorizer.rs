@@ -36,7 +36,8 @@ impl Config {
 
     /// The key and message of a warning, if the authorizer settings look like a mistake.
     pub(super) fn authorizer_warning(&self) -> Option<(&'static str, String)> {
-        const NO_AUTHORIZER_ADVICE: &str = "all clients have full access; set authorizer.class.name=StandardAuthorizer";
+        const NO_AUTHORIZER_ADVICE: &str = "all clients have full access; authorizer.class.name=StandardAuthorizer \
+            enforces ACLs, and by default denies requests that neither an ACL nor super.users allows";
         let class = &self.authorizer_class_name;
         let Some(AuthorizerConfig { super_users, allows_without_acls }) = self.authorizer() else {
             if !class.is_empty() {

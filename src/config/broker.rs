@@ -29,7 +29,7 @@ config_table! {
         journal_bypass_min_bytes: i64 = "journal.bypass.min.bytes", "196608", Bounds::AtLeast(1), fixed;
         /// Maximum time from a change to the next checkpoint, in milliseconds. A shorter interval leaves less to replay
         /// at startup. Unless this is set, a checkpoint waits up to five minutes while the only changes are a few
-        /// committed offsets and records of uncompacted topics. It does not wait with relaxed durability or dumps.
+        /// committed offsets and records of uncompacted topics. Relaxed durability and dumps disable this longer wait.
         checkpoint_interval_ms: i64 = "checkpoint.interval.ms", "30000", Bounds::AtLeast(1), fixed;
         /// Minimum free disk space, in bytes, in addition to the space for one copy of the KV store. With less, the
         /// broker rejects records, offset commits and new topics until space is freed. Defaults to 256 MiB or a tenth
@@ -40,7 +40,7 @@ config_table! {
         memory_budget_bytes: Option<i64> = "memory.budget.bytes", unset, Bounds::AtLeast(1_048_576), fixed;
         /// Memory for stored state, such as groups, offsets, topics and producers, in bytes. Requests that would add
         /// more fail with `POLICY_VIOLATION`. Defaults to two thirds of what the cgroup limit or the host's memory has
-        /// beyond 64 MiB.
+        /// beyond 64 MiB, but at least a quarter of that memory.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
         /// Interval between text dumps of the state, in milliseconds. `streamkeeper repair` rebuilds a corrupt KV store
         /// from the latest dump and the journal, so the journal written since that dump is retained. 0 disables dumps.
@@ -83,7 +83,8 @@ config_table! {
         /// Maximum number of groups of all types. Creating more fails with `POLICY_VIOLATION`.
         max_groups: i32 = "max.groups", "10000000", Bounds::AtLeast(1), fixed, internal;
         /// Maximum size of a member's join or heartbeat request, including its subscription or topology, in bytes.
-        /// Larger requests fail with `INVALID_REQUEST`.
+        /// Larger requests fail with `INVALID_REQUEST`. The limits of `socket.request.max.bytes` apply first, so a
+        /// value above 16 MiB allows no more.
         group_member_metadata_max_bytes: i32 = "group.member.metadata.max.bytes", "33554432", Bounds::AtLeast(1), fixed, internal;
         /// Whether to enable the APIs to which Kafka has not assigned an API key.
         unstable_api_versions_enable: bool = "unstable.api.versions.enable", "false", Bounds::Any, fixed, internal;
@@ -110,8 +111,8 @@ config_table! {
         log_dirs: Option<Vec<String>> = "log.dirs", unset, Bounds::NotEmpty, fixed;
 
         // Connections and requests
-        /// Maximum size of a request, in bytes, capped at 1/12 of the cgroup limit or of the host's memory. A larger
-        /// request closes the connection.
+        /// Maximum size of a request, in bytes, capped at 1/12 of the cgroup limit or of the host's memory, and at 16
+        /// MiB except for `Produce`. A larger request closes the connection.
         socket_request_max_bytes: i32 = "socket.request.max.bytes", "104857600", Bounds::AtLeast(1), fixed;
         /// Maximum number of requests queued for the coordinator. Further requests wait on their connections.
         queued_max_requests: i32 = "queued.max.requests", "500", Bounds::AtLeast(1), fixed;
@@ -179,7 +180,8 @@ config_table! {
         log_cleaner_backoff_ms: i64 = "log.cleaner.backoff.ms", "15000", Bounds::AtLeast(0), dynamic;
         /// Time that a compacted topic retains tombstones, in milliseconds.
         log_cleaner_delete_retention_ms: i64 = "log.cleaner.delete.retention.ms", "86400000", Bounds::AtLeast(0), dynamic;
-        /// Maximum time that a record stays uncompacted, in milliseconds.
+        /// Age at which an uncompacted record makes its log eligible for compaction, in milliseconds. It is not a
+        /// deadline.
         log_cleaner_max_compaction_lag_ms: i64 = "log.cleaner.max.compaction.lag.ms", "9223372036854775807", Bounds::AtLeast(1), dynamic;
         /// Minimum time that a record stays uncompacted, in milliseconds.
         log_cleaner_min_compaction_lag_ms: i64 = "log.cleaner.min.compaction.lag.ms", "0", Bounds::AtLeast(0), dynamic;
@@ -411,8 +413,8 @@ config_table! {
         /// Set to `embedded` to store topology descriptions (KIP-1331) in the broker. By default they are not stored.
         /// Java classes cannot be loaded.
         group_streams_topology_description_plugin_class: Option<ClassName> = "group.streams.topology.description.plugin.class", unset, Bounds::OneOf(&["embedded"]), fixed;
-        /// Whether streams groups accept a changed topology. With `reject` they never do,
-        /// as in Kafka. With `when-empty` a group does while it has no live members, unless the change is unsafe.
+        /// Whether streams groups accept a changed topology. With `reject` they never do, as in Kafka. With
+        /// `when-empty` a group does while it has no live members, unless it detects an unsafe change.
         group_streams_topology_updates: String = "group.streams.topology.updates", "reject", Bounds::OneOf(super::TopologyUpdates::VALUES), dynamic, internal;
         /// Interval at which a streams group member reports its task offsets, in milliseconds.
         group_streams_task_offset_interval_ms: i32 = "group.streams.task.offset.interval.ms", "60000", Bounds::AtLeast(1), fixed, internal;

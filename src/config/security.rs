@@ -85,7 +85,7 @@ security_keys! {
     Own String "java.security.auth.login.config";
     /// SCRAM users to create at startup if they do not exist, for example `admin:secret;ann:other`.
     Own Password "create.users";
-    /// Location of the token issuer's public keys (JWKS), for example `file:/etc/jwks.json`.
+    /// File with the token issuer's public keys (JWKS), for example `file:/etc/jwks.json`. HTTP URLs are unsupported.
     Fixed String "sasl.oauthbearer.jwks.endpoint.url";
     /// Required value of a token's `iss` claim.
     Fixed String "sasl.oauthbearer.expected.issuer";

@@ -60,7 +60,8 @@ config_table! {
         local_retention_bytes: i64 = "local.retention.bytes", "-2", Bounds::AtLeast(-2), dynamic like "log.local.retention.bytes";
         /// Accepted, no effect: tiered storage is not supported.
         local_retention_ms: i64 = "local.retention.ms", "-2", Bounds::AtLeast(-2), dynamic like "log.local.retention.ms";
-        /// Maximum time that a record stays uncompacted, in milliseconds.
+        /// Age at which an uncompacted record makes its log eligible for compaction, in milliseconds. It is not a
+        /// deadline.
         max_compaction_lag_ms: i64 = "max.compaction.lag.ms", "9223372036854775807", Bounds::AtLeast(1), dynamic like "log.cleaner.max.compaction.lag.ms";
         /// Maximum decompressed size of one record in a compressed batch, in bytes. A whole batch may decompress to
         /// this size or to 128 times `max.message.bytes` (capped at 128 MiB), whichever is larger.

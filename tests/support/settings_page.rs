@@ -10,7 +10,7 @@ const INTRODUCTION: &str = "\
 <!-- Generated from the tables in src/config. Regenerate with `UPDATE_EXPECT=1 cargo test --test tidy settings`. -->
 # Settings
 
-Settings that also exist in Kafka have Kafka's names, defaults and bounds. Broker settings come from a `.properties` file,
+Settings that also exist in Kafka have Kafka's names, and mostly its defaults and bounds. Broker settings come from a `.properties` file,
 the environment and the command line, in increasing order of precedence:
 
 ```sh
@@ -21,7 +21,8 @@ With `--env`, variables map to settings as in Kafka's container images: `KAFKA_L
 stands for `_` and `___` for `-`. `CLUSTER_ID` sets `cluster.id`. By default the broker then listens on all interfaces, on the ports
 of `advertised.listeners` (or 9092), and serves HTTP on port 9464. `--dev` overrides the file, and the environment overrides `--dev`.
 
-A Kafka broker's properties file works unchanged. An unknown name produces a warning that suggests the closest known one.
+The broker reads Kafka's properties files, but supports neither Kerberos, config providers nor custom Java classes, and `log.dirs`
+must not hold Kafka's data. An unknown name produces a warning that suggests the closest known one.
 An invalid value stops startup with an error that names the file and line, or the variable. If *Dynamic* is `yes`, `streamkeeper configs`
 or an admin client can change the setting at run time, and the change persists across restarts. Topic and group settings are
 always dynamic.
@@ -42,7 +43,8 @@ pub fn render() -> String {
     append_section(&mut page, "Streamkeeper only", "Settings that do not exist in Kafka.", &streamkeeper_keys);
     append_section(&mut page, "Broker", "", &kafka_keys);
 
-    let text = "See [security](security.md). The prefix `listener.name.NAME.` applies a setting to one listener. \
+    let text = "See [security](security.md). The prefix `listener.name.NAME.` applies a TLS or SASL setting to one \
+                listener. Connection limits ignore it. \
      To change a per-listener setting at run time, use this prefix. A JAAS file takes precedence over `sasl.jaas.config`, unless that \
      setting has the prefix `listener.name.NAME.plain.`.";
     append_section(&mut page, "TLS and authentication", text, &SECURITY_KEYS.iter().collect::<Vec<_>>());

@@ -15,7 +15,7 @@ pub(super) const TOPOLOGY_UPDATES: Key = Key {
     is_internal: true,
     synonym: Some("group.streams.topology.updates"),
     doc: "Whether the group accepts a changed topology. With `reject` it never does, as \
-          in Kafka. With `when-empty` it does while it has no live members, unless the change is unsafe.",
+          in Kafka. With `when-empty` it does while it has no live members, unless it detects an unsafe change.",
 };
 
 pub(super) const TOPOLOGY_OVERRIDE: Key = Key {
