@@ -68,7 +68,8 @@ pub(crate) async fn fence(running: &Running, faults: &Faults, group: &str, membe
     };
     let members: Vec<&str> = explanation.members.iter().take(LISTED_MEMBERS_MAX).map(|member| &*member.id).collect();
     let member_list = if members.is_empty() { "none".to_owned() } else { members.join(", ") };
-    Err(ControlError::NotFound(format!("group {group} has no member {member} (members: {member_list})")))
+    let more = if explanation.members.len() > members.len() { ", …" } else { "" };
+    Err(ControlError::NotFound(format!("group {group} has no member {member} (members: {member_list}{more})")))
 }
 
 /// Ends an open transaction. An abort behaves like a transaction timeout. A commit behaves as if the producer had sent

@@ -107,7 +107,7 @@ fn list_members(explanation: &Explanation) -> String {
 
 /// Returns `None` if the group has finished rebalancing with the expected number of members. Otherwise describes what
 /// is missing.
-fn describe_rebalance(
+pub(super) fn describe_rebalance(
     explained: &GroupExplanation,
     explanation: &Explanation,
     expected: Option<usize>,
@@ -156,6 +156,8 @@ pub(super) struct Lagging {
     pub(super) key: PartitionKey,
     pub(super) log: Arc<PartitionLog>,
     pub(super) committed: Option<Offset>,
+    /// Whether an open transaction has an offset, which hides the committed one.
+    pub(super) is_pending: bool,
 }
 
 impl Lagging {
@@ -163,6 +165,7 @@ impl Lagging {
         let (topic, partition) = &self.key;
         let position = match self.committed {
             Some(offset) => format!("committed offset {offset}"),
+            None if self.is_pending => "commit pending".to_owned(),
             None => "no committed offset".to_owned(),
         };
         format!("{topic}-{partition} ({position}, end offset {})", self.log.bounds().high_watermark)
@@ -222,7 +225,8 @@ pub(super) async fn lagging(
         }
         let offset = committed.get(&key).copied().flatten();
         if has_records_from(&log, offset.unwrap_or(Offset(0))).await {
-            lagging.push(Lagging { key, log, committed: offset });
+            let is_pending = committed.get(&key) == Some(&None) && !matches!(explained, GroupExplanation::Share(_));
+            lagging.push(Lagging { key, log, committed: offset, is_pending });
         }
     }
     lagging

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use super::groups::{Lagging, committed_offsets, lagging};
+use super::groups::{Lagging, committed_offsets, describe_rebalance, lagging};
 use super::{Goal, GroupWait, WaitCondition};
-use crate::http::explain::{nearest_group, nearest_topic, warnings, with_suggestion};
+use crate::http::explain::{nearest_group, nearest_topic, to_explanation, warnings, with_suggestion};
 use crate::http::members::{GroupMember, members_of};
 use crate::http::sampler::query_stats;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
@@ -16,6 +16,9 @@ use crate::state::coordinator::stats::StatsQuery;
 use crate::storage::log::PartitionLog;
 
 const OPEN_TRANSACTION: &str = "A transaction is still open, and its records count only once it commits.";
+const PENDING_COMMIT: &str = "The offset is in a transaction that is still open.";
+const UNASSIGNED: &str =
+    "No member has this partition. If the group no longer reads the topic, delete its offsets for that topic.";
 const NO_MEMBERS: &str =
     "The group has no members. Its consumers may not be running, may be unable to join, or may use assign().";
 const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed and polls.";
@@ -90,7 +93,8 @@ async fn for_group(
         Some(expected) if count > expected => hints.push(TOO_MANY_MEMBERS.to_owned()),
         _ if wait.goal == Goal::CaughtUp && hints.is_empty() => {
             hints.extend(details.streams.as_ref().and_then(|streams| warnings::about_uneven_sources(streams, &image)));
-            hints.extend(lag_cause(handle, connections, group, &details.explained).await?);
+            let cause = lag_cause(handle, connections, group, &details.explained).await?;
+            hints.extend(cause.filter(|cause| *cause != reason));
         }
         _ => {}
     }
@@ -108,12 +112,14 @@ async fn lag_cause(
     if members.is_empty() {
         return Ok(Some(NO_MEMBERS.to_owned()));
     }
+    let explanation = to_explanation(handle, group, explained);
+    let rebalance = explanation.and_then(|explanation| describe_rebalance(explained, &explanation, None));
     if matches!(explained, GroupExplanation::Share(_)) || members.iter().all(|member| member.partitions.is_empty()) {
-        return Ok(None);
+        return Ok(rebalance);
     }
     let offsets = committed_offsets(handle, group, explained).await?;
     let lagging = lagging(handle, group, explained, &offsets, BTreeSet::new()).await;
-    let Some(Lagging { key, log, committed }) = lagging.first() else {
+    let Some(Lagging { key, log, committed, is_pending }) = lagging.first() else {
         return Ok(offsets.is_empty().then(|| NOTHING_TO_READ.to_owned()));
     };
     let has_fetched_all = |owner: &GroupMember| {
@@ -122,8 +128,9 @@ async fn lag_cause(
         })
     };
     let cause = match members.iter().find(|member| member.partitions.contains(key)) {
-        _ if has_open_transaction(log) => OPEN_TRANSACTION,
-        None => return Ok(None),
+        _ if *is_pending => PENDING_COMMIT,
+        None => rebalance.as_deref().unwrap_or(UNASSIGNED),
+        Some(_) if has_open_transaction(log) => OPEN_TRANSACTION,
         Some(owner) if has_left(explained, &owner.id) => OWNER_LEFT,
         Some(owner) if !has_fetched_all(owner) => NOT_FETCHED,
         Some(owner) if is_kafka_streams(explained, owner) => STREAMS_COMMIT,

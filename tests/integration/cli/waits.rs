@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use streamkeeper::client::admin::{Admin, AdminOptions, CommittedOffset, TopicPartition, all};
 use tokio::task::JoinHandle;
 
-use crate::support::kafka::{Member, TxnProducer, connect, create_topic, produce};
+use crate::support::kafka::{Member, TxnProducer, commit_offsets, connect, create_topic, produce};
 use crate::support::{Launcher, Process, expect_failure, http};
 
 /// Sends a wait request from another thread. Returns once that thread is running.
@@ -136,6 +136,26 @@ async fn group_is_caught_up_when_no_readable_records_remain() {
     assert_eq!(http::json(server.http(), "GET", caught_up, ""), (200, reached));
     let reached = json!({"reached": true, "topic": "orders", "records": 8});
     assert_eq!(http::json(server.http(), "GET", &format!("{records}8"), ""), (200, reached));
+}
+
+#[tokio::test]
+async fn timeout_names_an_unassigned_partition_and_a_pending_commit() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server =
+        Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=old").argument("--topic=new").start();
+    let mut client = connect(server.bootstrap()).await;
+    assert_eq!(produce(&mut client, "old", 0, 5).await, (0, 0));
+    for group in ["moved", "pending"] {
+        commit_offsets(&mut client, group, "old", &[3]).await;
+    }
+
+    let _member = Member::join(server.bootstrap(), "moved", "m", "new").await;
+    let reason = timeout_reason(&server, "/groups/moved/wait?for=caught-up");
+    assert!(reason.contains("old-0 (committed offset 3, end offset 5). No member has this partition."), "{reason}");
+
+    assert_eq!(TxnProducer::new(server.bootstrap(), "t").await.commit_offset("pending", "old", 5).await, 0);
+    let reason = timeout_reason(&server, "/groups/pending/wait?for=caught-up");
+    assert!(reason.contains("old-0 (commit pending, end offset 5)"), "{reason}");
 }
 
 #[test]

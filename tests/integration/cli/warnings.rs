@@ -331,6 +331,23 @@ async fn subtopology_with_unequal_source_topics_is_reported() {
 }
 
 #[tokio::test]
+async fn repartition_topic_that_is_wider_than_a_source_topic_is_reported() {
+    let (_dir, server, _) = start().await;
+    let mut join = Member::join_request("app", "anna", "orders");
+    let subtopologies = &mut join.topology.as_mut().expect("a topology").subtopologies;
+    let mut reader = subtopologies[0].clone();
+    reader.subtopology_id = "reader".into();
+    reader.source_topics = vec!["payments".into()];
+    reader.repartition_source_topics = vec![message!(TopicInfo { name: "app-repartition".into(), partitions: 3 })];
+    subtopologies[0].repartition_sink_topics = vec!["app-repartition".into()];
+    subtopologies.push(reader);
+    create_topic(&mut connect(server.bootstrap()).await, "app-repartition", 3).await;
+    assert_eq!(Member::new(server.bootstrap(), 1, join).await.heartbeat().await.error_code, 0);
+    let warnings = warnings(&server, "app").to_string();
+    assert!(warnings.contains("Subtopology reader reads topics with different partition counts"), "{warnings}");
+}
+
+#[tokio::test]
 async fn topic_view_lists_groups_of_every_type_before_their_first_commit() {
     let (_dir, server, mut client) = start().await;
     join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;

@@ -50,6 +50,11 @@ fn state_reason(explained: &ExplainedClassicGroup) -> String {
                 pluralize(member_count, "member")
             )
         }
+        ClassicGroupState::Stable if explained.waits.iter().any(|wait| matches!(wait, ClassicWait::Sync { .. })) => {
+            format!(
+                "The leader has sent the assignment for generation {generation}, but not all members have fetched it."
+            )
+        }
         ClassicGroupState::Stable if member_count == 1 => {
             format!("Its only member has its assignment for generation {generation}.")
         }
