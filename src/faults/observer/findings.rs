@@ -152,7 +152,8 @@ fn describe_consumer(finding: &ConsumerFinding, offsets: &OffsetSet, image: &Met
 }
 
 fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataImage) -> String {
-    let Affected { count, offsets, again_at } = affected;
+    let Affected { count, offsets, again_at, was_retried } = affected;
+    let label = if *was_retried { "Given up" } else { "Never retried" };
     let partition = partition_name(finding.partition, image);
     let client = quoted(&finding.client_id);
     let records = pluralize(*count, "record");
@@ -167,10 +168,10 @@ fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataIma
             }
         }
         SendFindingKind::Missing => {
-            format!("Never retried: {records} for {partition} from client {client}, missing from the topic")
+            format!("{label}: {records} for {partition} from client {client}, missing from the topic")
         }
         SendFindingKind::Unacknowledged => {
-            format!("Never retried: {offsets} of {partition} from client {client}, stored but not acknowledged")
+            format!("{label}: {offsets} of {partition} from client {client}, stored but not acknowledged")
         }
         SendFindingKind::Aborted => {
             format!("Aborted and never written again: {records} for {partition} from client {client}")

@@ -51,6 +51,8 @@ pub(super) struct Affected {
     pub(super) offsets: OffsetSet,
     /// The offsets of the second copies.
     pub(super) again_at: OffsetSet,
+    /// Whether any of them was in more than one failed send.
+    pub(super) was_retried: bool,
 }
 
 #[derive(Debug, Default)]
@@ -173,14 +175,16 @@ impl SendFindings {
         }
         let kind = if last.send.fate == Fate::Aborted { SendFindingKind::Aborted } else { SendFindingKind::Missing };
         for attempt in trace.attempts.iter().filter(|attempt| std::ptr::eq(attempt.send, last.send)) {
-            self.add(attempt.send, attempt.send.partition.partition, kind);
+            self.add(attempt.send, attempt.send.partition.partition, kind).was_retried |= trace.was_retried();
         }
     }
 
     fn add_unacknowledged(&mut self, trace: &Trace<'_>, copy: StoredCopy) {
         let Some(last) = trace.attempts.last() else { return };
         if last.send.fate == Fate::Stored && trace.aborted_count == 0 {
-            self.add(last.send, copy.partition, SendFindingKind::Unacknowledged).offsets.insert_one(copy.offset);
+            let affected = self.add(last.send, copy.partition, SendFindingKind::Unacknowledged);
+            affected.offsets.insert_one(copy.offset);
+            affected.was_retried |= trace.was_retried();
         }
     }
 
@@ -285,6 +289,13 @@ impl<'a> Trace<'a> {
     fn possibly_stored(&self) -> impl Iterator<Item = &'a FailedSend> {
         let sends = self.attempts.iter().map(|attempt| attempt.send);
         sends.filter(|send| matches!(send.fate, Fate::Stored | Fate::Unknown | Fate::Late))
+    }
+
+    fn was_retried(&self) -> bool {
+        self.attempts
+            .first()
+            .zip(self.attempts.last())
+            .is_some_and(|(first, last)| !std::ptr::eq(first.send, last.send))
     }
 
     /// Whether one record and its retries explain all attempts and copies.

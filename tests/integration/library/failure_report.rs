@@ -180,7 +180,7 @@ async fn equal_records_are_not_taken_for_retries() {
 }
 
 #[tokio::test]
-async fn only_the_sends_that_the_client_gave_up_are_never_retried() {
+async fn only_the_sends_that_the_client_gave_up_are_reported() {
     let broker = Broker::start(0).await;
     broker.inject(Fault::of(ApiKey::Produce).times(2).error(NotEnoughReplicas));
     broker.inject(Fault::of(ApiKey::Produce).lost_response());
@@ -191,7 +191,7 @@ async fn only_the_sends_that_the_client_gave_up_are_never_retried() {
     let expected = [
         "Faults with consequences:",
         "  fault 1 (Produce: NOT_ENOUGH_REPLICAS) 2 times",
-        "    Never retried: 2 records for orders-0 from client C, missing from the topic",
+        "    Given up: 2 records for orders-0 from client C, missing from the topic",
         "  fault 2 (Produce: lost response)",
         "    Never retried: offset 0 of orders-0 from client C, stored but not acknowledged",
     ];
