@@ -14,6 +14,7 @@ use crate::config::Config;
 use crate::offline::OwnerKeeper;
 use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
 use crate::stdout::{self, print};
+use crate::storage::store::DataDir;
 
 /// The offline subcommands and their arguments.
 #[derive(Debug, Subcommand)]
@@ -138,7 +139,8 @@ pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
 fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupError> {
     let rejected = |reason: String| Err(BackupError::Rejected(reason));
     match command {
-        OfflineCommand::Verify { .. } => {
+        // A data directory also looks like a backup directory if an archive was extracted into it.
+        OfflineCommand::Verify { .. } if !DataDir::exists(dir) => {
             let Some(stored) = StoredBackup::open(dir)? else { return Ok(false) };
             backup::verify(stored, dir)?;
             Ok(true)

@@ -47,6 +47,8 @@ async fn a_directory_is_verified_dumped_restored_and_served_again() {
     assert!(error.contains(&server.in_use_message()), "{error}");
     server.kill();
 
+    // An archive that is extracted here by mistake leaves this file.
+    fs::write(dir.join("BACKUP"), "").expect("a file can be written");
     assert!(stdout_of(&["verify", path_str(&dir)]).contains(" is intact; checked all data up to LSN "));
     assert!(stdout_of(&["inspect", path_str(&dir), "--topic", "orders"]).contains("partitionCount: 2"));
     let dump = stdout_of(&["dump", path_str(&dir)]);
