@@ -298,7 +298,7 @@ async fn describe_configs_reports_the_segment_size_of_a_small_volume() {
 #[tokio::test]
 async fn burst_of_commits_leaves_the_space_for_a_restart() {
     for free_mib in [12, 20, 28] {
-        let disk = SmallDisk::start(&[("disk.free.min.bytes", "10000000")]);
+        let disk = SmallDisk::start(&[("disk.free.min.bytes", "10000000"), ("journal.max.bytes", "33554432")]);
         // The open directory keeps the tmpfs alive after the broker has exited.
         let volume = fs::File::open(&disk.volume).expect("the volume exists");
         let free_bytes = || rustix::fs::fstatvfs(&volume).map(|stats| stats.f_bavail * stats.f_frsize).expect("a size");
