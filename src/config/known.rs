@@ -314,7 +314,7 @@ const PREFIXES: &[&str] =
     &["config.providers.", "listener.name.", "password.encoder.", "rlmm.config.", "rsm.config.", "zookeeper."];
 
 /// Prefixes of settings that apply only to listeners with TLS or SASL.
-const SECURITY_PREFIXES: &[&str] = &["listener.name.", "sasl.", "ssl."];
+const SECURITY_PREFIXES: &[&str] = &["sasl.", "ssl."];
 
 pub(super) fn find_key(name: &str) -> Option<&'static Key> {
     KNOWN_WITHOUT_EFFECT.iter().find(|key| key.name == name)
@@ -327,7 +327,10 @@ pub(super) fn is_known(name: &str) -> bool {
 
 /// Whether this key applies only to listeners with TLS or SASL.
 pub(super) fn implies_security(name: &str) -> bool {
-    SECURITY_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    let is_per_listener = name.starts_with("listener.name.");
+    SECURITY_PREFIXES
+        .iter()
+        .any(|prefix| name.starts_with(prefix) || is_per_listener && name.contains(&format!(".{prefix}")))
 }
 
 #[cfg(test)]
@@ -361,5 +364,7 @@ mod tests {
         }
         assert!(!is_known("num.network.thread"));
         assert!(implies_security("ssl.keystore.location") && !implies_security("num.io.threads"));
+        assert!(implies_security("listener.name.a.plain.sasl.jaas.config"));
+        assert!(!implies_security("listener.name.a.max.connections"));
     }
 }

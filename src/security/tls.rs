@@ -33,14 +33,11 @@ impl ClientAuth {
     /// Reads `ssl.client.auth`. If `requires_prefix` is set, the setting counts only when it has the listener's prefix,
     /// which is the rule for SASL listeners (KIP-684).
     pub(crate) fn from_settings(settings: &Settings, requires_prefix: bool) -> Result<Self, ConfigError> {
+        if requires_prefix && !settings.is_prefixed(CLIENT_AUTH) {
+            return Ok(Self::None);
+        }
         match settings.text(CLIENT_AUTH).unwrap_or("none").to_lowercase().as_str() {
             "none" => Ok(Self::None),
-            _ if requires_prefix && !settings.is_prefixed(CLIENT_AUTH) => {
-                tracing::warn!(
-                    "{CLIENT_AUTH} does not apply to a SASL_SSL listener; set listener.name.NAME.{CLIENT_AUTH}"
-                );
-                Ok(Self::None)
-            }
             "requested" => Ok(Self::Requested),
             "required" => Ok(Self::Required),
             other => Err(settings.error(CLIENT_AUTH, format!("'{other}' is not one of required, requested, none"))),

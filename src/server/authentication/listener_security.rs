@@ -39,6 +39,13 @@ impl ListenerSecurity {
 
         let mut tls = None;
         if protocol.has_tls {
+            let unprefixed = ClientAuth::from_settings(&settings, false).ok();
+            if unprefixed != ClientAuth::from_settings(&settings, protocol.has_sasl).ok() {
+                let name = name.to_lowercase();
+                tracing::warn!(
+                    "ssl.client.auth does not apply to a SASL_SSL listener; set listener.name.{name}.ssl.client.auth"
+                );
+            }
             let load = move |settings: &Settings| {
                 let client_auth = ClientAuth::from_settings(settings, protocol.has_sasl)?;
                 ServerTls::new(settings, client_auth)

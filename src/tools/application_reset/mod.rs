@@ -94,6 +94,9 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
         session.output.object(json!({ "action": "delete", "topic": topic }));
     }
     session.output.notice("Done.");
+    if !is_dry_run {
+        session.output.note("Delete each instance's state.dir before you start the application.");
+    }
     Ok(())
 }
 
