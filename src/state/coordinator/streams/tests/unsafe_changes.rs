@@ -77,6 +77,32 @@ fn change_is_rejected_only_if_data_is_at_stake() {
     }
 }
 
+/// Tries every way to regroup two repartition topics and a store.
+#[test]
+fn unread_records_never_meet_or_leave_an_existing_store() {
+    // Each layout says whether `r` is in the store's subtopology.
+    let layouts = [
+        ("1: repartition=r 2: repartition=g changelog=a", false),
+        ("1: repartition=g changelog=a 2: repartition=r", false),
+        ("changelog=a 1: repartition=g,r", false),
+        ("changelog=a 1: repartition=g 2: repartition=r", false),
+        ("1: repartition=g,r changelog=a", true),
+        ("1: repartition=g 2: repartition=r changelog=a", true),
+        ("1: repartition=r changelog=a 2: repartition=g", true),
+    ];
+    let topology = |layout| format!("0: source=in sink=g,r {layout}");
+    for (old, fed_store) in layouts {
+        for (new, _) in layouts.iter().filter(|(_, feeds_store)| *feeds_store != fed_store) {
+            for (offsets, is_drained) in [("r 0 5 9", false), ("r 0 9 9", true)] {
+                let mut script = running(&topology(old), &topology(new));
+                script.command("L A");
+                join(&mut script, offsets);
+                assert_eq!(is_accepted(&script), is_drained, "{old} | {new} | {offsets}");
+            }
+        }
+    }
+}
+
 #[test]
 fn override_matches_one_change_at_one_set_of_offsets() {
     let mut script = running("0: source=in changelog=a", "0: source=in changelog=b");

@@ -173,13 +173,19 @@ impl Comparison<'_> {
     fn repartition_topics(&self, findings: &mut Vec<Finding>) {
         let rerouted = self.store_moves.iter().filter(|(_, inputs)| **inputs == Inputs::Replaced);
         let (left, entered): (BTreeSet<&str>, BTreeSet<&str>) = rerouted.map(|(ids, _)| *ids).unzip();
+        // For each new subtopology, the old ones from which it has stores.
+        let mut origins: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (from, to) in self.store_moves.keys() {
+            origins.entry(to).or_default().push(from);
+        }
         for topic in self.repartitions.removed() {
             let lag = self.offsets.lag(topic);
             findings.push(Kind::RepartitionUnused { lag }.of(topic).unsafe_if(lag > 0));
         }
         for (topic, (from, to)) in self.repartitions.kept() {
             let lag = self.offsets.lag(topic);
-            let is_suspect = self.is_shifted(topic) || left.contains(from) || entered.contains(to);
+            let meets_other_store = origins.get(to).is_some_and(|origins| origins[..] != [from]);
+            let is_suspect = self.is_shifted(topic) || meets_other_store || left.contains(from) || entered.contains(to);
             if lag > 0 {
                 findings.push(Kind::RepartitionUnread { lag }.of(topic).unsafe_if(is_suspect));
             }
