@@ -317,6 +317,23 @@ async fn burst_of_commits_leaves_the_space_for_a_restart() {
     }
 }
 
+#[tokio::test]
+async fn checkpoint_that_waits_for_space_does_not_stall_requests() {
+    let disk = SmallDisk::start(&[("disk.free.min.bytes", "20000000"), ("journal.max.bytes", "33554432")]);
+    let stats = rustix::fs::statvfs(&disk.volume).expect("a size");
+    let filler = vec![1; usize::try_from(stats.f_bavail * stats.f_frsize - 1_800_000).expect("the volume is small")];
+    fs::write(disk.volume.join("filler"), filler).expect("the file fits");
+    let set_config = |group: String| {
+        disk.run_tool(&format!("configs set group {group} consumer.session.timeout.ms=50000"), "");
+    };
+    set_config("first".to_owned());
+    crate::support::http::get_until(disk.server.http(), "/readyz", "writes wait for disk space").await;
+    // Together these exceed the backpressure limit of the lowest checkpoint threshold.
+    for letter in 'a'..='l' {
+        set_config(letter.to_string().repeat(20_000));
+    }
+}
+
 #[test]
 fn idle_topic_is_compacted_after_max_compaction_lag() {
     let disk = SmallDisk::start(&[("log.cleaner.backoff.ms", "100"), ("checkpoint.interval.ms", "100")]);

@@ -2,17 +2,20 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use rustls::pki_types::CertificateDer;
 
 pub(crate) use super::linux_memory::memory_limit;
 use crate::platform::Usage;
 
+const ALLOCATION_STEP_BYTES: usize = 1 << 20;
 /// `/proc` reports times in hundredths of a second, regardless of the kernel's internal tick rate.
 const TICK_MS: u64 = 10;
 /// The indexes of times among the fields of `/proc/self/stat` that follow the process name.
@@ -58,8 +61,21 @@ pub(crate) fn boot_id() -> Option<String> {
 
 /// Allocates disk space for the holes of `file` and for `bytes` more after its end, without changing its length.
 pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
-    let len = file.metadata()?.len().saturating_add(bytes);
-    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, len)?)
+    let metadata = file.metadata()?;
+    let len = metadata.len().saturating_add(bytes);
+    let stats = rustix::fs::fstatvfs(file)?;
+    let free_bytes = stats.f_bavail.saturating_mul(stats.f_frsize);
+    // ext4 keeps what a failed call has allocated, which would leave no space for the journal.
+    if len.saturating_sub(metadata.blocks().saturating_mul(512)) > free_bytes {
+        return Err(Errno::NOSPC.into());
+    }
+    let allocate_range = |start, len| rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, start, len);
+    let allocate_step = |start: u64| allocate_range(start, (len - start).min(ALLOCATION_STEP_BYTES as u64));
+    match allocate_range(0, len) {
+        // XFS needs free space for the whole range of a call, even for its allocated part.
+        Err(Errno::NOSPC) => Ok((0..len).step_by(ALLOCATION_STEP_BYTES).try_for_each(allocate_step)?),
+        allocated => Ok(allocated?),
+    }
 }
 
 /// Starts writing a range to the disk. On `POSIX_FADV_DONTNEED`, Linux starts writing the range's dirty pages and keeps

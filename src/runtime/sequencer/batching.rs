@@ -51,7 +51,7 @@ const BACKPRESSURE_FACTOR: usize = 4;
 
 /// A changed byte takes up to three bytes in the KV store, and three more in the next startup's copy.
 const DISK_BYTES_PER_DIRTY_BYTE: usize = 6;
-/// The checkpoint threshold if there is no spare disk space.
+/// The lowest checkpoint threshold.
 const DIRTY_BYTES_MIN: usize = 32 * 1024;
 
 /// The engine, and the state that the sequencer keeps between commit batches.
@@ -311,7 +311,9 @@ impl Batcher {
     /// The size of the changes that starts a checkpoint. Admission control sees their disk usage only afterwards, so the
     /// changes of the running and the next checkpoint must fit into the spare space.
     fn checkpoint_threshold(&self) -> usize {
-        let Some(space) = &self.space else { return self.policy.dirty_bytes };
+        // Once joins are rejected too, backpressure would only stall heartbeats behind a checkpoint that waits for space.
+        let admits_growth = !self.engine.low_disk_space.is_some_and(|low_space| low_space.is_half_used);
+        let Some(space) = self.space.as_ref().filter(|_| admits_growth) else { return self.policy.dirty_bytes };
         let spare_bytes = usize::try_from(space.spare_bytes()).unwrap_or(usize::MAX);
         let fitting_bytes = spare_bytes / (2 * BACKPRESSURE_FACTOR * DISK_BYTES_PER_DIRTY_BYTE);
         self.policy.dirty_bytes.min(fitting_bytes.max(DIRTY_BYTES_MIN))

@@ -152,13 +152,18 @@ impl Sequencer {
 
     /// Waits for the running checkpoint if too many changes have accumulated for the next one.
     async fn apply_backpressure(&mut self) {
-        if self.batcher.needs_backpressure() {
-            // Use clones of the receivers, so that the main loop still sees these changes.
-            let mut checkpoint_done = self.checkpoint_done.clone();
-            let mut status = self.status.clone();
+        if !self.batcher.needs_backpressure() {
+            return;
+        }
+        // Use clones of the receivers, so that the main loop still sees these changes.
+        let mut checkpoint_done = self.checkpoint_done.clone();
+        let mut status = self.status.clone();
+        let mut low_disk_space = self.low_disk_space.clone();
+        while self.batcher.needs_backpressure() {
             tokio::select! {
-                _ = checkpoint_done.changed() => {}
-                _ = status.changed() => {}
+                _ = checkpoint_done.changed() => return,
+                _ = status.changed() => return,
+                Ok(()) = low_disk_space.changed() => self.batcher.set_low_disk_space(*low_disk_space.borrow()),
             }
         }
     }
