@@ -14,7 +14,6 @@ use crate::config::Config;
 use crate::offline::OwnerKeeper;
 use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
 use crate::stdout::{self, print};
-use crate::storage::store::DataDir;
 
 /// The offline subcommands and their arguments.
 #[derive(Debug, Subcommand)]
@@ -140,7 +139,7 @@ fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupErr
     let rejected = |reason: String| Err(BackupError::Rejected(reason));
     match command {
         // A data directory also looks like a backup directory if an archive was extracted into it.
-        OfflineCommand::Verify { .. } if !DataDir::exists(dir) => {
+        OfflineCommand::Verify { .. } if !dir.join("journal").is_dir() && !dir.join("state").is_dir() => {
             let Some(stored) = StoredBackup::open(dir)? else { return Ok(false) };
             backup::verify(stored, dir)?;
             Ok(true)

@@ -15,6 +15,7 @@ use super::receiver::{FileSink, Receiver, read_file};
 use super::salvage::{LenientReader, Loss, salvage};
 use super::stored::StoredBackup;
 use super::{BackupError, Progress};
+use crate::platform::fs::is_unreadable;
 use crate::runtime::{BackupContents, finish_restore};
 use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, OpenMode, RealDisk, private};
@@ -148,7 +149,7 @@ fn read_directory(
         let kind = FileKind::of(&file.path).expect("decoding the manifest has checked its paths");
         assert_eq!(state.is_some(), kind == FileKind::State, "the KV store is restored first, and once");
         let read_error = |error: io::Error| {
-            if error.kind() == io::ErrorKind::PermissionDenied {
+            if gives_up || error.kind() == io::ErrorKind::PermissionDenied {
                 return BackupError::io("read", &backups.path().join(&file.path))(error);
             }
             unusable(&file.path, &format!("cannot be read: {error}"))
@@ -175,7 +176,7 @@ fn read_directory(
 fn open_leniently(backups: &BackupDir, file: &StoredFile) -> io::Result<Box<dyn Read>> {
     match backups.disk.open(&backups.path().join(&file.path), OpenMode::Read) {
         Ok(opened) => Ok(Box::new(LenientReader::new(opened)?)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Box::new(io::empty())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound || is_unreadable(&error) => Ok(Box::new(io::empty())),
         Err(error) => Err(error),
     }
 }

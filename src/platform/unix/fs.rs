@@ -23,7 +23,6 @@ pub(crate) const READ_ONLY: i32 = Errno::ROFS.raw_os_error();
 pub(crate) const TOO_MANY_FILES: i32 = Errno::MFILE.raw_os_error();
 
 /// Whether a file's sectors or metadata are corrupt. ext4 and XFS report the latter as `EBADMSG` or `EUCLEAN`.
-#[cfg(feature = "cli")]
 pub(crate) fn is_unreadable(error: &io::Error) -> bool {
     match Errno::from_io_error(error) {
         Some(Errno::IO | Errno::BADMSG) => true,

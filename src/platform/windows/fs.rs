@@ -278,7 +278,6 @@ impl DirClaim {
 }
 
 /// Whether a file's sectors or metadata are corrupt.
-#[cfg(feature = "cli")]
 pub(crate) fn is_unreadable(error: &io::Error) -> bool {
     const ERROR_CRC: i32 = 23;
     const ERROR_FILE_CORRUPT: i32 = 1392;

@@ -32,7 +32,7 @@ pub(crate) use shell::shell_path;
 pub(crate) use stream::Stream;
 pub(crate) use volume::{Volume, bytes_under, check_free, reserve, volume};
 
-use crate::platform::fs::{DEVICE_FAILED, is_out_of_descriptors};
+use crate::platform::fs::{DEVICE_FAILED, is_out_of_descriptors, is_unreadable};
 use crate::types::TimestampMs;
 
 /// [`DiskFile::begin_writeback`] is worth calling once this many bytes have been written.
@@ -52,8 +52,9 @@ pub(crate) fn hint(error: &io::Error) -> &'static str {
         io::ErrorKind::ResourceBusy => "; close the program that uses it, or exclude it from virus scans",
         _ if is_out_of_descriptors(error) => "; raise the open file limit (ulimit -n)",
         _ if error.raw_os_error() == Some(DEVICE_FAILED) => {
-            "; the disk is failing: copy the data directory, or a backup of it, to another disk"
+            "; that disk is failing: copy its data with ddrescue, because cp truncates a file at a bad sector"
         }
+        _ if is_unreadable(error) => "; the file system is corrupt: copy what is readable to another disk",
         _ => "",
     }
 }

@@ -212,12 +212,15 @@ impl DataDir {
 
     /// Removes the files of a directory that was begun but not finished.
     pub(crate) fn discard(&self) {
+        // `FORMAT` goes first, because it would make the remains a valid directory.
+        for name in [FORMAT_FILE, retention_hold::FILE_NAME, last_backup::TIME_FILE] {
+            let _ = platform::fs::remove_file(&self.path.join(name));
+            let _ = platform::fs::remove_file(&self.path.join(name).with_extension("new"));
+        }
         for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
             let _ = platform::fs::remove_dir_all(&dir);
         }
-        for name in [retention_hold::FILE_NAME, last_backup::TIME_FILE, LOCK_FILE] {
-            let _ = platform::fs::remove_file(&self.path.join(name));
-        }
+        let _ = platform::fs::remove_file(&self.path.join(LOCK_FILE));
     }
 
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.

@@ -234,3 +234,14 @@ fn unwritable_directory_is_reported() {
     let error = write_error("open", Path::new("/data"))(io::Error::from(io::ErrorKind::ReadOnlyFilesystem));
     assert!(error.to_string().contains("/data is not writable"), "{error}");
 }
+
+#[test]
+fn directory_is_discarded_even_after_its_last_step() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = DataDir::begin(root.path(), ClusterId::from("c")).unwrap();
+    dir.finish().unwrap();
+    fs::write(root.path().join("RETENTION_HOLD.new"), "").unwrap();
+    dir.discard();
+    drop(dir);
+    assert_eq!(fs::read_dir(root.path()).unwrap().count(), 0);
+}
