@@ -99,12 +99,12 @@ impl Admin {
         Ok(acls)
     }
 
-    /// Creates ACLs on one resource pattern. Returns the first error, even if the other ACLs were created.
+    /// Creates ACLs on one resource pattern. Returns the result of each.
     pub(crate) async fn create_acls(
         &mut self,
         resource: &ResourcePattern,
         entries: &[&AclEntry],
-    ) -> Result<(), AdminError> {
+    ) -> Result<Vec<Result<(), AdminError>>, AdminError> {
         let creation = |entry: &&AclEntry| {
             message!(AclCreation {
                 resource_type: resource.resource_type,
@@ -122,7 +122,7 @@ impl Admin {
         if results.len() < entries.len() {
             return Err(AdminError::NotAnswered(subject()));
         }
-        results.iter().try_for_each(|result| check(result.error_code, result.error_message.as_deref(), subject))
+        Ok(results.iter().map(|result| check(result.error_code, result.error_message.as_deref(), subject)).collect())
     }
 
     /// Deletes the ACLs that match any of the filters, and returns them.

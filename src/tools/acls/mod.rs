@@ -139,15 +139,14 @@ async fn list(
 
 async fn add(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
     for (resource, entries) in acls {
-        let pattern = text::pattern(resource);
         if prints_table(session) {
-            session.admin.create_acls(resource, &entries.iter().collect::<Vec<_>>()).await?;
-            session.output.record_change(format_args!("Added the ACLs for `{pattern}`."));
+            create(session, resource, &entries.iter().collect::<Vec<_>>()).await?;
             continue;
         }
 
         let described = session.admin.describe_acls(Some(resource)).await?;
         let existing = by_resource(described).remove(resource).unwrap_or_default();
+        let pattern = text::pattern(resource);
         for entry in entries.intersection(&existing) {
             let entry = text::entry(entry);
             session.output.notice(format_args!("Acl (pattern={pattern}, entry={entry}) already exists."));
@@ -156,13 +155,22 @@ async fn add(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
         if !new.is_empty() {
             let lines = text::lines(new.iter().copied());
             session.output.data(&format!("Adding ACLs for resource `{pattern}`: \n {lines}\n"));
-            session.admin.create_acls(resource, &new).await?;
+            create(session, resource, &new).await?;
         }
     }
     if prints_table(session) {
         session.output.table(&text::table(acls));
     }
     Ok(())
+}
+
+/// Creates ACLs on one resource, and returns the first error. The broker accepts or rejects each ACL separately.
+async fn create(session: &mut Session, resource: &ResourcePattern, entries: &[&AclEntry]) -> Result<(), ToolError> {
+    let results = session.admin.create_acls(resource, entries).await?;
+    for (entry, _) in entries.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
+        session.output.record_change(format_args!("Added {} for `{}`.", text::entry(entry), text::pattern(resource)));
+    }
+    Ok(results.into_iter().collect::<Result<(), _>>()?)
 }
 
 /// Asks about every resource before it removes anything, so that an interrupted dialog changes nothing.

@@ -164,10 +164,15 @@ fn failed_command_reports_the_changes_that_it_made() {
     broker.call("streamkeeper acls allow ann --cluster --operation alter");
     for (line, change) in [
         ("groups reset-offsets a --topic own --topic orders --to-latest --execute", "Set 1 offset of group a."),
-        ("groups reset-offsets --group a --group b --topic own --to-latest --execute", "Set 1 offset of group a."),
+        (
+            "groups consumer --reset-offsets --group a --group b --topic own --to-latest --execute",
+            "Set 1 offset of group a.",
+        ),
         ("topics delete orders own", "Deleted topic own."),
-        // Denying the cluster takes away the permission to add the last ACL.
-        ("acls deny ann --topic orders --cluster --transactional-id t", &format!("Added the ACLs for `{ORDERS}`.")),
+        (
+            "acls allow ann --topic orders --operation read --allow-host * --allow-host ::/999",
+            &format!("Added {READ} for `{ORDERS}`."),
+        ),
     ] {
         let output = broker.call_as_ann(&format!("streamkeeper {line}"), "SCRAM-SHA-256", "secret");
         assert!(output.starts_with(&format!("err| {change}\n")) && output.ends_with("exit code 1"), "{output}");
