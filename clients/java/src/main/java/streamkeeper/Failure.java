@@ -62,11 +62,19 @@ final class Failure {
             if (frames(error).findAny().isPresent() && !place(error).equals(mainPlace)) {
                 lines.add(error.getClass().getSimpleName() + " at " + place(error));
             }
-            for (Throwable other : error.getSuppressed()) {
-                lines.add(other.getClass().getSimpleName() + " at " + place(other));
-            }
+            addSuppressed(error, lines, new HashSet<>());
         }
         return String.join("\n", lines);
+    }
+
+    /** Follows nested calls of {@code assertAll}. */
+    private void addSuppressed(Throwable error, Set<String> lines, Set<Throwable> seen) {
+        for (Throwable other : error.getSuppressed()) {
+            if (seen.add(other)) {
+                lines.add(other.getClass().getSimpleName() + " at " + place(other));
+                addSuppressed(other, lines, seen);
+            }
+        }
     }
 
     /** The callers tell two uses of one helper apart. */
