@@ -29,7 +29,7 @@ groups:
           summary: "{{ $value }} streams groups on {{ $labels.instance }} are not ready"
           description: >-
             Topics are missing, or partition counts do not match. Run `streamkeeper top` to find the groups, and
-            `streamkeeper explain GROUP` for the steps. Do not create or resize internal topics by hand.
+            `streamkeeper explain GROUP` for the cause. Do not create or resize internal topics by hand.
 
       - alert: StreamkeeperGroupsNotStable
         expr: >-

@@ -105,7 +105,8 @@ fn unsupported_type(public: &SubjectPublicKeyInfo<'_>) -> Option<String> {
     }
     match public.parsed() {
         Ok(PublicKey::RSA(key)) => {
-            let bits = key.modulus.iter().skip_while(|byte| **byte == 0).count() * 8;
+            let mut modulus = key.modulus.iter().skip_while(|byte| **byte == 0);
+            let bits = modulus.next().map_or(0, |first| first.ilog2() as usize + 1) + modulus.count() * 8;
             if [2048, 3072, 4096].contains(&bits) { None } else { Some(format!("RSA with {bits} bits")) }
         }
         Ok(PublicKey::EC(_)) => Some("ECDSA on another curve, or with explicit curve parameters".to_owned()),

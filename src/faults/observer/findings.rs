@@ -153,7 +153,7 @@ fn describe_consumer(finding: &ConsumerFinding, offsets: &OffsetSet, image: &Met
 
 fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataImage) -> String {
     let Affected { count, offsets, again_at, was_retried } = affected;
-    let label = if *was_retried { "Given up" } else { "Never retried" };
+    let label = if *was_retried { "Retried without success" } else { "Never retried" };
     let partition = partition_name(finding.partition, image);
     let client = quoted(&finding.client_id);
     let records = pluralize(*count, "record");

@@ -106,8 +106,8 @@ impl ConsumingCheck {
             return describe_ambiguity(handle, group, fetched).await;
         }
         Ok(Some(format!(
-            "{group} has not fetched {} since the assignment. The consumer may not be polling, may have paused the \
-             partition, or may still be restoring state.",
+            "{group} has not fetched {} on an open connection since the assignment. The consumer may be stopped, \
+             paused, not polling, or still restoring state.",
             format_list("partition", &unfetched)
         )))
     }

@@ -17,8 +17,8 @@ use crate::storage::log::PartitionLog;
 
 const OPEN_TRANSACTION: &str = "A transaction is still open, and its records count only once it commits.";
 const PENDING_COMMIT: &str = "The offset is in a transaction that is still open.";
-const UNASSIGNED: &str =
-    "No member has this partition. If the group no longer reads the topic, delete its offsets for that topic.";
+const UNASSIGNED: &str = "No member has this partition. The group's offset counts until it expires or is deleted. \
+    Keep it if the group may read the topic again, as after a rollback.";
 const NO_MEMBERS: &str =
     "The group has no members. Its consumers may not be running, may be unable to join, or may use assign().";
 const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed and polls.";
@@ -28,12 +28,13 @@ const STREAMS_COMMIT: &str = "The application has fetched all records, and may s
     Kafka Streams commits only every commit.interval.ms (30 s by default without exactly-once). Set it to 100 in \
     tests, or wait for the output records instead.";
 const NOT_COMMITTED: &str = "The consumer is past all records but has not committed them. It may still be processing \
-    them, be stuck on one, or commit only every auto.commit.interval.ms (5 s by default) or not at all.";
+    them, be stuck on one, or commit only every auto.commit.interval.ms (5 s by default), in a transaction that is \
+    still open, or not at all.";
 const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the records that were produced before its first \
     fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'. Until the \
     first commit, a rebalance can skip records too.";
-const NOT_FETCHED: &str = "The consumer has not fetched past these records. It may be restoring state, slow, stuck on \
-    one, paused, or not polling.";
+const NOT_FETCHED: &str = "The consumer has not fetched past these records on an open connection. It may be \
+    stopped, restoring state, slow, stuck on one, paused, or not polling.";
 const OWNER_LEFT: &str = "The consumer is a static member that has left. It keeps its partitions until it rejoins or its \
     session times out.";
 const NOTHING_TO_READ: &str = "Its partitions have no records, and most consumers commit only after they have read \

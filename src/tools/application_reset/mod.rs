@@ -95,7 +95,7 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     }
     session.output.notice("Done.");
     if !is_dry_run {
-        session.output.note("Delete each instance's state.dir before you start the application.");
+        session.output.note("Before you start the application, delete its directory in each instance's state.dir.");
     }
     Ok(())
 }

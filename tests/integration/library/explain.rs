@@ -100,7 +100,8 @@ async fn lag_is_not_blamed_on_empty_partitions_before_the_first_assignment() {
     create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
     let mut first = Member::join(server.bootstrap(), "counting", "first", "orders").await;
     let waited = server.wait_for_group("counting", GroupGoal::CaughtUp, Duration::ZERO).await;
-    assert_eq!(waited.expect_err("a timeout").to_string(), "counting has no committed offsets");
+    let reason = waited.expect_err("a timeout").to_string();
+    assert!(reason.starts_with("counting has no committed offsets. counting is Assigning."), "{reason}");
 
     server.clock().advance(Duration::from_secs(3));
     first.heartbeat().await;

@@ -191,7 +191,7 @@ async fn only_the_sends_that_the_client_gave_up_are_reported() {
     let expected = [
         "Faults with consequences:",
         "  fault 1 (Produce: NOT_ENOUGH_REPLICAS) 2 times",
-        "    Given up: 2 records for orders-0 from client C, missing from the topic",
+        "    Retried without success: 2 records for orders-0 from client C, missing from the topic",
         "  fault 2 (Produce: lost response)",
         "    Never retried: offset 0 of orders-0 from client C, stored but not acknowledged",
     ];

@@ -153,7 +153,7 @@ fn openssl_keys_load_or_are_rejected_with_the_specific_reason() {
          openssl pkcs8 -topk8 -v1 PBE-SHA1-2DES -in ann.key -passout pass:secret | cat - ann.crt >two-key.pem
          openssl ec -in ann.key -no_public -out bare.key; cat bare.key ann.crt >bare.pem; cat bare.key next.crt >mixed.pem
          openssl pkcs12 -export -nokeys -in ca.crt -passout pass:secret -out trust.p12
-         openssl req -x509 -nodes -newkey rsa:1024 -subj /CN=a -keyout small.pem -out small.pem
+         openssl req -x509 -nodes -newkey rsa:2047 -subj /CN=a -keyout small.pem -out small.pem
          openssl req -x509 -nodes -newkey rsa:2560 -subj /CN=a -keyout odd.pem -out odd.pem
          openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-521 -subj /CN=a -keyout big.pem -out big.pem",
     );
@@ -167,7 +167,7 @@ fn openssl_keys_load_or_are_rejected_with_the_specific_reason() {
     assert_rejected(list_with("des.pem", "wrong"), "the password of the key is wrong");
     assert_rejected(list_with("two-key.pem", "secret"), "convert it with: openssl pkcs8");
     assert_rejected(list_with("mixed.pem", ""), "the first certificate does not match the key");
-    assert_rejected(list_with("small.pem", ""), "the key is RSA with 1024 bits");
+    assert_rejected(list_with("small.pem", ""), "the key is RSA with 2047 bits");
     assert_rejected(list_with("odd.pem", ""), "the key is RSA with 2560 bits");
     assert_rejected(list_with("big.pem", ""), "the key is ECDSA on another curve");
 }
