@@ -62,6 +62,16 @@ class FailureTest {
     }
 
     @Test
+    void nestedAndCircularSuppressedFailuresHaveTheirOwnLines() {
+        var outer = new Exception();
+        var inner = new Exception();
+        outer.addSuppressed(inner);
+        inner.addSuppressed(outer);
+        inner.addSuppressed(new Error());
+        assertEquals(3, new Failure(test, outer).check().lines().count());
+    }
+
+    @Test
     void longMessagesAndCircularCausesAreCut() {
         var error = new IllegalStateException("x".repeat(100_000));
         error.initCause(new IllegalArgumentException("the cause", error));
