@@ -9,7 +9,7 @@ use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, crea
 use super::{BackupError, Progress};
 use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
-use crate::types::TimestampMs;
+use crate::types::{TimestampMs, TopicId};
 
 const KEEP_DEFAULT: usize = 7;
 
@@ -102,8 +102,10 @@ impl<'a> History<'a> {
 
         let stored = self.manifests().flat_map(Manifest::segments);
         let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
-        let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
-        let shares_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
+        let segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
+        let listed = listing.topic_ids.iter().filter_map(|id| TopicId::parse(id));
+        let shares_topic =
+            segments.map(|segment| segment.partition().topic_id).chain(listed).any(|id| topics.contains(&id));
         if shares_topic || last_backup.is_some() || broker.run == backup.run {
             None
         } else if !topics.is_empty() && listing.last_backup_ms.is_some() {

@@ -36,7 +36,7 @@ use crate::runtime::blocking::run_blocking;
 use crate::storage::disk::hint;
 use crate::storage::log::{Logs, SegmentFile};
 use crate::storage::store::{ExportedStore, StoreError};
-use crate::types::{ClusterId, TimestampMs};
+use crate::types::{ClusterId, TimestampMs, TopicId};
 
 /// Why a backup could not begin or continue.
 #[derive(Debug, thiserror::Error)]
@@ -143,6 +143,8 @@ pub(crate) struct BackupView {
     pub(crate) time: TimestampMs,
     pub(crate) state: ExportedStore,
     pub(crate) segments: Segments,
+    /// All topics, including those without segments.
+    pub(crate) topic_ids: Vec<TopicId>,
     logs: Arc<Logs>,
     backups: Arc<Backups>,
     attempt: Attempt,
@@ -167,7 +169,8 @@ impl Handle {
         let (state, segments) = contents.await.map_err(|_| ViewError::Dropped)?;
 
         let cluster_id = self.image().cluster_id.clone();
-        Ok(BackupView { cluster_id, time, state: state?, segments, logs, backups, attempt, _hold: hold })
+        let topic_ids = self.image().topics.values().map(|topic| topic.id).collect();
+        Ok(BackupView { cluster_id, time, state: state?, segments, topic_ids, logs, backups, attempt, _hold: hold })
     }
 }
 

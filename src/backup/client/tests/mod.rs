@@ -47,6 +47,7 @@ struct Broker {
     checksum_count: usize,
     time_ms: i64,
     last_backup_ms: Option<i64>,
+    topic_ids: Vec<String>,
     /// What the last backup reported.
     messages: Vec<String>,
 }
@@ -86,6 +87,7 @@ impl Broker {
                 oldest_reader: 2,
             },
             state_bytes: STATE.len() as u64,
+            topic_ids: self.topic_ids.clone(),
             last_backup_ms: self.last_backup_ms.map(TimestampMs),
             segments: self.segments.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.len() as u64)).collect(),
         }

@@ -146,3 +146,11 @@ fn full_disk_does_not_cost_the_last_intact_backup() {
     assert!(Broker::with("b", &[(FIRST, &[&"y".repeat(10_000)])]).back_up(&disk, keep(2)).is_err());
     assert_eq!(numbers(&disk), [1, 2]);
 }
+
+#[test]
+fn broker_whose_records_have_expired_is_accepted() {
+    let disk = SimDisk::new();
+    Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
+    let topic_ids = vec![crate::storage::log::SegmentFile::parse(FIRST).unwrap().partition().topic_id.to_string()];
+    Broker { run: "b", last_backup_ms: Some(20), topic_ids, ..Broker::default() }.back_up(&disk, OPTIONS).unwrap();
+}
