@@ -95,6 +95,13 @@ fn file_without_read_permission_is_not_reported_as_corrupt() {
     let server = Launcher::on(&dir.path().join("data")).start();
     let fill = format!(r#"echo a | "$0" produce orders -b {}; "$0" backup backups"#, server.bootstrap());
     assert!(shell(&fill).output().expect("the shell starts").status.success());
+    let restore = format!(
+        r#"cp -r backups hidden; chmod 0 hidden/logs/*; trap 'chmod 700 hidden/logs/*' EXIT
+           unshare -U "$0" restore hidden --topic orders --as copy --give-up -b {}"#,
+        server.bootstrap()
+    );
+    let error = expect_failure(&mut shell(&restore));
+    assert!(error.ends_with("change its owner or permissions. Nothing was changed"), "{error}");
     assert_eq!(server.terminate(), Some(0));
 
     for arguments in ["verify data", "verify backups", "restore backups restored"] {

@@ -166,7 +166,8 @@ pub(super) fn read_archive(
 
     // Read the rest, so that the process that writes to the pipe does not fail.
     let _ = io::copy(&mut archive.into_inner().take(1 << 20), &mut io::sink());
-    let manifest = manifest.ok_or_else(|| rejected("is incomplete: it has no manifest; use another backup"))?;
+    let manifest =
+        manifest.ok_or_else(|| rejected("is incomplete or corrupt: no manifest was found; use another backup"))?;
     let mut mismatches = BTreeSet::new();
     for file in &manifest.files {
         let actual = found.remove(&file.path);

@@ -10,6 +10,7 @@ mod batches;
 pub(crate) mod console;
 mod directory;
 mod history;
+mod lenient;
 mod local;
 mod manifest;
 mod plan;

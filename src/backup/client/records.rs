@@ -124,18 +124,19 @@ impl<'a> CommittedRecords<'a> {
 
     fn read_batch(&mut self) -> Result<Option<IntactBatch>, BackupError> {
         loop {
-            // After a read error, the rest of the segment counts as lost.
             if let Some(batches) = &mut self.batches
-                && let Ok(Some(batch)) = batches.next()
+                && let Some(batch) = batches.next()?
             {
                 return Ok(Some(batch));
             }
             self.batches = None;
             let Some((base_offset, file)) = self.segments.pop_front() else { return Ok(None) };
             let end = self.segments.front().map_or(self.remaining.end, |(next, _)| *next);
-            if end > self.remaining.start && self.dir.has(&file.path) {
-                let path = self.dir.path().join(&file.path);
-                self.batches = Some(IntactBatches::open(&*self.dir.disk, path, file.bytes, base_offset..end)?);
+            let path = self.dir.path().join(&file.path);
+            if end > self.remaining.start
+                && let Some(opened) = self.dir.open_leniently(&file.path).map_err(BackupError::io("open", &path))?
+            {
+                self.batches = Some(IntactBatches::of(opened, path, file.bytes, base_offset..end)?);
             }
         }
     }

@@ -12,13 +12,12 @@ use super::archive::read_archive;
 use super::directory::BackupDir;
 use super::manifest::{FileKind, Manifest, StoredFile};
 use super::receiver::{FileSink, Receiver, read_file};
-use super::salvage::{LenientReader, Loss, salvage};
+use super::salvage::{Loss, salvage};
 use super::stored::StoredBackup;
 use super::{BackupError, Progress};
-use crate::platform::fs::is_unreadable;
 use crate::runtime::{BackupContents, finish_restore};
 use crate::storage::disk::shell_path;
-use crate::storage::disk::{Disk, OpenMode, RealDisk, private};
+use crate::storage::disk::{Disk, RealDisk, Stream, private};
 use crate::storage::log::partition_dir;
 use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries, last_backup, retention_hold};
 use crate::types::ClusterId;
@@ -157,7 +156,10 @@ fn read_directory(
         let input: Box<dyn Read> = match state.take() {
             Some(state) => Box::new(state),
             None if !gives_up => Box::new(backups.read(&file.path).map_err(read_error)?),
-            None => open_leniently(backups, file).map_err(read_error)?,
+            None => match backups.open_leniently(&file.path).map_err(read_error)? {
+                Some(opened) => Box::new(Stream::new(opened)),
+                None => Box::new(io::empty()),
+            },
         };
         let mut actual = StoredFile::empty(file.path.clone());
         let sink = receiver.begin_file(kind)?;
@@ -170,15 +172,6 @@ fn read_directory(
         }
     }
     Ok((manifest, corrupt))
-}
-
-/// Opens a file that may be missing or have unreadable sectors.
-fn open_leniently(backups: &BackupDir, file: &StoredFile) -> io::Result<Box<dyn Read>> {
-    match backups.disk.open(&backups.path().join(&file.path), OpenMode::Read) {
-        Ok(opened) => Ok(Box::new(LenientReader::new(opened)?)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound || is_unreadable(&error) => Ok(Box::new(io::empty())),
-        Err(error) => Err(error),
-    }
 }
 
 /// Writes the segments into the new data directory, and keeps the exported KV store until it has been verified.

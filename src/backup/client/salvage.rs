@@ -1,7 +1,6 @@
 //! Gives up the unreadable records of a backup during a restore, and keeps all others.
 
 use std::collections::BTreeSet;
-use std::io::{self, Read};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -10,11 +9,8 @@ use super::BackupError;
 use super::manifest::FileKind;
 use crate::platform;
 use crate::runtime::BackupContents;
-use crate::storage::disk::{Disk, DiskFile, RealDisk};
+use crate::storage::disk::{Disk, RealDisk};
 use crate::types::{Offset, TopicName};
-
-/// The unit in which a disk fails to read.
-const SECTOR_BYTES: u64 = 4096;
 
 /// The records of one partition that could not be restored.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,30 +43,4 @@ pub(super) fn salvage(
         }
     }
     Ok(losses)
-}
-
-/// Reads a file, with zeros in place of the sectors that cannot be read.
-pub(super) struct LenientReader {
-    file: Arc<dyn DiskFile>,
-    remaining: Range<u64>,
-}
-
-impl LenientReader {
-    pub(super) fn new(file: Arc<dyn DiskFile>) -> io::Result<Self> {
-        Ok(Self { remaining: 0..file.len()?, file })
-    }
-}
-
-impl Read for LenientReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let Range { start, end } = self.remaining;
-        let rest_of_sector = SECTOR_BYTES - start % SECTOR_BYTES;
-        let len = (end - start).min(rest_of_sector).min(buffer.len() as u64);
-        let (sector, _) = buffer.split_at_mut(usize::try_from(len).map_err(io::Error::other)?);
-        if self.file.read_exact_at(sector, start).is_err() {
-            sector.fill(0);
-        }
-        self.remaining.start += len;
-        Ok(sector.len())
-    }
 }

@@ -41,6 +41,16 @@ impl IntactBatches {
     /// Opens a segment that should cover `offsets` in its first `bytes`.
     pub(crate) fn open(disk: &dyn Disk, path: PathBuf, bytes: u64, offsets: Range<Offset>) -> Result<Self, LogError> {
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
+        Self::of(file, path, bytes, offsets)
+    }
+
+    /// Like [`IntactBatches::open`], for a file that is open.
+    pub(crate) fn of(
+        file: Arc<dyn DiskFile>,
+        path: PathBuf,
+        bytes: u64,
+        offsets: Range<Offset>,
+    ) -> Result<Self, LogError> {
         let bytes = file.len().map_err(LogError::io("read", &path))?.min(bytes);
         let next = BatchPosition { position: 0, offset: offsets.start };
         Ok(Self { path, file, bytes, next, offsets, indexed: Vec::new() })

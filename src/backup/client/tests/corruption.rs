@@ -160,7 +160,11 @@ fn unreadable_sector_is_read_as_zeros() {
     impl crate::storage::disk::DiskFile for BadSector {
         fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
             buffer.fill(7);
-            if position < 8192 && position + buffer.len() as u64 > 4096 { Err(io::Error::other("bad")) } else { Ok(()) }
+            if position < 8192 && position + buffer.len() as u64 > 4096 {
+                Err(io::Error::from_raw_os_error(crate::platform::fs::DEVICE_FAILED))
+            } else {
+                Ok(())
+            }
         }
         fn len(&self) -> io::Result<u64> {
             Ok(9000)
@@ -182,6 +186,8 @@ fn unreadable_sector_is_read_as_zeros() {
         }
     }
     let mut bytes = Vec::new();
-    salvage::LenientReader::new(Arc::new(BadSector)).unwrap().read_to_end(&mut bytes).unwrap();
+    crate::storage::disk::Stream::new(Arc::new(lenient::LenientFile(Arc::new(BadSector))))
+        .read_to_end(&mut bytes)
+        .unwrap();
     assert_eq!(bytes, [vec![7; 4096], vec![0; 4096], vec![7; 808]].concat());
 }
