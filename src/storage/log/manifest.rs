@@ -14,6 +14,7 @@ use tracing::warn;
 
 use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::segment_info::SegmentInfo;
+use crate::platform::fs::is_unreadable;
 use crate::storage::disk::{Disk, OpenMode};
 use crate::types::{Lsn, TopicId, TopicPartition};
 
@@ -139,7 +140,11 @@ fn read_whole(disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
 pub(super) fn store(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<bool> {
     let is_new = !disk.exists(path)?;
     let file = disk.open(path, if is_new { OpenMode::CreateNew } else { OpenMode::ReadWrite })?;
-    file.write_all_at(bytes, 0)?;
+    match file.write_all_at(bytes, 0) {
+        // Overwriting a part of a block reads that block first, which fails at a bad sector.
+        Err(error) if is_unreadable(&error) => file.set_len(0).and_then(|()| file.write_all_at(bytes, 0))?,
+        written => written?,
+    }
     file.set_len(bytes.len() as u64)?;
     file.sync_data()?;
     Ok(is_new)
