@@ -64,7 +64,8 @@ pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     let metadata = file.metadata()?;
     let len = metadata.len().saturating_add(bytes);
     let stats = rustix::fs::fstatvfs(file)?;
-    let free_bytes = stats.f_bavail.saturating_mul(stats.f_frsize);
+    let free_blocks = if rustix::process::geteuid().is_root() { stats.f_bfree } else { stats.f_bavail };
+    let free_bytes = free_blocks.saturating_mul(stats.f_frsize);
     // ext4 keeps what a failed call has allocated, which would leave no space for the journal.
     if len.saturating_sub(metadata.blocks().saturating_mul(512)) > free_bytes {
         return Err(Errno::NOSPC.into());
