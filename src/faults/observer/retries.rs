@@ -36,10 +36,10 @@ pub(super) enum SendFindingKind {
         /// Whether the copies also have the same timestamp and headers.
         is_identical: bool,
     },
-    /// Not stored, and not sent again.
-    Missing,
-    /// Stored, but neither acknowledged nor sent again.
-    Unacknowledged,
+    /// Not stored, and not retried with success.
+    Missing { was_retried: bool },
+    /// Stored, but neither acknowledged nor retried with success.
+    Unacknowledged { was_retried: bool },
     /// Aborted, and not sent again.
     Aborted,
 }
@@ -51,8 +51,6 @@ pub(super) struct Affected {
     pub(super) offsets: OffsetSet,
     /// The offsets of the second copies.
     pub(super) again_at: OffsetSet,
-    /// Whether any of them was in more than one failed send.
-    pub(super) was_retried: bool,
 }
 
 #[derive(Debug, Default)]
@@ -173,18 +171,21 @@ impl SendFindings {
             // The retry went into a transaction that was aborted.
             return;
         }
-        let kind = if last.send.fate == Fate::Aborted { SendFindingKind::Aborted } else { SendFindingKind::Missing };
+        let kind = if last.send.fate == Fate::Aborted {
+            SendFindingKind::Aborted
+        } else {
+            SendFindingKind::Missing { was_retried: trace.was_retried() }
+        };
         for attempt in trace.attempts.iter().filter(|attempt| std::ptr::eq(attempt.send, last.send)) {
-            self.add(attempt.send, attempt.send.partition.partition, kind).was_retried |= trace.was_retried();
+            self.add(attempt.send, attempt.send.partition.partition, kind);
         }
     }
 
     fn add_unacknowledged(&mut self, trace: &Trace<'_>, copy: StoredCopy) {
         let Some(last) = trace.attempts.last() else { return };
         if last.send.fate == Fate::Stored && trace.aborted_count == 0 {
-            let affected = self.add(last.send, copy.partition, SendFindingKind::Unacknowledged);
-            affected.offsets.insert_one(copy.offset);
-            affected.was_retried |= trace.was_retried();
+            let kind = SendFindingKind::Unacknowledged { was_retried: trace.was_retried() };
+            self.add(last.send, copy.partition, kind).offsets.insert_one(copy.offset);
         }
     }
 
