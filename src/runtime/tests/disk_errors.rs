@@ -10,7 +10,7 @@ use crate::types::ErrorCode;
 
 /// Each injected error code and the advice at the end of the broker's exit message.
 const ERRORS: [(i32, &str); 4] = [
-    (DEVICE_FAILED, "that disk is failing: copy its data with ddrescue, because cp truncates a file at a bad sector"),
+    (DEVICE_FAILED, "that disk is failing: copy unreadable files with ddrescue, because cp truncates them"),
     (DISK_FULL, "free up space or inodes on that disk"),
     (READ_ONLY, "remount that disk read-write"),
     (TOO_MANY_FILES, "raise the open file limit (ulimit -n)"),

@@ -52,7 +52,7 @@ pub(crate) fn hint(error: &io::Error) -> &'static str {
         io::ErrorKind::ResourceBusy => "; close the program that uses it, or exclude it from virus scans",
         _ if is_out_of_descriptors(error) => "; raise the open file limit (ulimit -n)",
         _ if error.raw_os_error() == Some(DEVICE_FAILED) => {
-            "; that disk is failing: copy its data with ddrescue, because cp truncates a file at a bad sector"
+            "; that disk is failing: copy unreadable files with ddrescue, because cp truncates them"
         }
         _ if is_unreadable(error) => "; the file system is corrupt: copy what is readable to another disk",
         _ => "",
