@@ -2,6 +2,7 @@
 //!
 //! - A checkpoint is exactly one `apply_batch` on one tree, then `flush`, then our own fsync. sled's flush alone is not
 //!   durable, and if several batches are applied between two fsyncs, sled may overwrite the only durable copy of a value.
+//! - A read that restructures the tree is followed by an fsync too ([`database`]).
 //! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and
 //!   reports an error late or never. Linux reports a writeback error to every handle that was open, so we see it too.
 //! - No background flusher (it ignores fsync errors), no `flush_async` (it deadlocks) and no compression.
@@ -15,6 +16,7 @@
 
 mod builder;
 mod copies;
+mod database;
 mod digest;
 mod no_unwind;
 mod overflow;
@@ -25,17 +27,18 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 pub(crate) use self::builder::StoreBuilder;
 use self::copies::WorkingCopy;
 pub(super) use self::copies::sync_all;
+use self::database::Database;
 use self::digest::Digest;
-use self::no_unwind::{abort_on_panic, catch_silently, install_panic_hook, panic_message};
+use self::no_unwind::{abort_on_panic, install_panic_hook, panic_message};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
@@ -110,7 +113,7 @@ impl SledStore {
         let path = copy.path().join("db");
         let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = opened.map_err(StoreError::io("open", &path))?;
-        let db = Database(Some(call_sled(&dir, || config.open())?));
+        let db = Database::new(call_sled(&dir, || config.open())?);
         crate::storage::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
@@ -122,7 +125,7 @@ impl SledStore {
         Ok(Self {
             dir,
             db,
-            db_file: DbFile { file, waits_for_unlock: true },
+            db_file: DbFile { file: Arc::new(file), waits_for_unlock: true },
             copy,
             pages,
             overflow,
@@ -191,6 +194,7 @@ impl SledStore {
         call_sled(&self.dir, || self.db.flush())?;
         self.db_file.file.sync_data().map_err(StoreError::io("sync", &self.copy.path().join("db")))?;
         self.copy.activate()?;
+        self.db.active_file = Some(Arc::clone(&self.db_file.file));
         self.copy.set_unsynced(false)?;
         self.lsn = lsn;
         Ok(())
@@ -207,10 +211,15 @@ impl SledStore {
         call_sled(&self.dir, || abort_on_panic(|| self.db.apply_batch(batch)))
     }
 
+    fn set_poisoned(&mut self, is_poisoned: bool) {
+        self.is_poisoned = is_poisoned;
+        self.db_file.waits_for_unlock = !is_poisoned;
+    }
+
     fn scan(&self, visit: Visit<'_>) -> Result<Lsn, StoreError> {
         let mut overflow_keys = self.overflow.keys().peekable();
         let mut stored = self.db.range(..&[STORE][..]).values();
-        while let Some(page) = call_sled(&self.dir, || stored.next().transpose())? {
+        while let Some(page) = self.db.read(&self.dir, || stored.next().transpose())? {
             for (key, value) in Page::open(&self.dir, &page)?.entries()? {
                 // Merge in the overflow entries, to keep the key order.
                 while let Some(earlier_key) = overflow_keys.next_if(|overflow_key| overflow_key[..] < *key) {
@@ -235,7 +244,12 @@ impl KvStore for SledStore {
     }
 
     fn load(&mut self, visit: Visit<'_>) -> Result<Lsn, StoreError> {
-        if self.is_poisoned { Err(StoreError::Poisoned) } else { self.scan(visit) }
+        if self.is_poisoned {
+            return Err(StoreError::Poisoned);
+        }
+        let outcome = self.scan(visit);
+        self.set_poisoned(self.db.has_failed_sync());
+        outcome
     }
 
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
@@ -243,8 +257,7 @@ impl KvStore for SledStore {
             return Err(StoreError::Poisoned);
         }
         let outcome = self.write_and_sync(lsn, changes);
-        self.is_poisoned = outcome.is_err();
-        self.db_file.waits_for_unlock = !self.is_poisoned;
+        self.set_poisoned(outcome.is_err());
         outcome
     }
 
@@ -266,8 +279,8 @@ impl KvStore for SledStore {
 }
 
 /// Reads the LSN and the digest of the last checkpoint.
-fn last_checkpoint(dir: &Path, db: &sled::Db) -> Result<(Lsn, Digest), StoreError> {
-    let Some(value) = call_sled(dir, || db.get(CHECKPOINT_KEY))? else { return Ok((Lsn(0), Digest::default())) };
+fn last_checkpoint(dir: &Path, db: &Database) -> Result<(Lsn, Digest), StoreError> {
+    let Some(value) = db.read(dir, || db.get(CHECKPOINT_KEY))? else { return Ok((Lsn(0), Digest::default())) };
     let key = Key::Checkpoint.encode();
     let checkpoint = envelope::decode(&key, &value)?;
     Ok((checkpoint.lsn, checkpoint.value()?))
@@ -275,7 +288,7 @@ fn last_checkpoint(dir: &Path, db: &sled::Db) -> Result<(Lsn, Digest), StoreErro
 
 /// Our own handle to sled's `db` file.
 struct DbFile {
-    file: File,
+    file: Arc<File>,
     /// Whether `drop` waits for sled to release its file lock. sled's threads may hold the lock briefly after the
     /// database is dropped, which would make the next [`SledStore::open`] in this process fail. Cleared after an error,
     /// because a sled thread may have died while holding the lock.
@@ -288,26 +301,6 @@ impl Drop for DbFile {
             // Taking the lock waits for sled to release it. Unlock explicitly, because Windows may keep a lock for a
             // while after its handle is closed.
             let _ = self.file.lock().and_then(|()| self.file.unlock());
-        }
-    }
-}
-
-/// An open sled database. Closing one ends with an fsync, and sled panics if that fails.
-struct Database(Option<sled::Db>);
-
-impl Deref for Database {
-    type Target = sled::Db;
-
-    fn deref(&self) -> &sled::Db {
-        self.0.as_ref().expect("only drop takes the database")
-    }
-}
-
-impl Drop for Database {
-    fn drop(&mut self) {
-        // No checkpoint depends on that fsync, because each has its own.
-        if let Err(reason) = catch_silently(|| drop(self.0.take())) {
-            tracing::warn!("cannot close the KV store; check the disk: {reason}");
         }
     }
 }

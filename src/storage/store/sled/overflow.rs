@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::digest::Digest;
-use super::{STORE, StoreError, Writes, call_sled, corrupt};
+use super::{Database, STORE, StoreError, Writes, corrupt};
 
 // sled rewrites a tree node as a whole, and the node must stay below a quarter of a 512 KiB segment. A leaf can briefly
 // hold 20 entries (16, plus those of a neighbour that merges into it), each a page or a part. An inner node holds up to
@@ -97,7 +97,7 @@ fn id_of(part_key: &[u8]) -> Option<u64> {
 
 impl Overflow {
     /// Builds the index by scanning the database.
-    pub(super) fn load(dir: &Path, db: &sled::Db) -> Result<Self, StoreError> {
+    pub(super) fn load(dir: &Path, db: &Database) -> Result<Self, StoreError> {
         let mut overflow = Self::default();
         while let Some(first_part_key) = first_part_key_from(dir, db, overflow.next_id)? {
             let id = id_of(&first_part_key).ok_or_else(|| corrupt(dir, "an overflow part has a malformed key"))?;
@@ -131,7 +131,7 @@ impl Overflow {
     }
 
     /// Reads the value of an overflow entry.
-    pub(super) fn value(&self, dir: &Path, db: &sled::Db, key: &[u8]) -> Result<Bytes, StoreError> {
+    pub(super) fn value(&self, dir: &Path, db: &Database, key: &[u8]) -> Result<Bytes, StoreError> {
         let location =
             self.locations.get(&ChunkedKey::new(key)).ok_or_else(|| corrupt(dir, "an overflow entry is missing"))?;
         let entry = read(dir, db, location.id)?;
@@ -189,18 +189,18 @@ impl Overflow {
 }
 
 /// The key of the first stored part whose id is at least `id`.
-fn first_part_key_from(dir: &Path, db: &sled::Db, id: u64) -> Result<Option<sled::IVec>, StoreError> {
+fn first_part_key_from(dir: &Path, db: &Database, id: u64) -> Result<Option<sled::IVec>, StoreError> {
     let start = part_key(id, 0);
-    let first = call_sled(dir, || db.range(&start[..]..).next().transpose())?;
+    let first = db.read(dir, || db.range(&start[..]..).next().transpose())?;
     Ok(first.map(|(key, _)| key))
 }
 
 /// Reads and reassembles the entry with this id.
-fn read(dir: &Path, db: &sled::Db, id: u64) -> Result<OverflowEntry, StoreError> {
+fn read(dir: &Path, db: &Database, id: u64) -> Result<OverflowEntry, StoreError> {
     let mut encoded = Vec::new();
     let mut part_count = 0;
     let mut stored = db.range(&part_key(id, 0)[..]..=&part_key(id, u32::MAX)[..]);
-    while let Some((key, part)) = call_sled(dir, || stored.next().transpose())? {
+    while let Some((key, part)) = db.read(dir, || stored.next().transpose())? {
         if key != part_key(id, part_count) {
             return Err(corrupt(dir, "a part of an overflow entry is missing"));
         }

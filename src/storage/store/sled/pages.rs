@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use super::digest::Digest;
 use super::page::{self, Page, Pair};
-use super::{STORE, StoreError, Writes, call_sled, corrupt};
+use super::{Database, STORE, StoreError, Writes, corrupt};
 use crate::types::IS_CHECKED_BUILD;
 
 /// New values of keys; `None` deletes.
@@ -29,10 +29,10 @@ pub(super) struct Pages {
 
 impl Pages {
     /// Builds the index by scanning the database.
-    pub(super) fn load(dir: &Path, db: &sled::Db) -> Result<Self, StoreError> {
+    pub(super) fn load(dir: &Path, db: &Database) -> Result<Self, StoreError> {
         let mut pages = Self::default();
         let mut stored = db.range(..&[STORE][..]);
-        while let Some((bound, page)) = call_sled(dir, || stored.next().transpose())? {
+        while let Some((bound, page)) = db.read(dir, || stored.next().transpose())? {
             pages.digest = pages.digest.plus(Digest::of(&bound, &page));
             pages.bounds.insert(Bytes::copy_from_slice(&bound));
         }
@@ -44,7 +44,7 @@ impl Pages {
         self.digest
     }
 
-    pub(super) fn keys_with_prefix(&self, dir: &Path, db: &sled::Db, prefix: &Bytes) -> Result<Vec<Bytes>, StoreError> {
+    pub(super) fn keys_with_prefix(&self, dir: &Path, db: &Database, prefix: &Bytes) -> Result<Vec<Bytes>, StoreError> {
         let first = self.bounds.range(..=prefix.clone()).next_back().unwrap_or(prefix);
         let mut keys = Vec::new();
         for bound in self.bounds.range(first.clone()..) {
@@ -63,7 +63,7 @@ impl Pages {
     pub(super) fn edit(
         &mut self,
         dir: &Path,
-        db: &sled::Db,
+        db: &Database,
         edits: &Edits,
         writes: &mut Writes,
     ) -> Result<(), StoreError> {
@@ -147,8 +147,8 @@ fn merge<'a, 'edits: 'a>(
     entries
 }
 
-fn read(dir: &Path, db: &sled::Db, bound: &[u8]) -> Result<Bytes, StoreError> {
-    let stored = call_sled(dir, || db.get(bound))?;
+fn read(dir: &Path, db: &Database, bound: &[u8]) -> Result<Bytes, StoreError> {
+    let stored = db.read(dir, || db.get(bound))?;
     let page = stored.ok_or_else(|| corrupt(dir, "a page is missing"))?;
     Ok(Bytes::copy_from_slice(&page))
 }

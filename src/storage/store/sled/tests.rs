@@ -231,7 +231,7 @@ fn failed_fsync_poisons_the_store() {
     let mut store = SledStore::open(&data).unwrap();
     store.checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
     // `fsync` fails on a character device.
-    store.db_file.file = File::open("/dev/null").unwrap();
+    store.db_file.file = File::open("/dev/null").unwrap().into();
     assert!(matches!(store.checkpoint(Lsn(2), &[put("a", "2")]), Err(StoreError::Io { action: "sync", .. })));
     assert!(matches!(store.checkpoint(Lsn(3), &[]), Err(StoreError::Poisoned)));
     assert!(matches!(load(&mut store), Err(StoreError::Poisoned)));
@@ -429,7 +429,7 @@ fn checkpoint_is_rewritten_at_startup_after_a_failed_fsync() {
         store.checkpoint(Lsn(1), &[]).unwrap();
         if fsync_fails {
             // `fsync` fails on a pipe.
-            store.db_file.file = std::os::fd::OwnedFd::from(std::io::pipe().unwrap().1).into();
+            store.db_file.file = Arc::new(std::os::fd::OwnedFd::from(std::io::pipe().unwrap().1).into());
         }
         assert_eq!(store.checkpoint(Lsn(2), &[]).is_err(), fsync_fails);
         let file = std::fs::File::open(store.copy.path().join("db")).unwrap();
@@ -440,4 +440,49 @@ fn checkpoint_is_rewritten_at_startup_after_a_failed_fsync() {
         assert_eq!(open().lsn, Lsn(2));
         assert_eq!(file.metadata().unwrap().modified().unwrap() != std::time::UNIX_EPOCH, fsync_fails);
     }
+}
+
+/// Changes to pages and overflow entries, which leave some tree nodes too large or too small.
+fn restructuring_changes(rng: &mut Rng) -> Vec<Change> {
+    let change = |_| {
+        let key = format!("{:03}", rng.below(400));
+        match rng.below(5) {
+            0 => Change::Delete { key: key.into() },
+            1 => put(&key, vec![7; 20_000]),
+            _ => put(&key, vec![7; 3_000]),
+        }
+    };
+    (0..40).map(change).collect()
+}
+
+#[test]
+fn reads_leave_no_unsynced_writes() {
+    let (_dir, data) = data_dir();
+    let mut store = SledStore::open(&data).unwrap();
+    let mut rng = Rng::from_seed(1);
+    for lsn in 1..=60 {
+        store.checkpoint(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
+        store.keys_with_prefix(&Bytes::from("1"), &Edits::new()).unwrap();
+        assert_eq!(store.db.flush().unwrap(), 0, "a lookup after checkpoint {lsn}");
+        load(&mut store).unwrap();
+        assert_eq!(store.db.flush().unwrap(), 0, "a scan after checkpoint {lsn}");
+    }
+}
+
+/// Also the control for the test above: with these changes, reads do write.
+#[cfg(target_os = "linux")]
+#[test]
+fn failed_fsync_after_a_read_poisons_the_store() {
+    let (_dir, data) = data_dir();
+    let mut store = SledStore::open(&data).unwrap();
+    let mut rng = Rng::from_seed(1);
+    let error = (1..=200).find_map(|lsn| {
+        store.checkpoint(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
+        let file = store.db.active_file.replace(File::open("/dev/null").unwrap().into());
+        let error = load(&mut store).err();
+        store.db.active_file = file;
+        error
+    });
+    assert!(matches!(error, Some(StoreError::Io { .. })), "{error:?}");
+    assert!(matches!(store.checkpoint(Lsn(999), &[]), Err(StoreError::Poisoned)));
 }
