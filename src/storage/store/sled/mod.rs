@@ -3,6 +3,7 @@
 //! - A checkpoint is exactly one `apply_batch` on one tree, then `flush`, then our own fsync. sled's flush alone is not
 //!   durable, and if several batches are applied between two fsyncs, sled may overwrite the only durable copy of a value.
 //! - A read that restructures the tree is followed by an fsync too ([`database`]).
+//! - A batch that has lost its first segment header is removed before sled's recovery sees it ([`torn_tail`]).
 //! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and
 //!   reports an error late or never. Linux reports a writeback error to every handle that was open, so we see it too.
 //! - No background flusher (it ignores fsync errors), no `flush_async` (it deadlocks) and no compression.
@@ -24,6 +25,7 @@ mod page;
 mod pages;
 #[cfg(test)]
 mod tests;
+mod torn_tail;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -113,6 +115,7 @@ impl SledStore {
         let path = copy.path().join("db");
         let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = opened.map_err(StoreError::io("open", &path))?;
+        torn_tail::remove(&copy.path(), &file).map_err(StoreError::io("recover", &path))?;
         let db = Database::new(call_sled(&dir, || config.open())?);
         crate::storage::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;

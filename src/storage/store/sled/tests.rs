@@ -486,3 +486,45 @@ fn failed_fsync_after_a_read_poisons_the_store() {
     assert!(matches!(error, Some(StoreError::Io { .. })), "{error:?}");
     assert!(matches!(store.checkpoint(Lsn(999), &[]), Err(StoreError::Poisoned)));
 }
+
+/// Pads sled's log until a flush ends at the end of the file's first segment. Returns false if the padding skips that end.
+fn pad_to_segment_end(store: &SledStore) -> bool {
+    while let Some(left_bytes @ 1..) = torn_tail::SEGMENT_BYTES.checked_sub(store.disk_bytes()) {
+        if left_bytes > 1_000 {
+            store.db.insert("padding", vec![7; usize::try_from(left_bytes / 8).unwrap()]).unwrap();
+            store.db.remove("padding").unwrap();
+        } else {
+            store.db.apply_batch(sled::Batch::default()).unwrap();
+        }
+        store.db.flush().unwrap();
+    }
+    store.disk_bytes() == torn_tail::SEGMENT_BYTES
+}
+
+#[test]
+fn batch_that_loses_its_first_segment_header_leaves_the_old_checkpoint() {
+    // The length of the value shifts the log. sled's threads decide whether a later header names the lost one.
+    let has_seen_the_case = (0..64).any(|value_bytes| {
+        let (_dir, data) = data_dir();
+        let mut store = SledStore::open(&data).unwrap();
+        store.checkpoint(Lsn(1), &[put("old", Vec::from_iter(0..value_bytes))]).unwrap();
+        let before = load(&mut store).unwrap();
+        if !pad_to_segment_end(&store) {
+            return false;
+        }
+        store.checkpoint(Lsn(2), &[put("new", vec![7; 1_500_000])]).unwrap();
+        let mut image = power_loss::read(&store.copy.path());
+        assert_eq!(open_image(&image).unwrap().0, Lsn(2));
+        image.get_mut(Path::new("db")).unwrap()[512 * 1024..][..DISK_PAGE_BYTES].fill(0);
+        assert_eq!(open_image(&image).unwrap(), before);
+
+        let raw = data.store_dir().join("raw");
+        power_loss::write(&raw, &image);
+        fs::write(raw.join("snap.0000000000100000"), []).unwrap();
+        torn_tail::remove(&raw, &File::open(raw.join("db")).unwrap()).expect("nothing before a snapshot is written");
+        fs::remove_file(raw.join("snap.0000000000100000")).unwrap();
+        // The control: sled alone loses everything.
+        sled::open(&raw).unwrap().is_empty()
+    });
+    assert!(has_seen_the_case);
+}
