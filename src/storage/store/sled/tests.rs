@@ -507,7 +507,7 @@ fn batch_that_loses_its_first_segment_header_leaves_the_old_checkpoint() {
     let has_seen_the_case = (0..64).any(|value_bytes| {
         let (_dir, data) = data_dir();
         let mut store = SledStore::open(&data).unwrap();
-        store.checkpoint(Lsn(1), &[put("old", Vec::from_iter(0..value_bytes))]).unwrap();
+        store.checkpoint(Lsn(1), &[put("old", (0..value_bytes).collect::<Vec<u8>>())]).unwrap();
         let before = load(&mut store).unwrap();
         if !pad_to_segment_end(&store) {
             return false;
