@@ -65,6 +65,8 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
     if let (Some(before), Some(after)) = (&group.metadata, metadata) {
         causes.extend(metadata_causes(before, after));
     }
+    // A group that is not ready gets an empty assignment.
+    is_assigned &= metadata.or(group.metadata.as_ref()).is_some_and(is_ready);
 
     let has_left_temporarily = matches!(causes.first(), Some(Cause::LeftTemporarily(_)));
     if metadata.is_none() && !is_assigned && !has_left_temporarily {
@@ -110,12 +112,15 @@ fn member_cause(group: &StreamsGroup, trigger: Trigger, records: &[Record]) -> O
     members::history::member_cause(trigger, removed, updated, |member| group.members.contains_key(member))
 }
 
+fn is_ready(metadata: &StreamsGroupMetadataValue) -> bool {
+    metadata.validated_topology_epoch != NO_TOPOLOGY_EPOCH
+}
+
 /// Returns the topic and config changes between two versions of the group metadata.
 fn metadata_causes(before: &StreamsGroupMetadataValue, after: &StreamsGroupMetadataValue) -> Vec<Cause> {
     let mut causes = Vec::new();
     if before.validated_topology_epoch != after.validated_topology_epoch {
-        let is_ready = after.validated_topology_epoch != NO_TOPOLOGY_EPOCH;
-        causes.push(if is_ready { Cause::TopicsReady } else { Cause::TopicsNotReady });
+        causes.push(if is_ready(after) { Cause::TopicsReady } else { Cause::TopicsNotReady });
     } else if before.metadata_hash != after.metadata_hash {
         causes.push(Cause::TopicsChanged);
     }

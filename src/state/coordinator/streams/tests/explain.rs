@@ -58,6 +58,14 @@ fn each_decision_records_its_causes() {
 }
 
 #[test]
+fn group_that_is_not_ready_reports_no_assignment() {
+    let mut script = Script::new();
+    run(&mut script, "J A pA\ntopic in 2\nH A 2");
+    let assigned: Vec<bool> = explain(&script).history.decisions.iter().map(|entry| entry.is_assigned).collect();
+    assert_eq!(assigned, [false, true]);
+}
+
+#[test]
 fn temporarily_absent_static_member_keeps_its_tasks_until_its_session_expires() {
     let mut script = Script::new();
     run(&mut script, "topic in 2\nJ A pA instance=i1\nwait 1000\nL A -2 instance=i1");
