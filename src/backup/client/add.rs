@@ -40,7 +40,8 @@ impl BackupDir {
         if !options.is_full
             && let Some(previous) = history.newest()
         {
-            let is_usable = |file: &StoredFile| !history.corrupt_files.contains(&file.path) && self.is_present(file);
+            let is_usable =
+                |file: &StoredFile| !history.corrupt_files.contains_key(&file.path) && self.is_present(file);
             plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
         }
 
@@ -51,6 +52,7 @@ impl BackupDir {
         let written = self.copy(transfers, source, progress).and_then(|(files, changed_paths)| {
             let mut manifest = manifest_of(number, listing, files, progress);
             manifest.keep = keep;
+            manifest.unrepaired.clone_from(&history.corrupt_files);
             if options.verifies {
                 self.read_back(&manifest, &changed_paths, progress)?;
             }
@@ -83,12 +85,11 @@ impl BackupDir {
         progress: &mut dyn Progress,
     ) -> Result<(), BackupError> {
         let Some(mut shortage) = self.shortage(bytes) else { return Ok(()) };
-        if let Some(keep) = keep {
-            // The new backup will replace the oldest kept backup. Delete the oldest early only if that frees enough
-            // space. Never delete the only remaining backup.
-            let fewer = keep.saturating_sub(1).max(1);
-            let keep = if history.bytes_beyond(fewer) >= shortage { fewer } else { keep };
-            history.remove_beyond(keep, "to make room for the new backup", progress)?;
+        // The new backup will be one of those that are kept. Delete early only if that frees enough space.
+        if let Some(others) = keep.map(|keep| keep.saturating_sub(1))
+            && history.bytes_beyond(others) >= shortage
+        {
+            history.remove_beyond(others, "to make room for the new backup", progress)?;
             let Some(remaining) = self.shortage(bytes) else { return Ok(()) };
             shortage = remaining;
         }

@@ -5,7 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::directory::BackupDir;
-use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path, twin_path};
+use super::manifest::{
+    COPIES_DIR, CorruptFiles, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path, twin_path,
+};
 use super::{BackupError, Progress};
 use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
@@ -17,14 +19,16 @@ pub(super) struct History<'a> {
     dir: &'a BackupDir,
     /// The manifest of each backup, or the reason why it is unreadable.
     backups: BTreeMap<u64, Result<Manifest, BackupError>>,
-    /// The paths of the files that are known to be corrupt.
-    pub(super) corrupt_files: BTreeSet<String>,
+    /// The files that are known to be corrupt. Each manifest records them for the next backup.
+    pub(super) corrupt_files: CorruptFiles,
 }
 
 impl<'a> History<'a> {
     pub(super) fn load(dir: &'a BackupDir) -> Result<Self, BackupError> {
-        let mut history = Self { dir, backups: BTreeMap::new(), corrupt_files: BTreeSet::new() };
+        let mut history = Self { dir, backups: BTreeMap::new(), corrupt_files: CorruptFiles::new() };
         history.reload()?;
+        let recorded = history.manifests().next_back().map(|manifest| manifest.unrepaired.clone());
+        history.corrupt_files = recorded.unwrap_or_default();
         Ok(history)
     }
 
@@ -100,18 +104,17 @@ impl<'a> History<'a> {
             return Some(format!("the broker is at LSN {}, behind its last backup at LSN {}", broker.lsn, last.lsn));
         }
 
-        let stored = self.manifests().flat_map(Manifest::segments);
-        let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
+        let topics: BTreeSet<_> = self.manifests().flat_map(Manifest::topics).collect();
         let segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
         let listed = listing.topic_ids.iter().filter_map(|id| TopicId::parse(id));
         let shares_topic =
             segments.map(|segment| segment.partition().topic_id).chain(listed).any(|id| topics.contains(&id));
         if shares_topic || last_backup.is_some() || broker.run == backup.run {
             None
-        } else if !topics.is_empty() && listing.last_backup_ms.is_some() {
-            Some("the broker has none of their records, and none of them is its last backup".to_owned())
+        } else if listing.last_backup_ms.is_some_and(|time| time == TimestampMs(0) || !topics.is_empty()) {
+            Some("the broker has none of their topic ids, and none of them is its last backup".to_owned())
         } else if broker.lsn < backup.lsn {
-            Some("the broker has a shorter history and none of their records".to_owned())
+            Some("the broker has a shorter history and none of their topic ids".to_owned())
         } else {
             None
         }
@@ -161,7 +164,7 @@ impl<'a> History<'a> {
     }
 
     fn is_intact(&self, manifest: &Manifest) -> bool {
-        let has_corrupt_file = manifest.files.iter().any(|file| self.corrupt_files.contains(&file.path));
+        let has_corrupt_file = self.corrupt_files.values().any(|numbers| numbers.contains(&manifest.number));
         manifest.corrupt.is_empty() && !has_corrupt_file
     }
 

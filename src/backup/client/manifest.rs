@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::BackupError;
-use crate::backup::listing::Origin;
+use crate::backup::listing::{Listing, Origin};
 use crate::storage::log::{SegmentFile, partition_dir};
 use crate::storage::store::migrate::is_readable;
 use crate::types::{TopicId, TopicPartition};
@@ -27,6 +27,9 @@ const VERSION: u32 = 1;
 /// Maximum size of a manifest, enough for two million segments.
 pub(super) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 
+/// The numbers of the backups that each corrupt file affects, by path.
+pub(super) type CorruptFiles = BTreeMap<String, Vec<u64>>;
+
 /// Describes one backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -44,6 +47,12 @@ pub(crate) struct Manifest {
     /// The paths of the segments that had a corrupt batch on the broker.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) corrupt: BTreeSet<String>,
+    /// The corrupt files of earlier backups that this backup could not repair.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) unrepaired: CorruptFiles,
+    /// The ids of the broker's topics. Empty before version 0.4.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) topic_ids: Vec<String>,
 }
 
 /// The first `bytes` of a file in a backup. A later backup may have appended to the file.
@@ -147,8 +156,24 @@ impl Origin {
 }
 
 impl Manifest {
-    pub(super) fn new(number: u64, origin: Origin, files: Vec<StoredFile>) -> Self {
-        Self { backup: VERSION, number, origin, files, keep: None, corrupt: BTreeSet::new() }
+    /// A manifest without files.
+    pub(super) fn new(number: u64, listing: &Listing) -> Self {
+        Self {
+            backup: VERSION,
+            number,
+            origin: listing.origin.clone(),
+            files: Vec::new(),
+            keep: None,
+            corrupt: BTreeSet::new(),
+            unrepaired: CorruptFiles::new(),
+            topic_ids: listing.topic_ids.clone(),
+        }
+    }
+
+    /// The topics that the backup is known to have. A topic may occur more than once.
+    pub(super) fn topics(&self) -> impl Iterator<Item = TopicId> {
+        let listed = self.topic_ids.iter().filter_map(|id| TopicId::parse(id));
+        listed.chain(self.segments().map(|(segment, _)| segment.partition().topic_id))
     }
 
     pub(super) fn segments(&self) -> impl Iterator<Item = (SegmentFile, &StoredFile)> {

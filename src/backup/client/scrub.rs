@@ -8,7 +8,7 @@ use std::io::{self, Read};
 
 use super::directory::BackupDir;
 use super::history::History;
-use super::manifest::{FileKind, Manifest, StoredFile, twin_path};
+use super::manifest::{CorruptFiles, FileKind, Manifest, StoredFile, twin_path};
 use super::source::{Source, Transfer};
 use super::verify::{Problem, check_files, check_manifests, longest_prefixes};
 use super::{BackupError, Options, Progress};
@@ -31,7 +31,7 @@ pub(crate) struct Scrub {
 }
 
 impl BackupDir {
-    /// Verifies the files that are due, or all files with `--verify`.
+    /// Verifies the files that are due or were corrupt, or all files with `--verify`.
     pub(crate) fn scrub(
         &self,
         now: TimestampMs,
@@ -49,7 +49,9 @@ impl BackupDir {
         let last_backup = manifests.last().map(|manifest| manifest.origin.time_ms);
         let previous = read_time(self).or(last_backup).unwrap_or(now);
 
-        let is_selected = |path: &str| is_small || options.verifies || is_due(path, previous, now);
+        let is_selected = |path: &str| {
+            is_small || options.verifies || history.corrupt_files.contains_key(path) || is_due(path, previous, now)
+        };
         let mut problems = check_manifests(self, &manifests);
         problems.extend(check_files(self, &manifests, &is_selected, progress));
         let time = if is_small { None } else { Some(now) };
@@ -76,8 +78,8 @@ impl Scrub {
         let _ = file.write_at(format!("{time:020}\n").as_bytes(), 0);
     }
 
-    /// Repairs the corrupt files from their copies, or from the broker's files in `transfers`. Returns the paths of those
-    /// that are still corrupt.
+    /// Repairs the corrupt files from their copies, or from the broker's files in `transfers`. Returns those that are
+    /// still corrupt.
     pub(super) fn repair(
         &self,
         dir: &BackupDir,
@@ -85,13 +87,13 @@ impl Scrub {
         transfers: &[Transfer],
         source: &mut dyn Source,
         progress: &mut dyn Progress,
-    ) -> BTreeSet<String> {
+    ) -> CorruptFiles {
         let files = longest_prefixes(&history.manifests().collect::<Vec<_>>());
         let corrupt: BTreeSet<&str> = self.problems.iter().map(|problem| &*problem.path).collect();
         let transfers_by_segment =
             transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect_map();
 
-        let mut unrepaired = BTreeSet::new();
+        let mut unrepaired = CorruptFiles::new();
         for problem in &self.problems {
             let path = &problem.path;
             let intact_twin = twin_path(path).filter(|twin| dir.has(twin) && !corrupt.contains(&**twin));
@@ -122,7 +124,7 @@ impl Scrub {
                 Err(error) => format!(" ({error})"),
             };
             progress.warn(&format!("{problem}, and cannot be repaired{cause}; {}", problem.consequence()));
-            unrepaired.insert(path.clone());
+            unrepaired.insert(path.clone(), problem.numbers.clone());
         }
         unrepaired
     }

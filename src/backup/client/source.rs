@@ -49,7 +49,7 @@ pub(super) fn manifest_of(
     progress: &mut dyn Progress,
 ) -> Manifest {
     assert_eq!(files.len(), 1 + listing.segments.len(), "a backup has the KV store and every segment");
-    let mut manifest = Manifest::new(number, listing.origin.clone(), Vec::new());
+    let mut manifest = Manifest::new(number, listing);
     for Transferred { file, is_corrupt } in files {
         if is_corrupt && let Some(FileKind::Segment(segment)) = FileKind::of(&file.path) {
             progress.warn(&format!(

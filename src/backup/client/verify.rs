@@ -82,7 +82,7 @@ pub(super) struct Problem {
     pub(super) path: String,
     text: String,
     /// The backups that are affected. There are none if the file has an intact copy.
-    numbers: Vec<u64>,
+    pub(super) numbers: Vec<u64>,
 }
 
 impl Problem {

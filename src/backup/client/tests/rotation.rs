@@ -1,6 +1,7 @@
 //! Which backups a directory accepts, keeps and deletes.
 
 use super::*;
+use crate::types::{Rng, seeds};
 
 const OTHER_TOPIC: &str = "AAAAAAAAAAAAAAAAAAAABw-0/00000000000000000000.log";
 const OTHER_PARTITION: &str = "AAAAAAAAAAAAAAAAAAAABw-1/00000000000000000000.log";
@@ -69,13 +70,13 @@ fn full_disk_gives_up_only_backups_that_are_due_for_deletion() {
 
 #[test]
 fn backup_that_cannot_fit_deletes_none_of_those_that_are_kept() {
-    for count in [1, 3] {
+    for (count, keep_count) in [(1, 1), (3, 3), (3, 1)] {
         let disk = SimDisk::new();
         disk.set_capacity(54_000);
         back_up_fully(&disk, count, count).1.unwrap();
         let before = disk.contents();
         let mut grown = Broker::with("b", &[(FIRST, &[&"y".repeat(40_000)])]);
-        let error = grown.back_up(&disk, keep(count)).unwrap_err();
+        let error = grown.back_up(&disk, keep(keep_count)).unwrap_err();
         assert!(error.to_string().starts_with("the backup needs 1 MiB more free space"), "{error}");
         assert_eq!(disk.contents(), before);
     }
@@ -89,7 +90,7 @@ fn backup_of_another_broker_is_rejected() {
     let busy = Broker::with("b", &[(OTHER_TOPIC, &["one"]), (OTHER_TOPIC, &["two"])]);
     for (mut broker, reason) in [
         (Broker { cluster_id: "other", ..Broker::default() }, "the broker's is other"),
-        (Broker::default(), "a shorter history and none of their records"),
+        (Broker::default(), "a shorter history and none of their topic ids"),
         (Broker { last_backup_ms: Some(10), ..Broker::default() }, "at LSN 0, behind its last backup at LSN 1"),
         (Broker { last_backup_ms: Some(0), ..busy.clone() }, "none of them is its last backup"),
         (Broker { last_backup_ms: Some(20), ..busy.clone() }, "none of them is its last backup"),
@@ -153,4 +154,49 @@ fn broker_whose_records_have_expired_is_accepted() {
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
     let topic_ids = vec![crate::storage::log::SegmentFile::parse(FIRST).unwrap().partition().topic_id.to_string()];
     Broker { run: "b", last_backup_ms: Some(20), topic_ids, ..Broker::default() }.back_up(&disk, OPTIONS).unwrap();
+}
+
+#[test]
+fn emptied_broker_is_rejected_even_if_the_backups_have_no_records() {
+    let topic_ids = vec!["Ej5FZ-ibEtOkVkJmFBdAAA".to_owned()];
+    for (topic_ids, last_backup_ms) in [(topic_ids, 20), (Vec::new(), 0)] {
+        let disk = SimDisk::new();
+        Broker { run: "a", time_ms: 10, topic_ids, ..Broker::default() }.back_up(&disk, OPTIONS).unwrap();
+        let busy = Broker::with("b", &[(OTHER_TOPIC, &["one"])]);
+        let error = Broker { last_backup_ms: Some(last_backup_ms), ..busy }.back_up(&disk, OPTIONS).unwrap_err();
+        assert!(error.to_string().contains("none of their topic ids"), "{error}");
+    }
+}
+
+fn has_intact_backup(disk: &SimDisk) -> bool {
+    !verify(StoredBackup::Directory(open(disk)), &mut Messages::default()).unwrap().intact.is_empty()
+}
+
+/// Segments grow and are corrupted at random, on the broker and in the directory, whose disk is sometimes too small.
+#[test]
+fn no_backup_deletes_the_last_intact_one_or_deletes_in_vain() {
+    let value = "x".repeat(1_000);
+    for seed in 0..seeds::sample_size(100) {
+        let mut rng = Rng::from_seed(seed);
+        let disk = SimDisk::new();
+        let mut broker = Broker::with("a", &[(FIRST, &[&value]), (SECOND, &[&value])]);
+        broker.back_up(&disk, OPTIONS).unwrap();
+        disk.set_capacity(10_000 + rng.below(30_000));
+        for length in 2..10 {
+            let (_, bytes) = &mut broker.segments[usize::from(rng.below(2) == 0)];
+            bytes.extend(&segment(&vec![&*value; length])[bytes.len()..]);
+            let position = usize::try_from(rng.below(bytes.len() as u64)).unwrap();
+            bytes[position] ^= u8::from(rng.below(4) == 0);
+            for (path, bytes) in disk.contents().into_iter().filter(|(path, _)| path.contains(".log")) {
+                if rng.below(6) == 0 {
+                    disk.flip_bit(Path::new(&path), rng.below(bytes.len() as u64), 0).unwrap();
+                }
+            }
+
+            let (before, had_intact) = (numbers(&disk), has_intact_backup(&disk));
+            let result = broker.back_up(&disk, keep(usize::try_from(1 + rng.below(3)).unwrap()));
+            assert!(has_intact_backup(&disk) || !had_intact, "seed {seed}: {:?}", broker.messages);
+            assert!(result.is_ok() || numbers(&disk) == before, "seed {seed}: {result:?}, {:?}", broker.messages);
+        }
+    }
 }
