@@ -211,17 +211,19 @@ impl KvStore for CapturingStore {
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
         let _busy = self.shared.checkpoint.lock();
         let synced = power_loss::read(&self.shared.store_dir);
-        let before = self.shared.capture((synced.clone(), synced.clone()));
-        self.store.checkpoint(lsn, changes)?;
-        let later = power_loss::read(&self.shared.store_dir);
-        // In addition to the image before the checkpoint, capture three more: two with a partly written KV store (one
-        // with the disk from before the checkpoint, one with the disk from after it), and one with the completed
-        // checkpoint.
-        let with_later_disk =
-            [(synced.clone(), later.clone()), (later.clone(), later.clone())].map(|store| self.shared.capture(store));
-        let with_earlier_disk =
-            CrashImage { disk: before.disk.process_kill(), store: (synced, later), acknowledged: before.acknowledged };
-        self.shared.images.lock().extend([before, with_earlier_disk].into_iter().chain(with_later_disk));
+        let before = self.shared.capture((synced.clone(), synced));
+        let (result, snapshots) = power_loss::record(&self.shared.store_dir, || self.store.checkpoint(lsn, changes));
+        result?;
+        // Each partly written KV store is combined with the disk from before the checkpoint, and with the one from after it.
+        let mut images = Vec::new();
+        for pair in snapshots.windows(2) {
+            let store = (pair[0].clone(), pair[1].clone());
+            images.push(self.shared.capture(store.clone()));
+            images.push(CrashImage { disk: before.disk.process_kill(), store, acknowledged: before.acknowledged });
+        }
+        let completed = snapshots.last().unwrap();
+        images.extend([before, self.shared.capture((completed.clone(), completed.clone()))]);
+        self.shared.images.lock().extend(images);
         Ok(())
     }
 

@@ -259,10 +259,10 @@ fn failed_checkpoint_poisons_the_store_until_restart() {
         let mut store = MemStore::default();
         store.fail(2, failure);
         store.checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
-        assert!(matches!(store.checkpoint(Lsn(2), &[put("a", "2")]), Err(StoreError::Poisoned)));
-        assert!(matches!(store.checkpoint(Lsn(3), &[]), Err(StoreError::Poisoned)));
-        assert!(matches!(store.load(&mut |_, _| Ok(())), Err(StoreError::Poisoned)));
-        assert!(matches!(store.checkpoint_lsn(), Err(StoreError::Poisoned)));
+        assert!(matches!(store.checkpoint(Lsn(2), &[put("a", "2")]), Err(StoreError::Poisoned { .. })));
+        assert!(matches!(store.checkpoint(Lsn(3), &[]), Err(StoreError::Poisoned { .. })));
+        assert!(matches!(store.load(&mut |_, _| Ok(())), Err(StoreError::Poisoned { .. })));
+        assert!(matches!(store.checkpoint_lsn(), Err(StoreError::Poisoned { .. })));
         let (lsn, actual) = load(&mut store.restart());
         assert_eq!((lsn, &actual[&b"a"[..]]), (Lsn(expected), &Bytes::from(expected.to_string())));
     }

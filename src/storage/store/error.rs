@@ -105,8 +105,8 @@ pub(crate) enum StoreError {
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
     /// An earlier failure has left the store in an unknown state.
-    #[error("an earlier write to the KV store failed; its contents are unknown until the broker restarts")]
-    Poisoned,
+    #[error("the KV store is unusable until the broker restarts: {cause}")]
+    Poisoned { cause: String },
     /// The callback passed to `load` returned an error.
     #[error(transparent)]
     Visitor(Box<dyn Error + Send + Sync>),

@@ -101,16 +101,20 @@ impl State {
     }
 }
 
+fn poisoned() -> StoreError {
+    StoreError::Poisoned { cause: "an injected failure".to_owned() }
+}
+
 impl KvStore for MemStore {
     fn checkpoint_lsn(&mut self) -> Result<Lsn, StoreError> {
         let state = self.state();
-        if state.is_poisoned { Err(StoreError::Poisoned) } else { Ok(state.lsn) }
+        if state.is_poisoned { Err(poisoned()) } else { Ok(state.lsn) }
     }
 
     fn load(&mut self, visit: Visit<'_>) -> Result<Lsn, StoreError> {
         let state = self.state();
         if state.is_poisoned {
-            return Err(StoreError::Poisoned);
+            return Err(poisoned());
         }
         state.entries.iter().try_for_each(|(key, value)| visit(key, value))?;
         Ok(state.lsn)
@@ -118,14 +122,14 @@ impl KvStore for MemStore {
 
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
         if self.state().is_poisoned {
-            return Err(StoreError::Poisoned);
+            return Err(poisoned());
         }
         #[cfg(test)]
         if let Some(failure) = self.take_due_failure() {
             if failure == Failure::Applied {
                 self.state().apply(lsn, changes);
             }
-            return Err(StoreError::Poisoned);
+            return Err(poisoned());
         }
         self.state().apply(lsn, changes);
         Ok(())

@@ -1,5 +1,6 @@
 //! Simulates power loss on a directory of real files. Used to test sled, which cannot run on the simulated disk.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -45,6 +46,30 @@ pub(crate) fn write(dir: &Path, files: &Files) {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, bytes).unwrap();
     }
+}
+
+thread_local! {
+    /// The directory of [`record`], and its snapshots so far.
+    static RECORDING: RefCell<Option<(PathBuf, Vec<Files>)>> = const { RefCell::new(None) };
+}
+
+/// Runs `call`, and takes a snapshot of `dir` before it, at each fsync of the KV store, and after it. A power loss can mix
+/// only two adjacent snapshots.
+pub(crate) fn record<T>(dir: &Path, call: impl FnOnce() -> T) -> (T, Vec<Files>) {
+    RECORDING.set(Some((dir.to_owned(), vec![read(dir)])));
+    let result = call();
+    note_fsync();
+    let (_, mut snapshots) = RECORDING.take().unwrap();
+    snapshots.dedup();
+    (result, snapshots)
+}
+
+pub(super) fn note_fsync() {
+    RECORDING.with_borrow_mut(|recording| {
+        if let Some((dir, snapshots)) = recording {
+            snapshots.push(read(dir));
+        }
+    });
 }
 
 /// Returns a disk image after a power loss. Each change from `synced` to `later` (a page, a file length, a file

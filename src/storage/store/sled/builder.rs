@@ -32,7 +32,8 @@ impl StoreBuilder {
         if self.buffered_bytes >= BUFFER_BYTES {
             // Several batches without an fsync are safe here, because this copy is never opened unless `finish`
             // completes.
-            self.store.write_batch(Lsn(0), &self.buffer)?;
+            let batch = self.store.prepare_batch(Lsn(0), &self.buffer)?;
+            self.store.db.write(&self.store.dir, batch)?;
             self.buffer.clear();
             self.buffered_bytes = 0;
         }

@@ -1,38 +1,87 @@
-//! An open sled database, and the rule for reading from it.
+//! An open sled database, and the rules for syncing it.
 //!
 //! A read can write: it splits or merges the tree nodes that an earlier batch has left too large or too small. sled takes
 //! these writes for durable without an fsync, and says so in the header of a later segment. After a power loss, its
 //! recovery then skips a gap in them instead of stopping there, which corrupts the tree.
+//!
+//! This module uses two hidden functions of sled, whose version is pinned.
 
 use std::fs::File;
 use std::ops::Deref;
-use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
 
-use super::no_unwind::catch_silently;
+use super::no_unwind::{abort_on_panic, catch_silently};
 use super::{StoreError, call_sled};
+
+/// How often a waiting flush is checked for a failed write.
+const WATCHDOG_INTERVAL: Duration = Duration::from_millis(200);
+const WATCHDOG_STACK_BYTES: usize = 256 << 10;
 
 pub(super) struct Database {
     db: Option<sled::Db>,
+    /// The path of sled's file.
+    path: PathBuf,
     /// sled's file, once this copy is the active one. An inactive copy need not survive a power loss.
     pub(super) active_file: Option<Arc<File>>,
+    /// The end of sled's log at the last fsync.
+    synced_position: AtomicI64,
     has_failed_sync: AtomicBool,
 }
 
 impl Database {
-    pub(super) fn new(db: sled::Db) -> Self {
-        Self { db: Some(db), active_file: None, has_failed_sync: AtomicBool::new(false) }
+    pub(super) fn new(db: sled::Db, path: PathBuf) -> Self {
+        let synced_position = AtomicI64::new(i64::MIN);
+        Self { db: Some(db), path, active_file: None, synced_position, has_failed_sync: AtomicBool::new(false) }
     }
 
     /// Runs one lookup or one step of an iterator, and makes whatever it has written durable.
     pub(super) fn read<T>(&self, dir: &Path, read: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
         let value = call_sled(dir, read);
         if let Some(file) = &self.active_file {
-            let sync = || if self.flush()? > 0 { Ok(file.sync_data()?) } else { Ok(()) };
-            call_sled(dir, sync).inspect_err(|_| self.has_failed_sync.store(true, Ordering::Relaxed))?;
+            let synced = call_sled(dir, || self.flush()).and_then(|_| self.sync(file));
+            synced.inspect_err(|_| self.has_failed_sync.store(true, Ordering::Relaxed))?;
         }
         value
+    }
+
+    /// Applies a batch, and waits until sled has written it.
+    pub(super) fn write(&self, dir: &Path, batch: sled::Batch) -> Result<(), StoreError> {
+        call_sled(dir, || abort_on_panic(|| self.apply_batch(batch)))?;
+        // If writing the batch's first message fails, sled does not wake the flush that waits for it. Another flush does.
+        thread::scope(|scope| {
+            let (_is_flushing, has_flushed) = mpsc::channel::<()>();
+            let watch = move || {
+                while has_flushed.recv_timeout(WATCHDOG_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
+                    if self.context.global_error().is_err() {
+                        let _ = self.flush();
+                    }
+                }
+            };
+            // The flush needs no watchdog unless the disk fails, so it also runs if no thread can be started.
+            let _ = thread::Builder::new().stack_size(WATCHDOG_STACK_BYTES).spawn_scoped(scope, watch);
+            call_sled(dir, || self.flush()).map(drop)
+        })
+    }
+
+    /// Fsyncs `file` if sled has written to it since the last fsync.
+    pub(super) fn sync(&self, file: &File) -> Result<(), StoreError> {
+        let position = self.written_position();
+        if self.synced_position.swap(position, Ordering::Relaxed) != position {
+            file.sync_data().map_err(StoreError::io("sync", &self.path))?;
+            #[cfg(test)]
+            crate::storage::store::power_loss::note_fsync();
+        }
+        Ok(())
+    }
+
+    /// The end of the part of the log that sled has written. The result of `flush` omits what sled writes by itself, as it
+    /// does to read back a node that it has evicted from its cache.
+    pub(super) fn written_position(&self) -> i64 {
+        self.context.pagecache.log.stable_offset()
     }
 
     /// Whether the writes of a read may not have reached the disk. No checkpoint may follow them.

@@ -2,7 +2,8 @@
 //!
 //! - A checkpoint is exactly one `apply_batch` on one tree, then `flush`, then our own fsync. sled's flush alone is not
 //!   durable, and if several batches are applied between two fsyncs, sled may overwrite the only durable copy of a value.
-//! - A read that restructures the tree is followed by an fsync too ([`database`]).
+//! - The batch is then applied and fsynced again. That changes no entry, but splits and merges tree nodes atomically.
+//! - A read that still restructures the tree is followed by an fsync too ([`database`]).
 //! - A batch that has lost its first segment header is removed before sled's recovery sees it ([`torn_tail`]).
 //! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and
 //!   reports an error late or never. Linux reports a writeback error to every handle that was open, so we see it too.
@@ -40,7 +41,7 @@ use self::copies::WorkingCopy;
 pub(super) use self::copies::sync_all;
 use self::database::Database;
 use self::digest::Digest;
-use self::no_unwind::{abort_on_panic, install_panic_hook, panic_message};
+use self::no_unwind::{install_panic_hook, panic_message};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
@@ -75,7 +76,8 @@ pub(crate) struct SledStore {
     overflow: Overflow,
     /// The LSN of the last checkpoint.
     lsn: Lsn,
-    is_poisoned: bool,
+    /// The error after which the store must not be used.
+    poison: Option<String>,
 }
 
 impl SledStore {
@@ -116,7 +118,7 @@ impl SledStore {
         let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = opened.map_err(StoreError::io("open", &path))?;
         torn_tail::remove(&copy.path(), &file).map_err(StoreError::io("recover", &path))?;
-        let db = Database::new(call_sled(&dir, || config.open())?);
+        let db = Database::new(call_sled(&dir, || config.open())?, path);
         crate::storage::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
@@ -133,7 +135,7 @@ impl SledStore {
             pages,
             overflow,
             lsn,
-            is_poisoned: false,
+            poison: None,
         })
     }
 
@@ -193,9 +195,10 @@ impl SledStore {
 
     fn write_and_sync(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
         self.copy.set_unsynced(true)?;
-        self.write_batch(lsn, changes)?;
-        call_sled(&self.dir, || self.db.flush())?;
-        self.db_file.file.sync_data().map_err(StoreError::io("sync", &self.copy.path().join("db")))?;
+        let batch = self.prepare_batch(lsn, changes)?;
+        self.commit(batch.clone())?;
+        // sled restructures a node when it next visits it. Otherwise, that would be in a read or a backup.
+        self.commit(batch)?;
         self.copy.activate()?;
         self.db.active_file = Some(Arc::clone(&self.db_file.file));
         self.copy.set_unsynced(false)?;
@@ -203,7 +206,7 @@ impl SledStore {
         Ok(())
     }
 
-    fn write_batch(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
+    fn prepare_batch(&mut self, lsn: Lsn, changes: &[Change]) -> Result<sled::Batch, StoreError> {
         let mut batch = sled::Batch::default();
         for (key, value) in self.prepare_writes(lsn, changes)? {
             match value {
@@ -211,12 +214,21 @@ impl SledStore {
                 None => batch.remove(&key[..]),
             }
         }
-        call_sled(&self.dir, || abort_on_panic(|| self.db.apply_batch(batch)))
+        Ok(batch)
     }
 
-    fn set_poisoned(&mut self, is_poisoned: bool) {
-        self.is_poisoned = is_poisoned;
-        self.db_file.waits_for_unlock = !is_poisoned;
+    fn commit(&self, batch: sled::Batch) -> Result<(), StoreError> {
+        self.db.write(&self.dir, batch)?;
+        self.db.sync(&self.db_file.file)
+    }
+
+    fn poison(&mut self, cause: &StoreError) {
+        self.poison = Some(cause.to_string());
+        self.db_file.waits_for_unlock = false;
+    }
+
+    fn check_not_poisoned(&self) -> Result<(), StoreError> {
+        self.poison.clone().map_or(Ok(()), |cause| Err(StoreError::Poisoned { cause }))
     }
 
     fn scan(&self, visit: Visit<'_>) -> Result<Lsn, StoreError> {
@@ -243,25 +255,21 @@ impl SledStore {
 
 impl KvStore for SledStore {
     fn checkpoint_lsn(&mut self) -> Result<Lsn, StoreError> {
-        if self.is_poisoned { Err(StoreError::Poisoned) } else { Ok(self.lsn) }
+        self.check_not_poisoned().map(|()| self.lsn)
     }
 
     fn load(&mut self, visit: Visit<'_>) -> Result<Lsn, StoreError> {
-        if self.is_poisoned {
-            return Err(StoreError::Poisoned);
-        }
-        let outcome = self.scan(visit);
-        self.set_poisoned(self.db.has_failed_sync());
-        outcome
+        self.check_not_poisoned()?;
+        self.scan(visit).inspect_err(|error| {
+            if self.db.has_failed_sync() {
+                self.poison(error);
+            }
+        })
     }
 
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
-        if self.is_poisoned {
-            return Err(StoreError::Poisoned);
-        }
-        let outcome = self.write_and_sync(lsn, changes);
-        self.set_poisoned(outcome.is_err());
-        outcome
+        self.check_not_poisoned()?;
+        self.write_and_sync(lsn, changes).inspect_err(|error| self.poison(error))
     }
 
     fn reserve(&mut self, changes: &[Change], bytes_max: u64) -> Result<(), StoreError> {

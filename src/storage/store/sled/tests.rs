@@ -233,8 +233,8 @@ fn failed_fsync_poisons_the_store() {
     // `fsync` fails on a character device.
     store.db_file.file = File::open("/dev/null").unwrap().into();
     assert!(matches!(store.checkpoint(Lsn(2), &[put("a", "2")]), Err(StoreError::Io { action: "sync", .. })));
-    assert!(matches!(store.checkpoint(Lsn(3), &[]), Err(StoreError::Poisoned)));
-    assert!(matches!(load(&mut store), Err(StoreError::Poisoned)));
+    assert!(matches!(store.checkpoint(Lsn(3), &[]), Err(StoreError::Poisoned { .. })));
+    assert!(matches!(load(&mut store), Err(StoreError::Poisoned { .. })));
 }
 
 /// Generates checkpoints that overwrite, grow and shrink the contents, so that sled reuses its segments.
@@ -288,26 +288,27 @@ fn open_image(image: &Files) -> Result<(Lsn, Content), StoreError> {
 fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
     let mut images = 0;
     let mut new_checkpoint_count = 0;
-    for seed in 0..power_loss::image_count(60).div_ceil(21) {
+    for seed in 0..power_loss::image_count(60).div_ceil(30) {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
         let mut store = SledStore::open(&data).unwrap();
         for lsn in 1..=30 {
-            let synced = power_loss::read(&store.copy.path());
             let before = (Lsn(lsn - 1), workload.content.clone());
             let changes = workload.changes();
-            store.checkpoint(Lsn(lsn), &changes).unwrap();
+            let ((), snapshots) =
+                power_loss::record(&store.copy.path(), || store.checkpoint(Lsn(lsn), &changes).unwrap());
             workload.apply(&changes);
             let after = (Lsn(lsn), workload.content.clone());
-            let later = power_loss::read(&store.copy.path());
-            let survival_percents: &[u64] = if lsn % 4 == 0 { &[20, 90, 100] } else { &[] };
-            for &percent in survival_percents {
-                let image = power_loss::simulate(&synced, &later, percent, &mut workload.rng);
-                let actual =
-                    open_image(&image).unwrap_or_else(|error| panic!("seed {seed}, checkpoint {lsn}: {error}"));
-                assert!(actual == before || actual == after, "seed {seed}, checkpoint {lsn}: found {}", actual.0);
-                images += 1;
-                new_checkpoint_count += u32::from(actual == after);
+            let survival_percents: &[u64] = if lsn % 6 == 0 { &[20, 90, 100] } else { &[] };
+            for pair in snapshots.windows(2) {
+                for &percent in survival_percents {
+                    let image = power_loss::simulate(&pair[0], &pair[1], percent, &mut workload.rng);
+                    let actual =
+                        open_image(&image).unwrap_or_else(|error| panic!("seed {seed}, checkpoint {lsn}: {error}"));
+                    assert!(actual == before || actual == after, "seed {seed}, checkpoint {lsn}: found {}", actual.0);
+                    images += 1;
+                    new_checkpoint_count += u32::from(actual == after);
+                }
             }
             if lsn % 10 == 0 {
                 drop(store);
@@ -456,35 +457,50 @@ fn restructuring_changes(rng: &mut Rng) -> Vec<Change> {
 }
 
 #[test]
-fn reads_leave_no_unsynced_writes() {
+fn checkpoint_leaves_no_restructuring_to_a_scan() {
     let (_dir, data) = data_dir();
     let mut store = SledStore::open(&data).unwrap();
     let mut rng = Rng::from_seed(1);
-    for lsn in 1..=60 {
+    let writing_scans = (1..=60).filter(|&lsn| {
         store.checkpoint(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
-        store.keys_with_prefix(&Bytes::from("1"), &Edits::new()).unwrap();
-        assert_eq!(store.db.flush().unwrap(), 0, "a lookup after checkpoint {lsn}");
+        let position = store.db.written_position();
         load(&mut store).unwrap();
-        assert_eq!(store.db.flush().unwrap(), 0, "a scan after checkpoint {lsn}");
-    }
+        store.db.written_position() != position
+    });
+    // A merge can make a node mergeable that the batch does not visit.
+    assert!(writing_scans.count() <= 2);
 }
 
-/// Also the control for the test above: with these changes, reads do write.
+/// Also the control for the test above: if a batch is committed only once, scans do write.
 #[cfg(target_os = "linux")]
 #[test]
 fn failed_fsync_after_a_read_poisons_the_store() {
     let (_dir, data) = data_dir();
     let mut store = SledStore::open(&data).unwrap();
     let mut rng = Rng::from_seed(1);
+    store.db.active_file = Some(File::open("/dev/null").unwrap().into());
     let error = (1..=200).find_map(|lsn| {
-        store.checkpoint(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
-        let file = store.db.active_file.replace(File::open("/dev/null").unwrap().into());
-        let error = load(&mut store).err();
-        store.db.active_file = file;
-        error
+        let active_file = store.db.active_file.take();
+        let batch = store.prepare_batch(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
+        store.commit(batch).unwrap();
+        store.db.active_file = active_file;
+        load(&mut store).err()
     });
-    assert!(matches!(error, Some(StoreError::Io { .. })), "{error:?}");
-    assert!(matches!(store.checkpoint(Lsn(999), &[]), Err(StoreError::Poisoned)));
+    let error = error.expect("a scan writes").to_string();
+    assert!(error.starts_with("cannot sync "), "{error}");
+    assert!(store.checkpoint(Lsn(999), &[]).unwrap_err().to_string().contains(&error));
+}
+
+/// `fsync` fails on `/dev/null`, which shows whether it was called.
+#[cfg(target_os = "linux")]
+#[test]
+fn read_is_fsynced_even_if_sled_has_flushed_its_writes() {
+    let (_dir, data) = data_dir();
+    let mut store = SledStore::open(&data).unwrap();
+    store.checkpoint(Lsn(1), &[]).unwrap();
+    store.db.active_file = Some(File::open("/dev/null").unwrap().into());
+    store.db.read(&store.dir, || store.db.get("key")).unwrap();
+    store.db.read(&store.dir, || store.db.insert("key", "value").and_then(|_| store.db.flush())).unwrap_err();
 }
 
 /// Pads sled's log until a flush ends at the end of the file's first segment. Returns false if the padding skips that end.
@@ -512,7 +528,8 @@ fn batch_that_loses_its_first_segment_header_leaves_the_old_checkpoint() {
         if !pad_to_segment_end(&store) {
             return false;
         }
-        store.checkpoint(Lsn(2), &[put("new", vec![7; 1_500_000])]).unwrap();
+        let batch = store.prepare_batch(Lsn(2), &[put("new", vec![7; 1_500_000])]).unwrap();
+        store.commit(batch).unwrap();
         let mut image = power_loss::read(&store.copy.path());
         assert_eq!(open_image(&image).unwrap().0, Lsn(2));
         image.get_mut(Path::new("db")).unwrap()[512 * 1024..][..DISK_PAGE_BYTES].fill(0);
