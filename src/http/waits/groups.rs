@@ -147,6 +147,7 @@ fn is_stable(explained: &GroupExplanation, explanation: &Explanation) -> bool {
 
 fn describe_state(explanation: &Explanation) -> String {
     let Explanation { group, state, why, waits, .. } = explanation;
+    let waits: Vec<&str> = waits.iter().map(|wait| wait.trim_end_matches('.')).collect();
     let waits = if waits.is_empty() { String::new() } else { format!(" Waiting for {}.", waits.join("; ")) };
     format!("{group} is {state}. {why}{waits}")
 }
@@ -155,18 +156,25 @@ fn describe_state(explanation: &Explanation) -> String {
 pub(super) struct Lagging {
     pub(super) key: PartitionKey,
     pub(super) log: Arc<PartitionLog>,
-    pub(super) committed: Option<Offset>,
-    /// Whether an open transaction has an offset, which hides the committed one.
-    pub(super) is_pending: bool,
+    pub(super) committed: Committed,
+}
+
+/// A group's position in a partition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Committed {
+    At(Offset),
+    /// An open transaction has an offset, which hides the committed one.
+    Pending,
+    Nothing,
 }
 
 impl Lagging {
     fn describe(&self) -> String {
         let (topic, partition) = &self.key;
         let position = match self.committed {
-            Some(offset) => format!("committed offset {offset}"),
-            None if self.is_pending => "commit pending".to_owned(),
-            None => "no committed offset".to_owned(),
+            Committed::At(offset) => format!("committed offset {offset}"),
+            Committed::Pending => "commit pending".to_owned(),
+            Committed::Nothing => "no committed offset".to_owned(),
         };
         format!("{topic}-{partition} ({position}, end offset {})", self.log.bounds().high_watermark)
     }
@@ -206,7 +214,7 @@ pub(super) async fn lagging(
     handle: &Handle,
     group: &str,
     explained: &GroupExplanation,
-    committed: &BTreeMap<PartitionKey, Option<Offset>>,
+    committed: &BTreeMap<PartitionKey, Committed>,
     mut partitions: BTreeSet<PartitionKey>,
 ) -> Vec<Lagging> {
     let image = handle.image();
@@ -223,27 +231,26 @@ pub(super) async fn lagging(
         if !committed_topics.contains(topic) && changelogs::is_own_changelog(group, explained, topic, &log) {
             continue;
         }
-        let offset = committed.get(&key).copied().flatten();
-        if has_records_from(&log, offset.unwrap_or(Offset(0))).await {
-            let is_pending = committed.get(&key) == Some(&None) && !matches!(explained, GroupExplanation::Share(_));
-            lagging.push(Lagging { key, log, committed: offset, is_pending });
+        let committed = committed.get(&key).copied().unwrap_or(Committed::Nothing);
+        let from = if let Committed::At(offset) = committed { offset } else { Offset(0) };
+        if has_records_from(&log, from).await {
+            lagging.push(Lagging { key, log, committed });
         }
     }
     lagging
 }
 
-/// Returns the group's committed offsets, or a share group's start offsets. An offset is `None` if an open transaction
-/// may still change it.
+/// Returns the group's committed offsets, or a share group's start offsets.
 pub(super) async fn committed_offsets(
     handle: &Handle,
     group: &str,
     explained: &GroupExplanation,
-) -> Result<BTreeMap<PartitionKey, Option<Offset>>, Unavailable> {
+) -> Result<BTreeMap<PartitionKey, Committed>, Unavailable> {
     let mut offsets = BTreeMap::new();
     if let GroupExplanation::Share(shares) = explained {
         for progress in &shares.progress {
             let key = (progress.topic.to_string(), progress.partition.partition);
-            offsets.insert(key, progress.start_offset.map(Offset));
+            offsets.insert(key, progress.start_offset.map(Offset).map_or(Committed::Nothing, Committed::At));
         }
         return Ok(offsets);
     }
@@ -256,8 +263,12 @@ pub(super) async fn committed_offsets(
     };
     for topic in response.groups.iter().flat_map(|group| &group.topics) {
         for partition in &topic.partitions {
-            let has_offset = partition.error_code == ErrorCode::None.code() && partition.committed_offset >= 0;
-            let offset = if has_offset { Some(Offset(partition.committed_offset)) } else { None };
+            let offset = match partition.committed_offset {
+                _ if partition.error_code == ErrorCode::UnstableOffsetCommit.code() => Committed::Pending,
+                offset @ 0.. => Committed::At(Offset(offset)),
+                // Some clients commit a negative offset to reset their position.
+                _ => Committed::Nothing,
+            };
             offsets.insert((topic.name.to_string(), partition.partition_index), offset);
         }
     }

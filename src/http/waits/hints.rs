@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::groups::{Lagging, committed_offsets, describe_rebalance, lagging};
+use super::groups::{Committed, Lagging, committed_offsets, describe_rebalance, lagging};
 use super::{Goal, GroupWait, WaitCondition};
 use crate::http::explain::{nearest_group, nearest_topic, to_explanation, warnings, with_suggestion};
 use crate::http::members::{GroupMember, members_of};
@@ -120,7 +120,7 @@ async fn lag_cause(
     }
     let offsets = committed_offsets(handle, group, explained).await?;
     let lagging = lagging(handle, group, explained, &offsets, BTreeSet::new()).await;
-    let Some(Lagging { key, log, committed, is_pending }) = lagging.first() else {
+    let Some(Lagging { key, log, committed }) = lagging.first() else {
         return Ok(offsets.is_empty().then(|| NOTHING_TO_READ.to_owned()));
     };
     let has_fetched_all = |owner: &GroupMember| {
@@ -129,13 +129,13 @@ async fn lag_cause(
         })
     };
     let cause = match members.iter().find(|member| member.partitions.contains(key)) {
-        _ if *is_pending => PENDING_COMMIT,
+        _ if *committed == Committed::Pending => PENDING_COMMIT,
         None => rebalance.as_deref().unwrap_or(UNASSIGNED),
         Some(_) if has_open_transaction(log) => OPEN_TRANSACTION,
         Some(owner) if has_left(explained, &owner.id) => OWNER_LEFT,
         Some(owner) if !has_fetched_all(owner) => NOT_FETCHED,
         Some(owner) if is_kafka_streams(explained, owner) => STREAMS_COMMIT,
-        Some(_) if committed.is_some() => NOT_COMMITTED,
+        Some(_) if *committed != Committed::Nothing => NOT_COMMITTED,
         Some(_) => &format!("{NOT_COMMITTED} {LATEST}"),
     };
     // The other partitions may have other causes.

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::changelogs::may_be_own_changelog;
+use super::groups::Committed;
 use crate::http::members::{PartitionKey, members_of};
 use crate::server::ConnectionRegistry;
 use crate::state::coordinator::GroupExplanation;
 use crate::state::coordinator::members::history::{Cause, History};
-use crate::types::{MetadataImage, Offset, TopicPartition};
+use crate::types::{MetadataImage, TopicPartition};
 
 /// The state that one wait keeps between its checks.
 pub(super) struct InputTopics {
@@ -43,7 +44,7 @@ impl InputTopics {
     pub(super) fn partitions(
         &self,
         explained: &GroupExplanation,
-        committed: &BTreeMap<PartitionKey, Option<Offset>>,
+        committed: &BTreeMap<PartitionKey, Committed>,
         image: &MetadataImage,
     ) -> BTreeSet<PartitionKey> {
         let history = match explained {
@@ -74,7 +75,7 @@ impl InputTopics {
     /// among them, and may not have committed anything in some of its topics.
     fn fetched_together_with(
         &self,
-        committed: &BTreeMap<PartitionKey, Option<Offset>>,
+        committed: &BTreeMap<PartitionKey, Committed>,
         image: &MetadataImage,
     ) -> Vec<String> {
         let resolve = |(topic, partition): &PartitionKey| {

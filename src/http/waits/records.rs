@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::memory::in_place;
-use crate::protocol::batch;
+use crate::protocol::batch::{self, BatchHeader, RecordStream};
 use crate::storage::log::{Bounds, Logs, PartitionLog, ReadLimit};
 use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
 
@@ -82,7 +82,7 @@ pub(in crate::http) async fn has_records_from(log: &PartitionLog, from: Offset) 
     counted.is_none_or(|(records, _)| records > 0)
 }
 
-/// Counts the records of whole batches in `from..to`, stopping once `target` is reached. Returns the count and the next
+/// Counts the records in `from..to`, stopping once `target` is reached. Returns the count and the next
 /// offset, or `None` if the log cannot be read.
 async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Option<(u64, Offset)> {
     let mut records = 0u64;
@@ -97,14 +97,31 @@ async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Opt
         }
         let aborted = log.aborted_txns(next, read.next_offset);
         for batch in batch::split(&read.bytes) {
-            let (header, _) = batch.ok()?;
+            let (header, batch) = batch.ok()?;
             let is_aborted = aborted.iter().any(|aborted| aborted.contains(&header));
             if !header.attributes.is_control() && !is_aborted {
-                records = records.saturating_add(u64::try_from(header.record_count).unwrap_or(0));
+                records = records.saturating_add(count_in_batch(log, &header, batch, from)?);
             }
         }
         next = read.next_offset;
         tokio::task::yield_now().await;
     }
     Some((records, next))
+}
+
+/// Counts the records of a batch that are at or after `from`. Returns `None` if the batch cannot be read.
+fn count_in_batch(log: &PartitionLog, header: &BatchHeader, batch: &[u8], from: Offset) -> Option<u64> {
+    let skipped = from.0.saturating_sub(header.base_offset.0).max(0);
+    let has_gaps = header.record_count <= header.last_offset_delta;
+    if skipped == 0 || !has_gaps {
+        return u64::try_from(i64::from(header.record_count) - skipped).ok();
+    }
+    in_place(true, || {
+        let mut stream = RecordStream::new(header, batch, log.memory()).ok()?;
+        let mut records = 0;
+        while let Some(record) = stream.next(|_| {}).ok()? {
+            records += u64::from(record.offset >= from);
+        }
+        Some(records)
+    })
 }

@@ -6,9 +6,10 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use streamkeeper::client::admin::{Admin, AdminOptions, CommittedOffset, TopicPartition, all};
+use streamkeeper::torture::WorkloadRng;
 use tokio::task::JoinHandle;
 
-use crate::support::kafka::{Member, TxnProducer, commit_offsets, connect, create_topic, produce};
+use crate::support::kafka::{Member, TxnProducer, commit_offsets, connect, create_topic, delete_prefix, produce};
 use crate::support::{Launcher, Process, expect_failure, http};
 
 /// Sends a wait request from another thread. Returns once that thread is running.
@@ -156,6 +157,40 @@ async fn timeout_names_an_unassigned_partition_and_a_pending_commit() {
     assert_eq!(TxnProducer::new(server.bootstrap(), "t").await.commit_offset("pending", "old", 5).await, 0);
     let reason = timeout_reason(&server, "/groups/pending/wait?for=caught-up");
     assert!(reason.contains("old-0 (commit pending, end offset 5)"), "{reason}");
+
+    commit_offsets(&mut client, "reset", "old", &[-2]).await;
+    let reason = timeout_reason(&server, "/groups/reset/wait?for=caught-up");
+    assert!(reason.contains("old-0 (no committed offset, end offset 5)"), "{reason}");
+}
+
+#[tokio::test]
+async fn wait_counts_the_records_that_remain_after_deletion_and_compaction() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).argument("--test-control").start();
+    let mut client = connect(server.bootstrap()).await;
+    let control = |path: &str, body: Value| {
+        let (status, response) = http::post(server.http(), &format!("/test/v1/topics{path}"), &body);
+        assert_eq!(status, 200, "{response}");
+    };
+    for seed in 0..12 {
+        let mut rng = WorkloadRng::new(seed);
+        let topic = format!("t{seed}");
+        control("", json!({"topic": format!("{topic}:1:cleanup.policy=compact,delete")}));
+        for _ in 0..2 {
+            let records: Vec<Value> =
+                (0..10).map(|_| json!({"key": rng.below(15).to_string(), "value": "v"})).collect();
+            control(&format!("/{topic}/records"), json!({ "records": records }));
+        }
+        if seed % 2 == 0 {
+            control(&format!("/{topic}/compact"), json!({}));
+        }
+        delete_prefix(&mut client, &topic, 0, i64::try_from(rng.below(20)).expect("a small offset")).await;
+
+        let (_, read) = http::json(server.http(), "GET", &format!("/test/v1/topics/{topic}/records"), "");
+        let count = read["records"].as_array().expect("a list").len();
+        let (_, waited) = http::json(server.http(), "GET", &format!("/topics/{topic}/wait?records=1"), "");
+        assert_eq!(waited["records"], count, "seed {seed}");
+    }
 }
 
 #[test]
