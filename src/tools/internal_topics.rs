@@ -182,6 +182,9 @@ pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDet
         let named = session.options.values("delete-internal-topic");
         of(Some(details)).into_iter().filter(|topic| named.contains(topic)).collect()
     };
+    if topics.is_empty() {
+        return Ok(());
+    }
     let group_id = &details.group.group_id;
     let deleted = delete(session, &topics).await?;
     if let Err(reason) = deleted {
@@ -190,8 +193,10 @@ pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDet
     Ok(())
 }
 
-/// Deletes topics, ignoring those that no longer exist. The inner error lists the topics that could not be deleted.
+/// Deletes an application's topics, ignoring those that no longer exist. The inner error lists the topics that could
+/// not be deleted.
 pub(super) async fn delete(session: &mut Session, topics: &[String]) -> Result<Result<(), String>, ToolError> {
+    session.output.note("Before you start the application, delete its directory in each instance's state.dir.");
     if topics.is_empty() {
         return Ok(Ok(()));
     }

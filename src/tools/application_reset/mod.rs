@@ -94,9 +94,6 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
         session.output.object(json!({ "action": "delete", "topic": topic }));
     }
     session.output.notice("Done.");
-    if !is_dry_run {
-        session.output.note("Before you start the application, delete its directory in each instance's state.dir.");
-    }
     Ok(())
 }
 
