@@ -2,7 +2,7 @@
 //!
 //! A byte on its stdin stops the command. The end of its stdin also deletes the run's directory.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
@@ -111,7 +111,7 @@ fn spawn(command: &mut Command, directory: &Path) -> io::Result<(Child, ProcessG
     let appends = Os::CURRENT != Os::Windows;
     let output = File::options().write(true).append(appends).open(directory.join(OUTPUT_FILE))?;
     // Without this flag, `go test` prints a cached result instead of running the tests.
-    let mut go_flags = configured_go_flags();
+    let mut go_flags = configured_go_flags(command.as_std().get_program());
     go_flags.push(" -count=1");
 
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
@@ -121,11 +121,13 @@ fn spawn(command: &mut Command, directory: &Path) -> io::Result<(Child, ProcessG
 }
 
 /// The user's `GOFLAGS`. Setting the variable hides the flags that `go env -w` has stored, such as build tags.
-fn configured_go_flags() -> OsString {
+fn configured_go_flags(program: &OsStr) -> OsString {
     if let Some(flags) = std::env::var_os("GOFLAGS").filter(|flags| !flags.is_empty()) {
         return flags;
     }
+    let go =
+        if ["go", "go.exe"].iter().any(|name| Path::new(program).ends_with(name)) { program } else { OsStr::new("go") };
     // Without `GOTOOLCHAIN=local`, the command may download another version of Go.
-    let output = std::process::Command::new("go").args(["env", "GOFLAGS"]).env("GOTOOLCHAIN", "local").output();
+    let output = std::process::Command::new(go).args(["env", "GOFLAGS"]).env("GOTOOLCHAIN", "local").output();
     output.map(|output| String::from_utf8_lossy(&output.stdout).trim().into()).unwrap_or_default()
 }

@@ -189,11 +189,17 @@ fn the_go_flags_of_the_user_are_kept() {
     use std::os::unix::fs::PermissionsExt;
     let tools = tempfile::tempdir().expect("a temporary directory");
     let go = tools.path().join("go");
-    fs::write(&go, "#!/bin/sh\necho -tags=stored\n").expect("the file is written");
+    fs::write(&go, "#!/bin/sh\necho \"$GOFLAGS\" >flags\necho -tags=stored\n").expect("the file is written");
     fs::set_permissions(&go, fs::Permissions::from_mode(0o755)).expect("the file exists");
     let path = format!("{}:{}", tools.path().display(), std::env::var("PATH").expect("PATH is set"));
     for (variable, expected) in [("", "-tags=stored -count=1\n"), ("-race", "-race -count=1\n")] {
         let outcome = explore("", &[r#"echo "$GOFLAGS" >flags"#], &[("PATH", &path), ("GOFLAGS", variable)]);
         assert_eq!(outcome.file("flags"), expected);
     }
+
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    command.args(["chaos", "--"]).arg(&go).env("GOFLAGS", "").env("TMPDIR", tools.path()).current_dir(&tools);
+    command.output().expect("the command starts");
+    let flags = fs::read_to_string(tools.path().join("flags")).expect("the file exists");
+    assert_eq!(flags, "-tags=stored -count=1\n", "a `go` that is not on the PATH");
 }
