@@ -148,13 +148,15 @@ fn http_settings(settings: Vec<Setting>) -> Settings {
 pub(super) struct RequestFailed {
     address: Endpoint,
     reason: String,
+    /// Whether the server has responded with 401 or 403.
+    pub(super) is_denied: bool,
 }
 
 impl RequestFailed {
     /// Creates an error for a failure that suggests a wrong address or a stopped server.
     pub(super) fn new(address: &Endpoint, reason: &str) -> Self {
         let reason = format!("{reason}; check that the server is running and that this is its --http address");
-        Self { address: address.clone(), reason }
+        Self { address: address.clone(), reason, is_denied: false }
     }
 }
 
@@ -184,7 +186,7 @@ impl Connection {
         credentials: Credentials,
         response_bytes_max: usize,
     ) -> Result<Self, RequestFailed> {
-        let failed = |reason: String| RequestFailed { address: address.clone(), reason };
+        let failed = |reason: String| RequestFailed { address: address.clone(), reason, is_denied: false };
         let tls = credentials.tls_for(address).map_err(|error| failed(error.to_string()))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         Ok(Self {
@@ -214,7 +216,8 @@ impl Connection {
         let Ok(response) = result else { return Err(RequestFailed::new(address, "timed out")) };
 
         // These failures have a known cause, so they omit the general advice of `RequestFailed::new`.
-        let failed = |reason: String| Err(RequestFailed { address: address.clone(), reason });
+        let is_denied = matches!(response, Ok((StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, _)));
+        let failed = |reason: String| Err(RequestFailed { address: address.clone(), reason, is_denied });
         match response {
             Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => failed("the token is invalid".to_owned()),
             Ok((StatusCode::UNAUTHORIZED, _)) => failed(format!(

@@ -52,7 +52,6 @@ impl BackupDir {
         let written = self.copy(transfers, source, progress).and_then(|(files, changed_paths)| {
             let mut manifest = manifest_of(number, listing, files, progress);
             manifest.keep = keep;
-            manifest.unrepaired.clone_from(&history.corrupt_files);
             if options.verifies {
                 self.read_back(&manifest, &changed_paths, progress)?;
             }

@@ -171,7 +171,7 @@ pub(super) fn read_archive(
     let mut mismatches = BTreeSet::new();
     for file in &manifest.files {
         let actual = found.remove(&file.path);
-        if actual.as_ref() != Some(file) {
+        if !actual.is_some_and(|actual| actual.has_contents_of(file)) {
             mismatches.insert(file.path.clone());
         }
     }

@@ -1,5 +1,6 @@
 //! Checks the record batches of a segment that arrives in pieces of any size, without buffering a batch.
 
+use super::manifest::StoredFile;
 use crate::protocol::batch::BatchHeader;
 use crate::storage::log::SegmentFile;
 
@@ -7,7 +8,7 @@ use crate::storage::log::SegmentFile;
 pub(super) struct BatchChecker {
     has_failed: bool,
     /// The base offset that the current batch must have, if it is known.
-    expected_offset: Option<i64>,
+    pub(super) expected_offset: Option<i64>,
     /// The part of the current batch's header that has arrived.
     header_bytes: Vec<u8>,
     /// Set once the header is complete.
@@ -21,9 +22,9 @@ struct Body {
 }
 
 impl BatchChecker {
-    /// Starts checking at byte `position` of the segment, which must be the start of a batch.
-    pub(super) fn new(segment: SegmentFile, position: u64) -> Self {
-        let expected_offset = (position == 0).then_some(segment.base_offset().0);
+    /// Starts checking after the `stored` part of the segment.
+    pub(super) fn new(segment: SegmentFile, stored: &StoredFile) -> Self {
+        let expected_offset = if stored.bytes == 0 { Some(segment.base_offset().0) } else { stored.end_offset };
         Self { has_failed: false, expected_offset, header_bytes: Vec::new(), body: None }
     }
 

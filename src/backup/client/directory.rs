@@ -180,8 +180,11 @@ impl BackupDir {
 
     /// Whether a file exists and is long enough.
     pub(super) fn is_present(&self, file: &StoredFile) -> bool {
-        let opened = self.disk.open(&self.path.join(&file.path), OpenMode::Read);
-        opened.and_then(|opened| opened.len()).is_ok_and(|len| len >= file.bytes)
+        self.file_len(&file.path) >= Some(file.bytes)
+    }
+
+    pub(super) fn file_len(&self, name: &str) -> Option<u64> {
+        self.disk.open(&self.path.join(name), OpenMode::Read).and_then(|file| file.len()).ok()
     }
 
     /// Opens a file for writing, and creates it if necessary. A new file is durable only after

@@ -5,9 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::directory::BackupDir;
-use super::manifest::{
-    COPIES_DIR, CorruptFiles, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path, twin_path,
-};
+use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path, twin_path};
+use super::verify::{check_files, longest_prefixes};
 use super::{BackupError, Progress};
 use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
@@ -15,11 +14,14 @@ use crate::types::{TimestampMs, TopicId};
 
 const KEEP_DEFAULT: usize = 7;
 
+/// The numbers of the backups that each corrupt file affects, by path.
+pub(super) type CorruptFiles = BTreeMap<String, Vec<u64>>;
+
 pub(super) struct History<'a> {
     dir: &'a BackupDir,
     /// The manifest of each backup, or the reason why it is unreadable.
     backups: BTreeMap<u64, Result<Manifest, BackupError>>,
-    /// The files that are known to be corrupt. Each manifest records them for the next backup.
+    /// The files that are known to be corrupt.
     pub(super) corrupt_files: CorruptFiles,
 }
 
@@ -27,8 +29,6 @@ impl<'a> History<'a> {
     pub(super) fn load(dir: &'a BackupDir) -> Result<Self, BackupError> {
         let mut history = Self { dir, backups: BTreeMap::new(), corrupt_files: CorruptFiles::new() };
         history.reload()?;
-        let recorded = history.manifests().next_back().map(|manifest| manifest.unrepaired.clone());
-        history.corrupt_files = recorded.unwrap_or_default();
         Ok(history)
     }
 
@@ -207,6 +207,11 @@ impl<'a> History<'a> {
         reason: &str,
         progress: &mut dyn Progress,
     ) -> Result<(), BackupError> {
+        // If the newest backup is corrupt, only reading the others shows which one must stay.
+        if self.backups.len() > keep && !self.newest().is_some_and(|newest| self.is_intact(newest)) {
+            let problems = check_files(self.dir, &self.manifests().collect::<Vec<_>>(), &|_| true, progress);
+            self.corrupt_files = problems.into_iter().map(|problem| (problem.path, problem.numbers)).collect();
+        }
         for number in self.beyond(keep) {
             assert!(self.backups.len() > keep, "only surplus backups are deleted");
             assert!(self.backups.keys().next_back() > Some(&number), "the newest backup is never deleted");
@@ -240,12 +245,19 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Removes the files that no backup uses.
+    /// Removes the files that no backup uses, and the bytes that an interrupted or deleted backup has appended to others.
     pub(super) fn remove_unused_files(&self) -> Result<(), BackupError> {
         if let Some(number) = self.backups.keys().next() {
             // Sync the manifests' directory first. Otherwise, a power loss could bring back a removed manifest whose
             // files are gone.
             self.dir.sync_parents([manifest_path(*number).as_str()])?;
+        }
+
+        if !self.has_unreadable() {
+            let files = longest_prefixes(&self.manifests().collect::<Vec<_>>());
+            for file in files.into_values().filter(|file| self.dir.file_len(&file.path) > Some(file.bytes)) {
+                self.dir.write(&file.path)?.truncate(file.bytes)?;
+            }
         }
 
         let is_used = self.file_usage();

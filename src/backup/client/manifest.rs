@@ -27,9 +27,6 @@ const VERSION: u32 = 1;
 /// Maximum size of a manifest, enough for two million segments.
 pub(super) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 
-/// The numbers of the backups that each corrupt file affects, by path.
-pub(super) type CorruptFiles = BTreeMap<String, Vec<u64>>;
-
 /// Describes one backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -47,9 +44,6 @@ pub(crate) struct Manifest {
     /// The paths of the segments that had a corrupt batch on the broker.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) corrupt: BTreeSet<String>,
-    /// The corrupt files of earlier backups that this backup could not repair.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) unrepaired: CorruptFiles,
     /// The ids of the broker's topics. Empty before version 0.4.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) topic_ids: Vec<String>,
@@ -57,11 +51,15 @@ pub(crate) struct Manifest {
 
 /// The first `bytes` of a file in a backup. A later backup may have appended to the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct StoredFile {
     /// The path below the backup directory.
     pub(super) path: String,
     pub(super) bytes: u64,
     pub(super) crc32c: u32,
+    /// The offset after a segment's last batch. `None` before version 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) end_offset: Option<i64>,
 }
 
 /// What a path in a backup refers to.
@@ -123,7 +121,11 @@ pub(super) fn creator_of(path: &str) -> Option<u64> {
 
 impl StoredFile {
     pub(super) fn empty(path: String) -> Self {
-        Self { path, bytes: 0, crc32c: 0 }
+        Self { path, bytes: 0, crc32c: 0, end_offset: None }
+    }
+
+    pub(super) fn has_contents_of(&self, other: &Self) -> bool {
+        (self.bytes, self.crc32c) == (other.bytes, other.crc32c)
     }
 
     fn as_segment(&self) -> Option<(SegmentFile, &Self)> {
@@ -165,7 +167,6 @@ impl Manifest {
             files: Vec::new(),
             keep: None,
             corrupt: BTreeSet::new(),
-            unrepaired: CorruptFiles::new(),
             topic_ids: listing.topic_ids.clone(),
         }
     }

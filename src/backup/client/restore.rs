@@ -78,7 +78,7 @@ fn fill(
 ) -> Result<Restored, BackupError> {
     let state = tempfile::tempfile_in(dir.path()).map_err(BackupError::io("create a file in", dir.path()))?;
     let mut files = RestoredFiles { logs_dir: dir.logs_dir(), state, dirs: BTreeSet::new() };
-    let (manifest, corrupt) = match backup {
+    let manifest = match backup {
         StoredBackup::Directory(backups) => read_directory(&backups, options, &mut files, progress)?,
         StoredBackup::Archive { .. } if options.number.is_some() => {
             return Err(BackupError::Rejected(
@@ -96,19 +96,18 @@ fn fill(
                     "{path} in {name} is corrupt; {GIVE_UP_ADVICE}, or use another backup"
                 )));
             }
-            (manifest, corrupt)
+            manifest
         }
     };
 
-    assert!(options.gives_up || corrupt.is_empty(), "records are given up only on request");
     manifest.origin.check_restorable()?;
     dir.set_cluster_id(manifest.origin.cluster_id.clone());
     progress.begin("checking", None);
     // Only a salvage needs the topics.
-    let mut contents = if corrupt.is_empty() { None } else { Some(BackupContents::default()) };
+    let mut contents = options.gives_up.then(BackupContents::default);
     let store = files.finish(dir, &manifest, contents.as_mut())?;
     let losses = match contents {
-        Some(contents) => salvage(&dir.logs_dir(), &contents, &corrupt)?,
+        Some(contents) => salvage(&dir.logs_dir(), &contents, &manifest)?,
         None => Vec::new(),
     };
 
@@ -120,13 +119,13 @@ fn fill(
     Ok(Restored { manifest, aborted_transactions, losses })
 }
 
-/// Passes the files of a backup to `receiver`. Returns its manifest, and the paths of the corrupt segments.
+/// Passes the files of a backup to `receiver`. Returns its manifest.
 fn read_directory(
     backups: &BackupDir,
     RestoreOptions { number, gives_up }: RestoreOptions,
     receiver: &mut dyn Receiver,
     progress: &mut dyn Progress,
-) -> Result<(Manifest, BTreeSet<String>), BackupError> {
+) -> Result<Manifest, BackupError> {
     let manifest = backups.select(number, progress)?;
     let shown = shell_path(backups.path());
     let unusable = |path: &str, reason: &str| {
@@ -136,8 +135,7 @@ fn read_directory(
         ))
     };
 
-    let mut corrupt = manifest.corrupt.clone();
-    if !gives_up && let Some(path) = corrupt.first() {
+    if !gives_up && let Some(path) = manifest.corrupt.first() {
         return Err(unusable(path, "was already corrupt on the broker"));
     }
 
@@ -164,14 +162,11 @@ fn read_directory(
         let mut actual = StoredFile::empty(file.path.clone());
         let sink = receiver.begin_file(kind)?;
         read_file(&mut input.take(file.bytes), &mut actual, sink, progress, &read_error)?;
-        if actual != *file {
-            if !gives_up || kind == FileKind::State {
-                return Err(unusable(&file.path, "is corrupt"));
-            }
-            corrupt.insert(file.path.clone());
+        if !actual.has_contents_of(file) && (!gives_up || kind == FileKind::State) {
+            return Err(unusable(&file.path, "is corrupt"));
         }
     }
-    Ok((manifest, corrupt))
+    Ok(manifest)
 }
 
 /// Writes the segments into the new data directory, and keeps the exported KV store until it has been verified.

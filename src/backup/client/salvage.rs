@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::BackupError;
-use super::manifest::FileKind;
+use super::manifest::Manifest;
 use crate::platform;
 use crate::runtime::BackupContents;
 use crate::storage::disk::{Disk, RealDisk};
@@ -20,16 +20,13 @@ pub(crate) struct Loss {
     pub(crate) offsets: Vec<Range<Offset>>,
 }
 
-/// Repairs the restored partitions that the `corrupt` files of the backup belong to.
+/// Checks all restored partitions, and repairs the corrupt ones.
 pub(super) fn salvage(
     logs_dir: &Path,
     contents: &BackupContents,
-    corrupt: &BTreeSet<String>,
+    manifest: &Manifest,
 ) -> Result<Vec<Loss>, BackupError> {
-    let partitions = corrupt.iter().filter_map(|path| match FileKind::of(path)? {
-        FileKind::Segment(segment) => Some(segment.partition()),
-        FileKind::Manifest(_) | FileKind::State => None,
-    });
+    let partitions = manifest.segments().map(|(segment, _)| segment.partition());
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let mut losses = Vec::new();
     for partition in partitions.collect::<BTreeSet<_>>() {

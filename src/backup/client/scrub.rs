@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::io::{self, Read};
 
 use super::directory::BackupDir;
-use super::history::History;
-use super::manifest::{CorruptFiles, FileKind, Manifest, StoredFile, twin_path};
+use super::history::{CorruptFiles, History};
+use super::manifest::{FileKind, Manifest, StoredFile, twin_path};
 use super::source::{Source, Transfer};
 use super::verify::{Problem, check_files, check_manifests, longest_prefixes};
 use super::{BackupError, Options, Progress};
@@ -31,7 +31,7 @@ pub(crate) struct Scrub {
 }
 
 impl BackupDir {
-    /// Verifies the files that are due or were corrupt, or all files with `--verify`.
+    /// Verifies the files that are due, or all files with `--verify`.
     pub(crate) fn scrub(
         &self,
         now: TimestampMs,
@@ -49,9 +49,7 @@ impl BackupDir {
         let last_backup = manifests.last().map(|manifest| manifest.origin.time_ms);
         let previous = read_time(self).or(last_backup).unwrap_or(now);
 
-        let is_selected = |path: &str| {
-            is_small || options.verifies || history.corrupt_files.contains_key(path) || is_due(path, previous, now)
-        };
+        let is_selected = |path: &str| is_small || options.verifies || is_due(path, previous, now);
         let mut problems = check_manifests(self, &manifests);
         problems.extend(check_files(self, &manifests, &is_selected, progress));
         let time = if is_small { None } else { Some(now) };
@@ -166,5 +164,5 @@ fn copy_again(
     let transfer = Transfer { stored: StoredFile::empty(file.path.clone()), ..expected };
     let written = transfer.run(source, progress, |bytes, position| output.write_at(bytes, position))?;
     output.sync()?;
-    Ok(written.file == *file)
+    Ok(written.file.has_contents_of(file))
 }

@@ -83,7 +83,7 @@ impl Transfer {
         mut write: impl FnMut(&[u8], u64) -> Result<(), BackupError>,
     ) -> Result<Transferred, BackupError> {
         let Self { number, segment, mut stored, bytes, is_corrupt } = self;
-        let mut checker = segment.map(|segment| BatchChecker::new(segment, stored.bytes));
+        let mut checker = segment.map(|segment| BatchChecker::new(segment, &stored));
         for range in pieces(stored.bytes..bytes, READ_BYTES_MAX) {
             let piece = source.read(number, range.clone())?;
             if piece.len() as u64 != range.end - range.start {
@@ -97,6 +97,7 @@ impl Transfer {
             progress.advance(range.end - range.start);
         }
         assert_eq!(stored.bytes, bytes, "the checksum covers the whole file");
+        stored.end_offset = checker.as_ref().and_then(|checker| checker.expected_offset);
         let has_copied_corrupt_batch = checker.is_some_and(|checker| !checker.is_intact());
         Ok(Transferred { file: stored, is_corrupt: is_corrupt || has_copied_corrupt_batch })
     }

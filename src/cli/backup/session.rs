@@ -12,7 +12,7 @@ use hyper::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 
 use crate::backup::{BackupError, Listing, ROUTE, Source, rejected};
-use crate::cli::http::{Connection, Credentials, Endpoint};
+use crate::cli::http::{Connection, Credentials, Endpoint, RequestFailed};
 
 /// The timeout of the first request, which waits for a checkpoint.
 const BEGIN_TIMEOUT: Duration = Duration::from_mins(10);
@@ -49,7 +49,7 @@ pub(super) struct BackupSession {
 pub(super) struct Reader {
     connection: Connection,
     path: String,
-    retry_pauses: &'static [Duration],
+    is_remote: bool,
 }
 
 impl BackupSession {
@@ -61,7 +61,8 @@ impl BackupSession {
             |credentials| Connection::new(&endpoint, credentials, RESPONSE_BYTES_MAX).map_err(|error| rejected(&error));
         let mut renewer = open(credentials.clone())?;
         let mut connection = open(credentials)?;
-        let response = connection.request(&Method::POST, ROUTE, BEGIN_TIMEOUT).map_err(|error| rejected(&error))?;
+        let response =
+            connection.request(&Method::POST, ROUTE, BEGIN_TIMEOUT).map_err(|error| failure(&error, is_remote))?;
         let listing: Listing = parse(&body_of(response)?)?;
         let path = format!("{ROUTE}/{}", listing.session);
 
@@ -72,7 +73,7 @@ impl BackupSession {
         let has_progressed = Arc::clone(has_progressed);
         let renew = move || keep_renewing(&mut renewer, &renew_path, &stopped, &has_progressed);
         std::thread::Builder::new().name("renew".to_owned()).spawn(renew).map_err(|error| rejected(&error))?;
-        let reader = Reader { connection, path, retry_pauses: if is_remote { &RETRY_PAUSES } else { &[] } };
+        let reader = Reader { connection, path, is_remote };
         Ok(Self { listing, reader, is_complete: false, _renewing: renewing })
     }
 
@@ -111,14 +112,14 @@ impl Reader {
     #[allow(clippy::disallowed_methods, reason = "a back-off has no condition to wait for")]
     fn request(&mut self, method: &Method, route: &str) -> Result<Bytes, BackupError> {
         let path = format!("{}/{route}", self.path);
-        for pause in self.retry_pauses {
+        for pause in if self.is_remote { &RETRY_PAUSES[..] } else { &[] } {
             match self.connection.request(method, &path, TIMEOUT) {
                 Ok(response) => return body_of(response),
                 Err(_) => std::thread::sleep(*pause),
             }
         }
         let last_attempt = self.connection.request(method, &path, TIMEOUT);
-        body_of(last_attempt.map_err(|error| rejected(&error))?)
+        body_of(last_attempt.map_err(|error| failure(&error, self.is_remote))?)
     }
 }
 
@@ -130,6 +131,13 @@ impl Source for Reader {
     fn checksum(&mut self, file: usize, Range { start, end }: Range<u64>) -> Result<u32, BackupError> {
         parse(&self.request(&Method::GET, &format!("checksums/{file}?start={start}&end={end}"))?)
     }
+}
+
+fn failure(error: &RequestFailed, is_remote: bool) -> BackupError {
+    if error.is_denied && !is_remote {
+        return rejected(&"the broker has rejected the local secret, which changes at a restart; run the backup again");
+    }
+    rejected(error)
 }
 
 /// Returns the body of a successful response, or the broker's error.

@@ -191,3 +191,15 @@ fn unreadable_sector_is_read_as_zeros() {
         .unwrap();
     assert_eq!(bytes, [vec![7; 4096], vec![0; 4096], vec![7; 808]].concat());
 }
+
+#[test]
+fn any_corrupt_byte_in_an_appended_batch_is_detected() {
+    for position in segment(&["one"]).len()..segment(&["one", "two"]).len() {
+        let disk = SimDisk::new();
+        Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
+        let mut broker = Broker::with("a", &[(FIRST, &["one", "two"])]);
+        broker.segments[0].1[position] ^= 1;
+        broker.back_up(&disk, OPTIONS).unwrap();
+        assert_eq!(problems(&disk).len(), 1, "byte {position}");
+    }
+}

@@ -210,7 +210,7 @@ fn batches_are_checked_in_pieces_of_any_size() {
     let file = crate::storage::log::SegmentFile::parse(FIRST).unwrap();
     let bytes = segment(&["one", "", "two"]);
     for size in 1..bytes.len() {
-        let mut checker = batches::BatchChecker::new(file, 0);
+        let mut checker = batches::BatchChecker::new(file, &manifest::StoredFile::empty(String::new()));
         bytes.chunks(size).for_each(|piece| checker.push(piece));
         assert!(checker.is_intact(), "pieces of {size}");
     }

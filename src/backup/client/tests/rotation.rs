@@ -200,3 +200,30 @@ fn no_backup_deletes_the_last_intact_one_or_deletes_in_vain() {
         }
     }
 }
+
+#[test]
+fn corruption_that_the_scrub_has_not_found_does_not_cost_the_last_intact_backup() {
+    let disk = SimDisk::new();
+    Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
+    Broker::with("a", &[(FIRST, &["one", "two"])]).back_up(&disk, OPTIONS).unwrap();
+    disk.flip_bit(&Path::new(DIR).join(format!("logs/{FIRST}")), 100, 0).unwrap();
+    let mut broker = Broker::with("a", &[(FIRST, &["one", "two"]), (SECOND, &["six"])]);
+    broker.segments[1].1[64] ^= 1;
+
+    let mut messages = Messages::default();
+    open(&disk).add(&broker.listing(), &mut broker, OPTIONS, &Scrub::default(), &mut messages).unwrap();
+    open(&disk).remove_oldest(&mut messages).unwrap();
+    assert_eq!(numbers(&disk), [1, 2, 3]);
+}
+
+#[test]
+fn bytes_that_a_discarded_backup_has_appended_are_freed_first() {
+    let disk = SimDisk::new();
+    disk.set_capacity(54_000);
+    Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
+    let mut grown = Broker::with("a", &[(FIRST, &["one", &"x".repeat(30_000)])]);
+    grown.back_up(&disk, OPTIONS).unwrap();
+    open(&disk).remove("manifests/2.json").unwrap();
+    grown.back_up(&disk, OPTIONS).unwrap();
+    assert_eq!(stored(&disk).last(), Some(&grown.contents()));
+}
