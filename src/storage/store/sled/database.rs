@@ -4,7 +4,7 @@
 //! these writes for durable without an fsync, and says so in the header of a later segment. After a power loss, its
 //! recovery then skips a gap in them instead of stopping there, which corrupts the tree.
 //!
-//! This module uses two hidden functions of sled, whose version is pinned.
+//! This module uses hidden functions of sled, whose version is pinned.
 
 use std::fs::File;
 use std::ops::Deref;
@@ -30,12 +30,20 @@ pub(super) struct Database {
     /// The end of sled's log at the last fsync.
     synced_position: AtomicI64,
     has_failed_sync: AtomicBool,
+    /// Whether a failed batch has left a gap in the log. A flush would wait for it forever.
+    has_gap: AtomicBool,
 }
 
 impl Database {
     pub(super) fn new(db: sled::Db, path: PathBuf) -> Self {
-        let synced_position = AtomicI64::new(i64::MIN);
-        Self { db: Some(db), path, active_file: None, synced_position, has_failed_sync: AtomicBool::new(false) }
+        Self {
+            db: Some(db),
+            path,
+            active_file: None,
+            synced_position: AtomicI64::new(i64::MIN),
+            has_failed_sync: AtomicBool::new(false),
+            has_gap: AtomicBool::new(false),
+        }
     }
 
     /// Runs one lookup or one step of an iterator, and makes whatever it has written durable.
@@ -50,7 +58,7 @@ impl Database {
 
     /// Applies a batch, and waits until sled has written it.
     pub(super) fn write(&self, dir: &Path, batch: sled::Batch) -> Result<(), StoreError> {
-        call_sled(dir, || abort_on_panic(|| self.apply_batch(batch)))?;
+        call_sled(dir, || self.apply_atomically(batch))?;
         // If writing the batch's first message fails, sled does not wake the flush that waits for it. Another flush does.
         thread::scope(|scope| {
             let (_is_flushing, has_flushed) = mpsc::channel::<()>();
@@ -65,6 +73,20 @@ impl Database {
             let _ = thread::Builder::new().stack_size(WATCHDOG_STACK_BYTES).spawn_scoped(scope, watch);
             call_sled(dir, || self.flush()).map(drop)
         })
+    }
+
+    /// If a read fails during a batch, sled cancels the marker that makes it atomic, and stores the part that it has
+    /// applied. So reserve the place before that marker, and leave it unwritten after an error. Recovery stops at the gap.
+    fn apply_atomically(&self, batch: sled::Batch) -> sled::Result<()> {
+        let reserve = |_| self.context.pagecache.log.reserve(sled::LogKind::Link, 0, &0_u64, &sled::pin());
+        let gap = self.active_file.as_ref().map(reserve).transpose()?;
+        let result = abort_on_panic(|| self.apply_batch(batch));
+        if result.is_err() && gap.is_some() {
+            self.has_gap.store(true, Ordering::Relaxed);
+            std::mem::forget(gap);
+        }
+        // Dropping the reservation fills it with a message that recovery skips.
+        result
     }
 
     /// Fsyncs `file` if sled has written to it since the last fsync.
@@ -100,6 +122,9 @@ impl Deref for Database {
 
 impl Drop for Database {
     fn drop(&mut self) {
+        if *self.has_gap.get_mut() {
+            return std::mem::forget(self.db.take());
+        }
         // Closing ends with an fsync, and sled panics if that fails. No checkpoint depends on it, because each has its own.
         if let Err(reason) = catch_silently(|| drop(self.db.take())) {
             tracing::warn!("cannot close the KV store; check the disk: {reason}");

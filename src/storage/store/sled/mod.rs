@@ -3,6 +3,7 @@
 //! - A checkpoint is exactly one `apply_batch` on one tree, then `flush`, then our own fsync. sled's flush alone is not
 //!   durable, and if several batches are applied between two fsyncs, sled may overwrite the only durable copy of a value.
 //! - The batch is then applied and fsynced again. That changes no entry, but splits and merges tree nodes atomically.
+//! - A batch that fails leaves a gap in the log before it ([`database`]).
 //! - A read that still restructures the tree is followed by an fsync too ([`database`]).
 //! - A batch that has lost its first segment header is removed before sled's recovery sees it ([`torn_tail`]).
 //! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and

@@ -503,6 +503,46 @@ fn read_is_fsynced_even_if_sled_has_flushed_its_writes() {
     store.db.read(&store.dir, || store.db.insert("key", "value").and_then(|_| store.db.flush())).unwrap_err();
 }
 
+#[test]
+fn failed_read_during_a_batch_leaves_the_old_checkpoint() {
+    let (_dir, data) = data_dir();
+    let mut store = SledStore::open(&data).unwrap();
+    // sled evicts nodes only if it has more than 256. Each value is incompressible, so that it takes its own page.
+    let changes = |step, seed| -> Vec<Change> {
+        let mut rng = Rng::from_seed(seed);
+        let mut value = || (0..375).map(|_| rng.next_u64().to_le_bytes()).collect::<Vec<_>>().concat();
+        (0..6_000).step_by(step).map(|index| put(&format!("{index:04}"), value())).collect()
+    };
+    store.checkpoint(Lsn(1), &changes(1, 1)).unwrap();
+    let before = load(&mut store).unwrap();
+    let batch = store.prepare_batch(Lsn(2), &changes(10, 2)).unwrap();
+
+    let path = store.copy.path().join("db");
+    let intact = fs::read(&path).unwrap();
+    let overwrite = |bytes: &[u8]| {
+        use std::io::Write;
+        File::options().write(true).open(&path).unwrap().write_all(bytes).unwrap();
+    };
+    let mut corrupt = intact.clone();
+    let positions = (1_000..intact.len() - 100).step_by(300_000);
+    positions.clone().for_each(|position| corrupt[position] ^= 1);
+    overwrite(&corrupt);
+    store.commit(batch).unwrap_err();
+    let dir = store.copy.path();
+    store.poison(&StoreError::Poisoned { cause: String::new() });
+    drop(store);
+
+    let mut image = power_loss::read(&dir);
+    let file = image.get_mut(Path::new("db")).unwrap();
+    // Repair the bytes that the batch has not overwritten.
+    for position in positions {
+        if file.get(position..position + 100) == corrupt.get(position..position + 100) {
+            file[position] = intact[position];
+        }
+    }
+    assert!(open_image(&image).unwrap() == before);
+}
+
 /// Pads sled's log until a flush ends at the end of the file's first segment. Returns false if the padding skips that end.
 fn pad_to_segment_end(store: &SledStore) -> bool {
     while let Some(left_bytes @ 1..) = torn_tail::SEGMENT_BYTES.checked_sub(store.disk_bytes()) {
@@ -529,7 +569,7 @@ fn batch_that_loses_its_first_segment_header_leaves_the_old_checkpoint() {
             return false;
         }
         let batch = store.prepare_batch(Lsn(2), &[put("new", vec![7; 1_500_000])]).unwrap();
-        store.commit(batch).unwrap();
+        store.db.apply_batch(batch).and_then(|()| store.db.flush()).unwrap();
         let mut image = power_loss::read(&store.copy.path());
         assert_eq!(open_image(&image).unwrap().0, Lsn(2));
         image.get_mut(Path::new("db")).unwrap()[512 * 1024..][..DISK_PAGE_BYTES].fill(0);

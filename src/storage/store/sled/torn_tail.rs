@@ -5,6 +5,7 @@
 //!
 //! If a flush ends at the end of a segment, the next batch first writes the new segment's header alone. The batch's later
 //! headers then name the end of that header, although it has not been fsynced. A power loss can keep them and lose it.
+//! This concerns the files of versions before 0.4.0. The reservation before each batch now holds that header back.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
