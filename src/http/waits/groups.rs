@@ -267,7 +267,7 @@ pub(super) async fn committed_offsets(
                 _ if partition.error_code == ErrorCode::UnstableOffsetCommit.code() => Committed::Pending,
                 offset @ 0.. => Committed::At(Offset(offset)),
                 // Some clients commit a negative offset to reset their position.
-                _ => Committed::Nothing,
+                _ => continue,
             };
             offsets.insert((topic.name.to_string(), partition.partition_index), offset);
         }

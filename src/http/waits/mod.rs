@@ -222,7 +222,13 @@ async fn check(
         }
         WaitCondition::Records { topic, count } => {
             let image = running.handle.image();
-            let total = counter.count(running.handle.logs(), &image, topic, *count).await;
+            let is_resumed = counter.has_counted();
+            let mut total = counter.count(running.handle.logs(), &image, topic, *count).await;
+            // Compaction or a restore may have removed counted records, so the final result needs a new count.
+            if is_resumed && (total >= Some(*count) || time_left.is_zero()) {
+                *counter = RecordCounter::default();
+                total = counter.count(running.handle.logs(), &image, topic, *count).await;
+            }
             Ok(match total {
                 Some(records) if records >= *count => {
                     CheckResult::Met(WaitOutcome::Records { topic: topic.clone(), records })

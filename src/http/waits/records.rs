@@ -30,6 +30,10 @@ struct PartitionCount {
 }
 
 impl RecordCounter {
+    pub(super) fn has_counted(&self) -> bool {
+        self.topic.is_some()
+    }
+
     /// Counts the records added since the last call, stopping at `target` or `COUNT_LIMIT_MIN`, whichever is larger.
     /// Returns the total, or `None` if the topic does not exist.
     pub(in crate::http) async fn count(
@@ -61,7 +65,7 @@ impl RecordCounter {
 impl PartitionCount {
     async fn advance(&mut self, log: &PartitionLog, target: u64) {
         let Bounds { log_start, last_stable_offset, .. } = log.bounds();
-        if log_start != self.log_start {
+        if log_start != self.log_start || last_stable_offset < self.next {
             // Some of the counted records were deleted, so start over.
             *self = Self { log_start, next: log_start, records: 0 };
         }

@@ -160,7 +160,7 @@ async fn timeout_names_an_unassigned_partition_and_a_pending_commit() {
 
     commit_offsets(&mut client, "reset", "old", &[-2]).await;
     let reason = timeout_reason(&server, "/groups/reset/wait?for=caught-up");
-    assert!(reason.contains("old-0 (no committed offset, end offset 5)"), "{reason}");
+    assert!(reason.starts_with("reset has no committed offsets"), "{reason}");
 }
 
 #[tokio::test]
@@ -191,6 +191,24 @@ async fn wait_counts_the_records_that_remain_after_deletion_and_compaction() {
         let (_, waited) = http::json(server.http(), "GET", &format!("/topics/{topic}/wait?records=1"), "");
         assert_eq!(waited["records"], count, "seed {seed}");
     }
+}
+
+#[tokio::test]
+async fn running_wait_forgets_the_records_that_compaction_removes() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path())
+        .argument("--test-control")
+        .argument("--topic=t:1:cleanup.policy=compact")
+        .start();
+    let control = |path: &str, body: &Value| assert_eq!(http::post(server.http(), path, body).0, 200);
+    let records = json!({"records": vec![json!({"key": "k", "value": "v"}); 3]});
+    control("/test/v1/topics/t/records", &records);
+    let pending_wait = spawn_wait(&server, "/topics/t/wait?records=6&timeout_ms=1000").await;
+    assert_eq!(timeout_reason(&server, "/topics/t/wait?records=6"), "topic t has 3 of 6 records");
+    control("/test/v1/topics/t/compact", &json!({}));
+    control("/test/v1/topics/t/records", &records);
+    let (status, response) = pending_wait.await.expect("the task completes");
+    assert_eq!(status, 408, "the topic never has 6 records: {response}");
 }
 
 #[test]
