@@ -136,6 +136,18 @@ fn override_outlives_static_members_but_not_another_run() {
 }
 
 #[test]
+fn override_lapses_when_the_offsets_in_an_added_source_move() {
+    let mut script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
+    script.command("L A");
+    let rejection = join(&mut script, "a 0 0 9 t 0 5 9");
+    let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
+    script.command(&format!("config {setting}"));
+    assert!(join(&mut script, "a 0 0 9 t 0 0 9").contains("override did not match"));
+    join(&mut script, "a 0 0 9 t 0 5 12");
+    assert!(is_accepted(&script));
+}
+
+#[test]
 fn override_lapses_when_the_input_is_consumed_but_not_when_it_grows() {
     let old = "0: source=in sink=r 1: repartition=r";
     for (offsets, is_valid) in [("in 0 5 20 r 0 5 9", true), ("in 0 6 9 r 0 5 9", false), ("in 0 5 9 r 0 6 9", false)] {

@@ -158,7 +158,7 @@ impl TopologyDiff {
             ));
         }
         // A static member can return and process records without changing `run`.
-        let inputs = [TopicRole::Source, TopicRole::RepartitionSource].map(|role| before.topics(role));
+        let inputs = [before.topics(TopicRole::Source), before.topics(TopicRole::RepartitionSource), sources];
         let positions: Vec<i64> = inputs.iter().flatten().map(|(topic, _)| offsets.of(topic).position).collect();
         let checksum =
             || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake, &positions));

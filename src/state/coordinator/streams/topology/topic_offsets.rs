@@ -11,7 +11,7 @@ use crate::state::coordinator::streams::records::Subtopology;
 use crate::state::{Env, Limits};
 use crate::types::{Lsn, TopicName, TopicPartition};
 
-/// The offsets of the internal topics of two topologies, and of the stored topology's source topics.
+/// The offsets of the internal and source topics of two topologies.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TopicOffsets {
     /// The group's LSN before the offsets were read, if they were read outside the sequencer. They are stale if the
@@ -67,8 +67,8 @@ impl Coordinator {
         check_size(requested, limits).ok()?;
         let offered = from_wire(requested).ok().filter(|offered| !is_same(offered, stored))?;
         let subtopologies = stored.subtopologies.iter().chain(&offered.subtopologies);
-        let internal = subtopologies.flat_map(Subtopology::internal_topics).map(|topic| &topic.name);
-        let sources = stored.subtopologies.iter().flat_map(|subtopology| &subtopology.source_topics);
+        let internal = subtopologies.clone().flat_map(Subtopology::internal_topics).map(|topic| &topic.name);
+        let sources = subtopologies.flat_map(|subtopology| &subtopology.source_topics);
         Some(internal.chain(sources).cloned().collect())
     }
 
