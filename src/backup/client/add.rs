@@ -101,6 +101,13 @@ impl BackupDir {
         )))
     }
 
+    /// Fails unless the file at `path` can grow to `bytes` and leave the reserve free.
+    pub(super) fn check_room_for(&self, path: &str, bytes: u64) -> Result<(), BackupError> {
+        let growth = bytes.saturating_sub(self.file_len(path).unwrap_or(0));
+        let Some(shortage) = self.shortage(growth).filter(|_| growth > 0) else { return Ok(()) };
+        Err(BackupError::Rejected(format!("it needs {} MiB more free space", shortage.div_ceil(1 << 20))))
+    }
+
     /// How much space is missing to write `bytes` and leave the reserve free. Returns `None` if there is enough space,
     /// or if the free space is unknown.
     fn shortage(&self, bytes: u64) -> Option<u64> {

@@ -151,16 +151,10 @@ impl<'a> History<'a> {
             return Ok(());
         };
         self.remove_beyond(keep, &format!("to keep {keep}"), progress)?;
-        if self.backups.len() > keep
-            && let Some(number) = self.newest_intact()
-        {
-            progress.warn(&format!("backup {number} is kept too, because it is the last one without corrupt batches"));
+        for number in self.backups.keys().rev().skip(keep) {
+            progress.warn(&format!("backup {number} is kept too, because no newer backup is intact"));
         }
         Ok(())
-    }
-
-    fn newest_intact(&self) -> Option<u64> {
-        self.manifests().rev().find(|manifest| self.is_intact(manifest)).map(|manifest| manifest.number)
     }
 
     fn is_intact(&self, manifest: &Manifest) -> bool {
@@ -168,11 +162,14 @@ impl<'a> History<'a> {
         manifest.corrupt.is_empty() && !has_corrupt_file
     }
 
-    /// The numbers of the backups to delete: all but the newest `keep` backups and the newest intact backup.
+    /// The numbers of the backups to delete: those before the newest `keep`. A backup that has copied no corrupt batch stays
+    /// until a newer one is intact. Its own corrupt files do not count, because they may be repaired or only misread.
     fn beyond(&self, keep: usize) -> BTreeSet<u64> {
-        let older = self.backups.keys().rev().skip(keep.max(1)).copied();
-        let newest_intact = self.newest_intact();
-        older.filter(|number| Some(*number) != newest_intact).collect()
+        let newest_intact = self.manifests().rev().find(|manifest| self.is_intact(manifest));
+        let newest_intact = newest_intact.map(|manifest| manifest.number);
+        let is_needed = |manifest: &Manifest| manifest.corrupt.is_empty() && Some(manifest.number) >= newest_intact;
+        let older = self.backups.iter().rev().skip(keep.max(1));
+        older.filter(|(_, manifest)| !manifest.as_ref().is_ok_and(is_needed)).map(|(number, _)| *number).collect()
     }
 
     /// The space that [`History::remove_beyond`] would free.
@@ -200,7 +197,7 @@ impl<'a> History<'a> {
         freed.into_values().fold(0, u64::saturating_add)
     }
 
-    /// Deletes all backups but the newest `keep` and the newest intact one.
+    /// Deletes the backups of [`History::beyond`].
     pub(super) fn remove_beyond(
         &mut self,
         keep: usize,
@@ -210,6 +207,9 @@ impl<'a> History<'a> {
         // If the newest backup is corrupt, only reading the others shows which one must stay.
         if self.backups.len() > keep && !self.newest().is_some_and(|newest| self.is_intact(newest)) {
             let problems = check_files(self.dir, &self.manifests().collect::<Vec<_>>(), &|_| true, progress);
+            for problem in problems.iter().filter(|problem| !self.corrupt_files.contains_key(&problem.path)) {
+                progress.warn(&format!("{problem}; {}", problem.consequence()));
+            }
             self.corrupt_files = problems.into_iter().map(|problem| (problem.path, problem.numbers)).collect();
         }
         for number in self.beyond(keep) {

@@ -102,7 +102,10 @@ impl Scrub {
 
             // `Ok(false)` means that no intact copy was found.
             let mut repaired = match (intact_twin, on_broker) {
-                (Some(twin), _) => dir.copy_file(&twin, path).map(|()| true),
+                (Some(twin), _) => dir
+                    .check_room_for(path, dir.file_len(&twin).unwrap_or(0))
+                    .and_then(|()| dir.copy_file(&twin, path))
+                    .map(|()| true),
                 (None, Some((transfer, file))) => copy_again(dir, file, transfer, source, progress),
                 (None, None) => Ok(false),
             };
@@ -160,6 +163,7 @@ fn copy_again(
         return Ok(false);
     }
 
+    dir.check_room_for(&file.path, file.bytes)?;
     let output = dir.write(&file.path)?;
     let transfer = Transfer { stored: StoredFile::empty(file.path.clone()), ..expected };
     let written = transfer.run(source, progress, |bytes, position| output.write_at(bytes, position))?;

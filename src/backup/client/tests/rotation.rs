@@ -172,6 +172,11 @@ fn has_intact_backup(disk: &SimDisk) -> bool {
     !verify(StoredBackup::Directory(open(disk)), &mut Messages::default()).unwrap().intact.is_empty()
 }
 
+/// Whether a backup has copied no corrupt batch from the broker.
+fn has_clean_backup(disk: &SimDisk) -> bool {
+    numbers(disk).into_iter().any(|number| open(disk).manifest(number).unwrap().corrupt.is_empty())
+}
+
 /// Segments grow and are corrupted at random, on the broker and in the directory, whose disk is sometimes too small.
 #[test]
 fn no_backup_deletes_the_last_intact_one_or_deletes_in_vain() {
@@ -196,6 +201,7 @@ fn no_backup_deletes_the_last_intact_one_or_deletes_in_vain() {
             let (before, had_intact) = (numbers(&disk), has_intact_backup(&disk));
             let result = broker.back_up(&disk, keep(usize::try_from(1 + rng.below(3)).unwrap()));
             assert!(has_intact_backup(&disk) || !had_intact, "seed {seed}: {:?}", broker.messages);
+            assert!(has_clean_backup(&disk), "seed {seed}: {:?}", broker.messages);
             assert!(result.is_ok() || numbers(&disk) == before, "seed {seed}: {result:?}, {:?}", broker.messages);
         }
     }
@@ -214,6 +220,20 @@ fn corruption_that_the_scrub_has_not_found_does_not_cost_the_last_intact_backup(
     open(&disk).add(&broker.listing(), &mut broker, OPTIONS, &Scrub::default(), &mut messages).unwrap();
     open(&disk).remove_oldest(&mut messages).unwrap();
     assert_eq!(numbers(&disk), [1, 2, 3]);
+    assert!(messages.0.iter().any(|text| text.ends_with("is corrupt; affected backups: 2, 3")), "{:?}", messages.0);
+}
+
+#[test]
+fn repair_of_a_missing_file_leaves_the_reserve_free() {
+    let disk = SimDisk::new();
+    disk.set_capacity(54_000);
+    let (mut broker, _) = back_up_fully(&disk, 1, 2);
+    open(&disk).remove(&format!("logs/{FIRST}")).unwrap();
+    disk.set_free_bytes(10_500);
+    let before = disk.contents();
+    let error = broker.back_up(&disk, keep(2)).unwrap_err().to_string();
+    assert!(error.starts_with("the backup needs 1 MiB more free space"), "{error}");
+    assert_eq!(disk.contents(), before);
 }
 
 #[test]
