@@ -24,8 +24,9 @@ pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineErr
         return Err(reject(&format!("there is no partition {partition} in {}", path.display())));
     };
 
+    let announce = &mut |lost: &[_]| tracing::warn!("discarding the offsets {} of {partition}", format_offsets(lost));
     let SalvageSummary { lost, quarantine_dir } =
-        data.salvage(TopicPartition { topic_id: topic.id, partition: index })?;
+        data.salvage(TopicPartition { topic_id: topic.id, partition: index }, announce)?;
     if lost.is_empty() {
         return Err(reject(&format!("{partition} is intact: all of its records are readable")));
     }
@@ -37,7 +38,7 @@ pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineErr
         None => "No segment files were left to keep".to_owned(),
     };
     Ok(format!(
-        "discarded the unreadable records of {partition} at offsets {lost}; all other data is unchanged. {quarantine_note}"
+        "discarded the unreadable records of {partition} at offsets {lost}; this run changed no other data. {quarantine_note}"
     ))
 }
 

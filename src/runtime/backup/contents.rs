@@ -195,7 +195,7 @@ impl BackupContents {
         let markers = aborted.filter_map(|(producer_id, offset)| abort_marker(*producer_id, *offset)).collect_map();
         let Range { start: log_start, end } = stored.offsets;
         let offsets = RecoveredOffsets { partition, durable_end: end, log_start, journal_end: end };
-        let summary = salvage(disk, logs_dir, offsets, &markers)?;
+        let summary = salvage(disk, logs_dir, offsets, &markers, &mut |_| {})?;
         Ok(Some((topic.name.clone(), summary)))
     }
 }

@@ -26,8 +26,8 @@ use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, Finding, RealDisk};
 use crate::storage::journal::{self, Journal, JournalError};
 use crate::storage::log::{
-    ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, UnsyncedBatches, check_logs, read_logs,
-    salvage,
+    Announce, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, UnsyncedBatches, check_logs,
+    read_logs, salvage,
 };
 use crate::storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
 use crate::types::{
@@ -217,7 +217,11 @@ impl ReadOnlyDataDir {
 
     /// Repairs a partition's log by discarding its unreadable records. This is the only method that modifies the
     /// directory.
-    pub(crate) fn salvage(&self, partition: TopicPartition) -> Result<SalvageSummary, OpenError> {
+    pub(crate) fn salvage(
+        &self,
+        partition: TopicPartition,
+        announce: Announce<'_>,
+    ) -> Result<SalvageSummary, OpenError> {
         let Some(offsets) = self.bounds.iter().find(|bounds| bounds.partition == partition) else {
             return Ok(SalvageSummary::default());
         };
@@ -229,7 +233,7 @@ impl ReadOnlyDataDir {
 
         let aborted = self.engine.partitions().aborted().filter(|(aborted_in, ..)| *aborted_in == partition);
         let markers = aborted.filter_map(|(_, offset, value)| abort_marker(value.producer_id, offset));
-        Ok(salvage(&self.disk, &self.dir.logs_dir(), *offsets, &markers.collect_map())?)
+        Ok(salvage(&self.disk, &self.dir.logs_dir(), *offsets, &markers.collect_map(), announce)?)
     }
 }
 

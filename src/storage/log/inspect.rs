@@ -193,7 +193,7 @@ impl LogChecker<'_> {
             };
             // If the expected end is unknown, the segment may legitimately end here.
             if let Some(end) = end {
-                let details = format!("{message}; offsets from {offset} up to {end} are unreadable");
+                let details = format!("{message}; offsets from {offset} up to {end} may be unreadable");
                 self.report_corruption(&path, Some(position), details);
             }
             return Ok(());

@@ -67,7 +67,7 @@ pub(crate) use backup::{SegmentFile, partition_dir};
 pub(crate) use bounds::Bounds;
 pub(crate) use checkpoint::Checkpoint;
 pub(crate) use compact::{
-    CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, Progress, SalvageSummary, salvage,
+    Announce, CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, Progress, SalvageSummary, salvage,
 };
 pub(crate) use error::{LogError, ReadError};
 pub(crate) use inspect::{ExpectedLogs, check_logs, read_logs};

@@ -124,7 +124,8 @@ async fn repair_command_from_the_startup_error_recovers_from_a_corrupt_log() {
     let error = expect_failure(&mut Launcher::on(&dir).quiet().command());
     assert!(error.contains(&format!("`streamkeeper {}`", repair_arguments.join(" "))), "{error}");
     let report = stdout_of(&repair_arguments);
-    let expected = "discarded the unreadable records of big-orders-0 at offsets 0 to 2; all other data is unchanged. ";
+    let expected =
+        "discarded the unreadable records of big-orders-0 at offsets 0 to 2; this run changed no other data. ";
     assert!(report.starts_with(expected), "{report}");
     let server = Launcher::on(&dir).quiet().start();
     assert_eq!(produce_record(server.bootstrap(), "big-orders").await, 3);

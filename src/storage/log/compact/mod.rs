@@ -37,7 +37,7 @@ use std::sync::Arc;
 use offset_map::OffsetMap;
 use output::OutputSegment;
 use rewrite::SegmentRewriter;
-pub(crate) use salvage::{SalvageSummary, salvage};
+pub(crate) use salvage::{Announce, SalvageSummary, salvage};
 use txns::TxnTracker;
 
 use super::batch_reader::{Batch, BatchReader};

@@ -38,6 +38,9 @@ const INDEX_BYTES: u64 = 8 << 20;
 /// producer's later transactions as aborted too.
 pub(crate) type AbortMarkers = BTreeMap<Offset, Bytes>;
 
+/// Receives the offsets that a repair is about to discard.
+pub(crate) type Announce<'a> = &'a mut dyn FnMut(&[Range<Offset>]);
+
 /// The data loss that a repair caused.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct SalvageSummary {
@@ -48,21 +51,23 @@ pub(crate) struct SalvageSummary {
 }
 
 impl SalvageSummary {
-    fn add_lost(&mut self, from: Offset, to: Offset) {
+    fn add_lost(&mut self, offsets: Range<Offset>) {
         match self.lost.last_mut() {
-            Some(last) if last.end == from => last.end = to,
-            _ => self.lost.push(from..to),
+            Some(last) if last.end == offsets.start => last.end = offsets.end,
+            _ => self.lost.push(offsets),
         }
     }
 }
 
 /// Repairs a partition's log up to its durable log end offset. `offsets` is the value that recovery would be
-/// given.
+/// given. `announce` gets the lost offsets of each segment before it is replaced, because a repair that is run again after
+/// a crash no longer sees that loss.
 pub(crate) fn salvage(
     disk: &Arc<dyn Disk>,
     dir: &Path,
     offsets: RecoveredOffsets,
     markers: &AbortMarkers,
+    announce: Announce<'_>,
 ) -> Result<SalvageSummary, LogError> {
     let partition_dir = dir.join(dir_name(offsets.partition));
     let exists = disk.exists(&partition_dir).map_err(LogError::io("check for", &partition_dir))?;
@@ -95,7 +100,9 @@ pub(crate) fn salvage(
 
     disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
     for segment in corrupt {
-        segment.rewrite(disk, &partition_dir, markers, &mut summary)?;
+        for offsets in segment.rewrite(disk, &partition_dir, markers, announce)? {
+            summary.add_lost(offsets);
+        }
     }
     Ok(summary)
 }
@@ -159,8 +166,8 @@ fn add_missing(expected: &mut Vec<ExpectedSegment>, from: Offset, to: Offset) {
 fn check_space(disk: &dyn Disk, dir: &Path, corrupt: &[ExpectedSegment]) -> Result<(), LogError> {
     let sizes = || corrupt.iter().filter_map(|segment| segment.bytes);
     let needed_bytes = sizes().chain(sizes().max()).fold(INDEX_BYTES, u64::saturating_add);
-    if disk.volume(dir).is_ok_and(|volume| volume.usable_bytes < needed_bytes) {
-        let reason = format!("{} MiB of free space are needed", needed_bytes.div_ceil(1 << 20));
+    if let Ok(shortage @ 1..) = disk.volume(dir).map(|volume| needed_bytes.saturating_sub(volume.usable_bytes)) {
+        let reason = format!("it needs at least {} MiB more free space", shortage.div_ceil(1 << 20));
         return Err(LogError::io("repair a log in", dir)(io::Error::other(reason)));
     }
     Ok(())
@@ -224,18 +231,20 @@ impl ExpectedSegment {
         Ok(walk.offset() == self.end)
     }
 
+    /// Replaces the segment with its readable batches. Returns the lost offsets.
     fn rewrite(
         &self,
         disk: &Arc<dyn Disk>,
         dir: &Path,
         markers: &AbortMarkers,
-        summary: &mut SalvageSummary,
-    ) -> Result<(), LogError> {
+        announce: Announce<'_>,
+    ) -> Result<Vec<Range<Offset>>, LogError> {
         let base_offset = self.name.base_offset;
+        let mut lost = Vec::new();
         let mut output = OutputSegment::begin(disk, dir, base_offset, DEFAULT_INTERVAL_BYTES)?;
         let mut fill_gap = |output: &mut OutputSegment, from, to| {
             if from < to {
-                summary.add_lost(from, to);
+                lost.push(from..to);
             }
             markers.range(from..to).try_for_each(|(_, marker)| output.push(marker))
         };
@@ -255,6 +264,9 @@ impl ExpectedSegment {
         fill_gap(&mut output, next_offset, self.end)?;
         output.note_end(&SegmentInfo { next_offset: self.end, ..SegmentInfo::empty(base_offset) }, None);
         let (_, mut temp_file) = output.finish()?;
+        if !lost.is_empty() {
+            announce(&lost);
+        }
         // Move the old index aside, or it would be mistaken for the new segment's index. It is not deleted yet, because
         // a repair that is rerun after a crash still needs it.
         let [index, old_index] = self.index_paths(dir);
@@ -266,7 +278,8 @@ impl ExpectedSegment {
         temp_file.rename(self.name.path(dir, FileKind::Log))?;
         temp_file.keep();
         disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
-        remove(&**disk, &old_index)
+        remove(&**disk, &old_index)?;
+        Ok(lost)
     }
 
     /// The index's normal path, and its temporary path while the segment is being replaced. Recovery removes the

@@ -1,6 +1,7 @@
 //! Repair of corrupt logs, which must discard the unreadable batches and nothing else.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::*;
 
@@ -20,7 +21,7 @@ fn log_of_ten() -> Fixture {
 fn run_salvage(disk: &SimDisk, markers: &BTreeMap<Offset, Bytes>) -> Result<(Vec<i64>, Option<PathBuf>), LogError> {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
     let SalvageSummary { lost, quarantine_dir } =
-        salvage(&disk, Path::new(ROOT), recovered(partition(0), 10, 0), markers)?;
+        salvage(&disk, Path::new(ROOT), recovered(partition(0), 10, 0), markers, &mut |_| {})?;
     Ok((lost.into_iter().flat_map(|range| range.start.0..range.end.0).collect(), quarantine_dir))
 }
 
@@ -112,13 +113,19 @@ fn crash_during_salvage_loses_no_additional_records() {
                 disk.sync_dir(dir).unwrap();
             }
             disk.die_at_change(changes);
-            let is_done = run_salvage(&disk, &BTreeMap::new()).is_ok();
+            let mut announced = Vec::new();
+            let announce = &mut |lost: &[Range<Offset>]| announced.extend_from_slice(lost);
+            let (dying, offsets) = (Arc::new(disk.clone()) as Arc<dyn Disk>, recovered(partition(0), 10, 0));
+            let is_done = salvage(&dying, Path::new(ROOT), offsets, &BTreeMap::new(), announce).is_ok();
             for disk in [disk.process_kill(), disk.power_loss(changes, 0), disk.power_loss(changes, 50)] {
                 let (lost, _) = run_salvage(&disk, &BTreeMap::new()).unwrap();
                 assert!(
                     lost.iter().all(|offset| expected.contains(offset)),
                     "corruption {number}, change {changes}: {lost:?}"
                 );
+                let is_announced = |offset| announced.iter().any(|range| range.contains(&Offset(offset)));
+                let is_reported = |offset: &i64| lost.contains(offset) || is_announced(*offset);
+                assert!(expected.iter().all(is_reported), "corruption {number}, change {changes}: {announced:?}");
                 assert!(!is_done || lost.is_empty(), "a completed salvage is durable");
                 check_salvaged_log(disk, fixture.lsn, &expected);
             }
@@ -196,9 +203,9 @@ fn search_without_an_index_skips_a_batch_inside_a_record() {
 fn repair_without_enough_space_changes_nothing() {
     let disk = log_of_ten().disk.clone();
     disk.flip_bit(&log_path(partition(0), 4), 70, 2).unwrap();
-    disk.set_free_bytes(500);
+    disk.set_free_bytes(5 << 20);
     let before = disk.contents();
     let error = run_salvage(&disk, &BTreeMap::new()).unwrap_err().to_string();
-    assert!(error.ends_with("9 MiB of free space are needed"), "{error}");
+    assert!(error.ends_with("it needs at least 4 MiB more free space"), "{error}");
     assert_eq!(disk.contents(), before);
 }
