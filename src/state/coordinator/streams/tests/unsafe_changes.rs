@@ -47,11 +47,12 @@ fn running(old: &str, new: &str) -> Script {
     script
 }
 
-/// Member B joins while the topics have these offsets. Returns the response.
+/// Member B joins while the partitions have these offsets. A committed offset may be `none`. Returns the response.
 fn join(script: &mut Script, offsets: &str) -> String {
     for words in offsets.split(' ').collect::<Vec<_>>().chunks(4) {
-        let [start, committed, end] = [1, 2, 3].map(|index| words[index].parse().unwrap());
-        script.harness.soft.topic_offsets.add_partition(&words[0].into(), start..end, Some(committed));
+        let [start, end] = [1, 3].map(|index| words[index].parse().unwrap());
+        let committed = (words[2] != "none").then(|| words[2].parse().unwrap());
+        script.harness.soft.topic_offsets.add_partition(&words[0].into(), start..end, committed);
     }
     script.command("J B pB").to_owned()
 }
@@ -139,6 +140,9 @@ fn override_outlives_static_members_but_not_another_run() {
 fn override_lapses_when_the_offsets_in_an_added_source_move() {
     let mut script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
     script.command("L A");
+    let (_, request) = script.request("B", 0, &[]);
+    let inspected = script.harness.coordinator.topics_to_inspect(&request, script.harness.env.limits);
+    assert_eq!(inspected, Some(["a", "b", "in", "t"].map(Into::into).into()));
     let rejection = join(&mut script, "a 0 0 9 t 0 5 9");
     let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
     script.command(&format!("config {setting}"));
@@ -158,6 +162,23 @@ fn override_lapses_when_the_input_is_consumed_but_not_when_it_grows() {
         run(&mut script, &format!("config {setting}"));
         join(&mut script, &format!("a 0 0 9 {offsets}"));
         assert_eq!(is_accepted(&script), is_valid, "{offsets}");
+    }
+}
+
+#[test]
+fn override_follows_each_committed_offset_and_not_the_log_start() {
+    for (before, after, is_valid) in [
+        ("t 0 none 9", "t 0 0 9", false),
+        ("t 0 none 9", "t 5 none 9", true),
+        ("t 0 2 9 t 0 5 9", "t 0 5 9 t 0 2 9", false),
+    ] {
+        let mut script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
+        script.command("L A");
+        let rejection = join(&mut script, &format!("a 0 0 9 {before}"));
+        let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
+        script.command(&format!("config {setting}"));
+        join(&mut script, &format!("a 0 0 9 {after}"));
+        assert_eq!(is_accepted(&script), is_valid, "from {before} to {after}");
     }
 }
 

@@ -159,9 +159,9 @@ impl TopologyDiff {
         }
         // A static member can return and process records without changing `run`.
         let inputs = [before.topics(TopicRole::Source), before.topics(TopicRole::RepartitionSource), sources];
-        let positions: Vec<i64> = inputs.iter().flatten().map(|(topic, _)| offsets.of(topic).position).collect();
+        let commits: Vec<u32> = inputs.iter().flatten().map(|(topic, _)| offsets.of(topic).commits_crc).collect();
         let checksum =
-            || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake, &positions));
+            || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake, &commits));
         let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
         Self { differences: Bounded::new(differences), findings: Bounded::new(findings), override_code }
     }
