@@ -96,12 +96,12 @@ pub enum StartError {
     Internal(String),
 }
 
-/// The error for a server that stopped because a write failed.
+/// The error for a server that stopped by itself, usually because a write failed.
 ///
 /// With the default durability, the next start recovers all acknowledged data. With `durability=relaxed`, changes since
 /// the last checkpoint may be lost.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("a write failed: {0}")]
+#[error("the broker cannot continue: {0}")]
 pub struct ServerFailed(pub(crate) String);
 
 impl From<StartError> for ControlError {

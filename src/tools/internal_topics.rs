@@ -196,7 +196,7 @@ pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDet
 /// Deletes an application's topics, ignoring those that no longer exist. The inner error lists the topics that could
 /// not be deleted.
 pub(super) async fn delete(session: &mut Session, topics: &[String]) -> Result<Result<(), String>, ToolError> {
-    session.output.note("The instances keep their local state. To reset that too, delete it from each state.dir.");
+    session.output.note("This command deletes no local state, which an instance may reuse or discard. To reset it, delete it from each state.dir.");
     if topics.is_empty() {
         return Ok(Ok(()));
     }

@@ -223,7 +223,7 @@ async fn fill_disk_until_exit(durability: &str, outlook: &str) {
     assert_eq!(server.wait(), Some(1));
     let log = fs::read_to_string(log).expect("the log is readable");
     let last = log.lines().last().unwrap_or_default();
-    assert!(last.starts_with("streamkeeper: a write failed: "), "{log}");
+    assert!(last.starts_with("streamkeeper: the broker cannot continue: "), "{log}");
     assert!(last.contains("No space left on device"), "{log}");
     assert!(last.ends_with(&format!("{outlook}; restart the server")), "{log}");
 }

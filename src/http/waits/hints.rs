@@ -24,7 +24,7 @@ const NO_MEMBERS: &str =
 const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed and polls.";
 const TOO_MANY_MEMBERS: &str = "A consumer that stops without leaving stays a member until its session times out. Static \
     members and Kafka Streams may stay even when they are closed, and each stream thread is a member.";
-const STREAMS_COMMIT: &str = "The application has fetched all records, and may still be processing them. \
+const STREAMS_COMMIT: &str = "The application is past all records, and may still be processing them. \
     Kafka Streams commits only every commit.interval.ms (30 s by default without exactly-once). Set it to 100 in \
     tests, or wait for the output records instead.";
 const NOT_COMMITTED: &str = "The consumer is past all records but has not committed them. It may still be processing \
@@ -134,9 +134,10 @@ async fn lag_cause(
         Some(_) if has_open_transaction(log) => OPEN_TRANSACTION,
         Some(owner) if has_left(explained, &owner.id) => OWNER_LEFT,
         Some(owner) if !has_fetched_all(owner) => NOT_FETCHED,
-        Some(owner) if is_kafka_streams(explained, owner) => STREAMS_COMMIT,
-        Some(_) if *committed != Committed::Nothing => NOT_COMMITTED,
-        Some(_) => &format!("{NOT_COMMITTED} {LATEST}"),
+        Some(owner) => {
+            let cause = if is_kafka_streams(explained, owner) { STREAMS_COMMIT } else { NOT_COMMITTED };
+            if *committed == Committed::Nothing { &format!("{cause} {LATEST}") } else { cause }
+        }
     };
     // The other partitions may have other causes.
     let (topic, partition) = key;

@@ -84,10 +84,10 @@ pub(crate) enum StoreError {
     /// The `FORMAT` file cannot be parsed.
     #[error("{} is corrupt: {reason}; {FORMAT_ADVICE}", path.display())]
     CorruptFormat { path: PathBuf, reason: &'static str },
-    /// The KV store is corrupt.
+    /// The KV store is corrupt. sled's recovery does not report a failed read, which can therefore look the same.
     #[error(
-        "the KV store in {} is corrupt: {reason}. If the broker has written dumps, run `streamkeeper repair {}` \
-         to rebuild the store from the newest dump and the journal; otherwise restore the data directory from a \
+        "the KV store in {} is corrupt or was misread: {reason}. If this error repeats, run `streamkeeper repair {}` \
+         to rebuild the store from the newest dump and the journal. Without dumps, restore the data directory from a \
          backup",
         path.display(),
         shell_path(data_dir(path))

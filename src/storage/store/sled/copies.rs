@@ -87,7 +87,7 @@ impl WorkingCopy {
                 // copy's checkpoint covers.
                 if is_unsynced {
                     let file = from.join("db");
-                    rewrite_in_place(&file).map_err(StoreError::io("write", &file))?;
+                    rewrite_in_place(&file).map_err(StoreError::io("rewrite", &file))?;
                 }
                 sync_all(&from)?;
                 copy_dir(&from, &working_copy.path())?;
