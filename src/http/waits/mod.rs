@@ -222,14 +222,11 @@ async fn check(
         }
         WaitCondition::Records { topic, count } => {
             let image = running.handle.image();
-            let is_resumed = counter.has_counted();
-            let mut total = counter.count(running.handle.logs(), &image, topic, *count).await;
-            // Compaction or a restore may have removed counted records, so the final result needs a new count.
-            if is_resumed && (total >= Some(*count) || time_left.is_zero()) {
+            // The reason for a timeout must not include records that have been removed meanwhile.
+            if time_left.is_zero() {
                 *counter = RecordCounter::default();
-                total = counter.count(running.handle.logs(), &image, topic, *count).await;
             }
-            Ok(match total {
+            Ok(match counter.count(running.handle.logs(), &image, topic, *count).await {
                 Some(records) if records >= *count => {
                     CheckResult::Met(WaitOutcome::Records { topic: topic.clone(), records })
                 }

@@ -30,12 +30,8 @@ struct PartitionCount {
 }
 
 impl RecordCounter {
-    pub(super) fn has_counted(&self) -> bool {
-        self.topic.is_some()
-    }
-
     /// Counts the records added since the last call, stopping at `target` or `COUNT_LIMIT_MIN`, whichever is larger.
-    /// Returns the total, or `None` if the topic does not exist.
+    /// Returns the total, or `None` if the topic does not exist. A total below `target` may include removed records.
     pub(in crate::http) async fn count(
         &mut self,
         logs: &Logs,
@@ -44,21 +40,30 @@ impl RecordCounter {
         target: u64,
     ) -> Option<u64> {
         let topic = image.topic(topic)?;
-        if self.topic != Some(topic.id) {
-            *self = Self { topic: Some(topic.id), partitions: BTreeMap::new() };
+        if self.topic == Some(topic.id) {
+            let total = self.advance(logs, topic.id, topic.partition_count, target).await;
+            if total < target {
+                return Some(total);
+            }
         }
+        // Compaction or a restore may have removed counted records, so only a new count can reach the target.
+        *self = Self { topic: Some(topic.id), partitions: BTreeMap::new() };
+        Some(self.advance(logs, topic.id, topic.partition_count, target).await)
+    }
+
+    async fn advance(&mut self, logs: &Logs, topic_id: TopicId, partition_count: i32, target: u64) -> u64 {
         let limit = target.max(COUNT_LIMIT_MIN);
         let mut total = 0;
-        for partition in 0..topic.partition_count {
+        for partition in 0..partition_count {
             let progress = self.partitions.entry(partition).or_default();
             if total < limit
-                && let Some(log) = logs.get(TopicPartition { topic_id: topic.id, partition })
+                && let Some(log) = logs.get(TopicPartition { topic_id, partition })
             {
                 progress.advance(&log, limit - total).await;
             }
             total = total.saturating_add(progress.records);
         }
-        Some(total)
+        total
     }
 }
 

@@ -203,12 +203,14 @@ async fn running_wait_forgets_the_records_that_compaction_removes() {
     let control = |path: &str, body: &Value| assert_eq!(http::post(server.http(), path, body).0, 200);
     let records = json!({"records": vec![json!({"key": "k", "value": "v"}); 3]});
     control("/test/v1/topics/t/records", &records);
-    let pending_wait = spawn_wait(&server, "/topics/t/wait?records=6&timeout_ms=1000").await;
+    let pending_wait = spawn_wait(&server, "/topics/t/wait?records=6&timeout_ms=60000").await;
     assert_eq!(timeout_reason(&server, "/topics/t/wait?records=6"), "topic t has 3 of 6 records");
     control("/test/v1/topics/t/compact", &json!({}));
     control("/test/v1/topics/t/records", &records);
+    assert_eq!(timeout_reason(&server, "/topics/t/wait?records=6"), "topic t has 4 of 6 records");
+    control("/test/v1/topics/t/records", &json!({"records": vec![json!({"key": "k", "value": "v"}); 4]}));
     let (status, response) = pending_wait.await.expect("the task completes");
-    assert_eq!(status, 408, "the topic never has 6 records: {response}");
+    assert_eq!((status, &response["records"]), (200, &json!(8)), "{response}");
 }
 
 #[test]
