@@ -288,7 +288,7 @@ fn open_image(image: &Files) -> Result<(Lsn, Content), StoreError> {
 fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
     let mut images = 0;
     let mut new_checkpoint_count = 0;
-    for seed in 0..power_loss::image_count(60).div_ceil(30) {
+    for seed in 0..power_loss::image_count(60).div_ceil(42) {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
         let mut store = SledStore::open(&data).unwrap();
@@ -299,15 +299,16 @@ fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
                 power_loss::record(&store.copy.path(), || store.checkpoint(Lsn(lsn), &changes).unwrap());
             workload.apply(&changes);
             let after = (Lsn(lsn), workload.content.clone());
-            let survival_percents: &[u64] = if lsn % 6 == 0 { &[20, 90, 100] } else { &[] };
-            for pair in snapshots.windows(2) {
+            let survival_percents: &[u64] = if lsn % 4 == 0 { &[20, 90, 100] } else { &[] };
+            for (batch, pair) in snapshots.windows(2).enumerate() {
                 for &percent in survival_percents {
                     let image = power_loss::simulate(&pair[0], &pair[1], percent, &mut workload.rng);
                     let actual =
                         open_image(&image).unwrap_or_else(|error| panic!("seed {seed}, checkpoint {lsn}: {error}"));
-                    assert!(actual == before || actual == after, "seed {seed}, checkpoint {lsn}: found {}", actual.0);
-                    images += 1;
-                    new_checkpoint_count += u32::from(actual == after);
+                    let is_expected = actual == after || (batch == 0 && actual == before);
+                    assert!(is_expected, "seed {seed}, checkpoint {lsn}, batch {batch}: found {}", actual.0);
+                    images += u32::from(batch == 0);
+                    new_checkpoint_count += u32::from(batch == 0 && actual == after);
                 }
             }
             if lsn % 10 == 0 {
@@ -316,10 +317,7 @@ fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
             }
         }
     }
-    println!(
-        "{images} power-loss images opened, {new_checkpoint_count} of them held the checkpoint that was being written"
-    );
-    assert!(new_checkpoint_count * 4 >= images, "enough images contain the new checkpoint");
+    assert!(new_checkpoint_count * 4 >= images, "{new_checkpoint_count} of {images} first batches have survived");
 }
 
 /// sled modifies its file on open. That must not affect the active copy, so that startup can be interrupted at any
@@ -464,7 +462,9 @@ fn checkpoint_leaves_no_restructuring_to_a_scan() {
     let writing_scans = (1..=60).filter(|&lsn| {
         store.checkpoint(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
         let position = store.db.written_position();
+        store.keys_with_prefix(&Bytes::from("1"), &Edits::new()).unwrap();
         load(&mut store).unwrap();
+        assert_eq!(store.db.flush().unwrap(), 0, "the reads after checkpoint {lsn} leave no unwritten data");
         store.db.written_position() != position
     });
     // A merge can make a node mergeable that the batch does not visit.
