@@ -40,8 +40,8 @@ pub(crate) enum JournalError {
     /// checkpoint.
     #[error(
         "the journal in {} starts at LSN {first}, but the KV store ends at LSN {checkpoint}: either \
-         the KV store is corrupt, missing or was misread, or journal files are missing. No data has been changed. If \
-         this error repeats, run `streamkeeper repair {}`. Without dumps, restore the data directory from a \
+         the KV store is corrupt or missing, or journal files are missing. No data has been changed. If the \
+         server has written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a \
          backup",
         dir.display(),
         shell_path(dir.parent().unwrap_or(dir))

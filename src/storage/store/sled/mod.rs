@@ -6,6 +6,7 @@
 //! - A batch that fails leaves a gap in the log before it ([`database`]).
 //! - A read that still restructures the tree is followed by an fsync too ([`database`]).
 //! - A batch that has lost its first segment header is removed before sled's recovery sees it ([`torn_tail`]).
+//! - sled's recovery takes a failed read for the end of its log. If it stops early, a second copy must stop there too.
 //! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and
 //!   reports an error late or never. Linux reports a writeback error to every handle that was open, so we see it too.
 //! - No background flusher (it ignores fsync errors), no `flush_async` (it deadlocks) and no compression.
@@ -77,6 +78,8 @@ pub(crate) struct SledStore {
     overflow: Overflow,
     /// The LSN of the last checkpoint.
     lsn: Lsn,
+    /// Where sled's recovery has stopped, if a failed read can explain that.
+    early_end: Option<i64>,
     /// The error after which the store must not be used.
     poison: Option<String>,
 }
@@ -85,20 +88,34 @@ impl SledStore {
     /// Opens the store. `data` holds the directory lock.
     pub(crate) fn open(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
-        let copy = WorkingCopy::begin(&dir)?;
-        Self::open_in(dir, copy)
+        Self::open_confirmed(|| Self::open_in(dir.clone(), WorkingCopy::begin(&dir)?))
     }
 
     /// Opens a temporary copy of the store for reading, and leaves the data directory unchanged.
     pub(crate) fn open_read_only(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
-        let copy = WorkingCopy::temporary(&dir)?;
-        let path = copy.path();
-        Self::open_in(dir, copy).map_err(|error| match error {
-            // Name the copy, because it may be on another disk.
-            StoreError::Io { action, source, .. } => StoreError::Io { action, path, source },
-            other => other,
+        Self::open_confirmed(|| {
+            let copy = WorkingCopy::temporary(&dir)?;
+            let path = copy.path();
+            Self::open_in(dir.clone(), copy).map_err(|error| match error {
+                // Name the copy, because it may be on another disk.
+                StoreError::Io { action, source, .. } => StoreError::Io { action, path, source },
+                other => other,
+            })
         })
+    }
+
+    /// Opens a copy, and a second one if the recovery has stopped early. A misread copy must not be used: it has an older
+    /// checkpoint, to which the partition logs would be truncated, and its later batches would mix with new ones.
+    fn open_confirmed(mut open_copy: impl FnMut() -> Result<Self, StoreError>) -> Result<Self, StoreError> {
+        let first = open_copy()?;
+        let Some(first_end) = first.early_end else { return Ok(first) };
+        drop(first);
+        let second = open_copy()?;
+        if second.early_end.is_some_and(|end| end != first_end) {
+            return Err(corrupt(&second.dir, "two reads of its log ended at different positions"));
+        }
+        Ok(second)
     }
 
     /// Whether the data directory at `path` has a copy of a sled database.
@@ -119,7 +136,10 @@ impl SledStore {
         let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = opened.map_err(StoreError::io("open", &path))?;
         torn_tail::remove(&copy.path(), &file).map_err(StoreError::io("recover", &path))?;
+        let last_read = torn_tail::last_read_position(&copy.path(), &file).map_err(StoreError::io("read", &path))?;
         let db = Database::new(call_sled(&dir, || config.open())?, path);
+        let end = db.written_position() + 1;
+        let early_end = last_read.filter(|position| end.unsigned_abs() <= *position).map(|_| end);
         crate::storage::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
@@ -136,6 +156,7 @@ impl SledStore {
             pages,
             overflow,
             lsn,
+            early_end,
             poison: None,
         })
     }

@@ -38,6 +38,13 @@ pub(super) fn remove(dir: &Path, mut file: &File) -> io::Result<()> {
     Ok(())
 }
 
+/// The position in the log from which sled's last read of `file` continues, or `None` for an empty log. sled reads whole
+/// segments, so a recovery that gets further has read all of them.
+pub(super) fn last_read_position(dir: &Path, file: &File) -> io::Result<Option<u64>> {
+    let Some((number, _)) = read_segments(file)?.pop_last() else { return Ok(None) };
+    Ok(Some((number * SEGMENT_BYTES + HEADER_BYTES).max(snapshot_position(dir)?)))
+}
+
 /// The segments with a valid header, by their number in the log.
 fn read_segments(mut file: &File) -> io::Result<BTreeMap<u64, Segment>> {
     let mut segments = BTreeMap::new();
