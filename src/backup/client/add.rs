@@ -35,21 +35,25 @@ impl BackupDir {
             progress.warn(&error.to_string());
         }
 
-        let mut transfers = plan::full(listing, number, &history.file_usage())?;
-        history.corrupt_files = scrub.repair(self, &history, &transfers, source, progress);
-        if !options.is_full
-            && let Some(previous) = history.newest()
-        {
-            let is_usable =
-                |file: &StoredFile| !history.corrupt_files.contains_key(&file.path) && self.is_present(file);
+        let on_broker = plan::full(listing, number, &history.file_usage())?;
+        let mut transfers = on_broker.clone();
+        let previous = history.newest().filter(|_| !options.is_full);
+        // Repairing these files takes no more space than copying them again. The others must not take the new backup's space.
+        let reusable: BTreeSet<String> =
+            previous.iter().flat_map(|manifest| manifest.segments()).map(|(_, file)| file.path.clone()).collect();
+        let corrupt_files = scrub.repair(self, &history, &|path| reusable.contains(path), &on_broker, source, progress);
+        if let Some(previous) = previous {
+            let is_usable = |file: &StoredFile| !corrupt_files.contains_key(&file.path) && self.is_present(file);
             plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
         }
+        history.corrupt_files = corrupt_files;
 
         let copied_bytes = plan::missing_bytes(&transfers);
         // Count the KV store again, because the directory keeps a second copy of it.
-        self.make_room(copied_bytes.saturating_add(listing.state_bytes), &mut history, keep, progress)?;
-        progress.begin("copying", Some(copied_bytes));
-        let written = self.copy(transfers, source, progress).and_then(|(files, changed_paths)| {
+        let room = self.make_room(copied_bytes.saturating_add(listing.state_bytes), &mut history, keep, progress);
+        let written = room.and_then(|()| {
+            progress.begin("copying", Some(copied_bytes));
+            let (files, changed_paths) = self.copy(transfers, source, progress)?;
             let mut manifest = manifest_of(number, listing, files, progress);
             manifest.keep = keep;
             if options.verifies {
@@ -59,11 +63,14 @@ impl BackupDir {
             Ok(manifest)
         });
         if let Err(error) = &written {
+            scrub.report(&|path| !reusable.contains(path), progress);
             // Free the space of a failed backup now. If the cleanup fails too, the next backup frees the space.
             let _ = clean_up_after(error, &mut history, keep, progress);
         }
         let manifest = written?;
 
+        let is_used = history.file_usage();
+        scrub.repair(self, &history, &|path| is_used(path) && !reusable.contains(path), &on_broker, source, progress);
         scrub.record(self);
         let corrupt_files = scrub.corrupt_file_count() + manifest.corrupt.len();
         Ok(Summary { manifest, copied_bytes, corrupt_files })
@@ -94,9 +101,10 @@ impl BackupDir {
         }
 
         let path = self.path().display();
+        let lower_keep = if history.bytes_beyond(0) >= shortage { " lower --keep," } else { "" };
         let shortage = shortage.div_ceil(1 << 20);
         Err(BackupError::Rejected(format!(
-            "the backup needs {shortage} MiB more free space in {path}, including a reserve; free up space, lower --keep, \
+            "the backup needs {shortage} MiB more free space in {path}, including a reserve; free up space,{lower_keep} \
              or delete files in {path}/{MANIFESTS_DIR} to discard those backups"
         )))
     }

@@ -162,14 +162,22 @@ impl<'a> History<'a> {
         manifest.corrupt.is_empty() && !has_corrupt_file
     }
 
-    /// The numbers of the backups to delete: those before the newest `keep`. A backup that has copied no corrupt batch stays
-    /// until a newer one is intact. Its own corrupt files do not count, because they may be repaired or only misread.
+    /// The numbers of the backups to delete: those before the newest `keep`, except the newest intact one. A corrupt file
+    /// may be repaired or only misread. So the newest backup without corrupt batches stays too, as does a backup with an
+    /// unreadable manifest until a newer one is intact.
     fn beyond(&self, keep: usize) -> BTreeSet<u64> {
-        let newest_intact = self.manifests().rev().find(|manifest| self.is_intact(manifest));
-        let newest_intact = newest_intact.map(|manifest| manifest.number);
-        let is_needed = |manifest: &Manifest| manifest.corrupt.is_empty() && Some(manifest.number) >= newest_intact;
+        let newest = |is_match: &dyn Fn(&Manifest) -> bool| {
+            self.manifests().rev().find(|manifest| is_match(manifest)).map(|manifest| manifest.number)
+        };
+        let intact = newest(&|manifest| self.is_intact(manifest));
+        let clean = newest(&|manifest| manifest.corrupt.is_empty());
+        let is_needed =
+            |number, is_unreadable| number == intact || number == clean || (is_unreadable && number > intact);
         let older = self.backups.iter().rev().skip(keep.max(1));
-        older.filter(|(_, manifest)| !manifest.as_ref().is_ok_and(is_needed)).map(|(number, _)| *number).collect()
+        older
+            .filter(|(number, manifest)| !is_needed(Some(**number), manifest.is_err()))
+            .map(|(number, _)| *number)
+            .collect()
     }
 
     /// The space that [`History::remove_beyond`] would free.

@@ -76,12 +76,20 @@ impl Scrub {
         let _ = file.write_at(format!("{time:020}\n").as_bytes(), 0);
     }
 
-    /// Repairs the corrupt files from their copies, or from the broker's files in `transfers`. Returns those that are
-    /// still corrupt.
+    /// Warns about the selected corrupt files, without repairing them.
+    pub(super) fn report(&self, is_selected: &dyn Fn(&str) -> bool, progress: &mut dyn Progress) {
+        for problem in self.problems.iter().filter(|problem| is_selected(&problem.path)) {
+            progress.warn(&format!("{problem}; {}", problem.consequence()));
+        }
+    }
+
+    /// Repairs the selected corrupt files from their copies, or from the broker's files in `transfers`. Returns the
+    /// corrupt files that this call has not repaired.
     pub(super) fn repair(
         &self,
         dir: &BackupDir,
         history: &History<'_>,
+        is_selected: &dyn Fn(&str) -> bool,
         transfers: &[Transfer],
         source: &mut dyn Source,
         progress: &mut dyn Progress,
@@ -91,8 +99,9 @@ impl Scrub {
         let transfers_by_segment =
             transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect_map();
 
-        let mut unrepaired = CorruptFiles::new();
-        for problem in &self.problems {
+        let mut unrepaired: CorruptFiles =
+            self.problems.iter().map(|problem| (problem.path.clone(), problem.numbers.clone())).collect();
+        for problem in self.problems.iter().filter(|problem| is_selected(&problem.path)) {
             let path = &problem.path;
             let intact_twin = twin_path(path).filter(|twin| dir.has(twin) && !corrupt.contains(&**twin));
             let on_broker = match FileKind::of(path) {
@@ -117,6 +126,7 @@ impl Scrub {
             }
             if matches!(repaired, Ok(true)) {
                 progress.warn(&format!("{problem}; it has been repaired, but check the disk"));
+                unrepaired.remove(path);
                 continue;
             }
 
@@ -125,7 +135,6 @@ impl Scrub {
                 Err(error) => format!(" ({error})"),
             };
             progress.warn(&format!("{problem}, and cannot be repaired{cause}; {}", problem.consequence()));
-            unrepaired.insert(path.clone(), problem.numbers.clone());
         }
         unrepaired
     }

@@ -20,7 +20,7 @@ pub(crate) trait Source {
 }
 
 /// One file to bring into a backup.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Transfer {
     /// The file's number in the listing.
     pub(super) number: usize,

@@ -149,6 +149,19 @@ fn full_disk_does_not_cost_the_last_intact_backup() {
 }
 
 #[test]
+fn full_disk_gives_up_old_backups_if_none_is_intact() {
+    let disk = SimDisk::new();
+    for letter in ["x", "y", "z"] {
+        let mut broker = Broker::with(letter, &[(FIRST, &[&letter.repeat(10_000)]), (SECOND, &["shared"])]);
+        broker.back_up(&disk, keep(3)).unwrap();
+    }
+    disk.flip_bit(&Path::new(DIR).join(format!("logs/{SECOND}")), 30, 0).unwrap();
+    disk.set_free_bytes(10_000);
+    Broker::with("w", &[(FIRST, &[&"w".repeat(10_000)])]).back_up(&disk, keep(3)).unwrap();
+    assert_eq!(numbers(&disk), [2, 3, 4]);
+}
+
+#[test]
 fn broker_whose_records_have_expired_is_accepted() {
     let disk = SimDisk::new();
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
@@ -234,6 +247,35 @@ fn repair_of_a_missing_file_leaves_the_reserve_free() {
     let error = broker.back_up(&disk, keep(2)).unwrap_err().to_string();
     assert!(error.starts_with("the backup needs 1 MiB more free space"), "{error}");
     assert_eq!(disk.contents(), before);
+}
+
+#[test]
+fn repair_of_an_older_backup_does_not_take_the_space_of_the_new_one() {
+    let disk = SimDisk::new();
+    back_up_fully(&disk, 2, 3).1.unwrap();
+    open(&disk).remove(&format!("logs/{FIRST}")).unwrap();
+    disk.set_free_bytes(18_000);
+    let (broker, result) = back_up_fully(&disk, 1, 3);
+    result.unwrap();
+    assert!(
+        broker.messages[0].contains("cannot be repaired (it needs 1 MiB more free space)"),
+        "{:?}",
+        broker.messages
+    );
+}
+
+#[test]
+fn backup_with_an_unreadable_manifest_stays_until_a_newer_one_is_intact() {
+    let disk = SimDisk::new();
+    Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
+    let mut broker = Broker::with("b", &[(FIRST, &["one"])]);
+    broker.segments[0].1[64] ^= 1;
+    broker.back_up(&disk, OPTIONS).unwrap();
+    for dir in ["manifests", "copies"] {
+        disk.flip_bit(&Path::new(DIR).join(format!("{dir}/1.json")), 2, 0).unwrap();
+    }
+    broker.back_up(&disk, keep(1)).unwrap();
+    assert_eq!(numbers(&disk), [1, 3]);
 }
 
 #[test]
