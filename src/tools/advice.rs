@@ -73,6 +73,9 @@ pub(crate) fn admin_error(error: &AdminError) -> String {
         AdminError::TimedOut { after, last } if matches!(**last, AdminError::Connection { .. }) => {
             format!("gave up after {after:?}: {}", admin_error(last))
         }
+        AdminError::TimedOut { .. } if error.code() == Some(ErrorCode::CoordinatorLoadInProgress) => {
+            format!("{error}; the broker may be starting, or short of disk space or memory")
+        }
         AdminError::Connection { error: cause, .. } if suggests_wrong_address(cause) => {
             format!("{error}; check that the broker is running and that this is its Kafka address")
         }

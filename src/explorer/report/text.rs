@@ -148,7 +148,10 @@ impl Report<'_> {
         let caveats: BTreeSet<&str> =
             failure.faults().iter().filter_map(|planned| caveat(planned.fault, failure)).collect();
         lines.extend(caveats.into_iter().map(str::to_owned));
-        lines.push("If this failure is expected, add this line to the file for --accept:".to_owned());
+        lines.push(
+            "If this failure is expected, add this line to the file for --accept, with * for any random text:"
+                .to_owned(),
+        );
         lines.push(format!("  {}", accepting_line(&failure.cause)));
         lines
     }

@@ -15,21 +15,21 @@ use crate::state::coordinator::GroupExplanation;
 use crate::state::coordinator::stats::StatsQuery;
 use crate::storage::log::PartitionLog;
 
-const OPEN_TRANSACTION: &str = "A transaction is still open, and its records count only once it commits.";
+const OPEN_TRANSACTION: &str = "A transaction is still open, which holds back its own records and all later ones.";
 const PENDING_COMMIT: &str = "The offset is in a transaction that is still open.";
 const UNASSIGNED: &str = "No member has this partition. The group's offset counts until it expires or is deleted. \
     Keep it if the group may read the topic again, as after a rollback.";
 const NO_MEMBERS: &str =
     "The group has no members. Its consumers may not be running, may be unable to join, or may use assign().";
-const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed and polls.";
+const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed. Some also need to poll.";
 const TOO_MANY_MEMBERS: &str = "A consumer that stops without leaving stays a member until its session times out. Static \
     members and Kafka Streams may stay even when they are closed, and each stream thread is a member.";
-const STREAMS_COMMIT: &str = "The application is past all records, and may still be processing them. \
+const STREAMS_COMMIT: &str = "A client with the application's id is past all records, and may still be processing them. \
     Kafka Streams commits only every commit.interval.ms (30 s by default without exactly-once). Set it to 100 in \
     tests, or wait for the output records instead.";
-const NOT_COMMITTED: &str = "The consumer is past all records but has not committed them. It may still be processing \
-    them, be stuck on one, or commit only every auto.commit.interval.ms (5 s by default), in a transaction that is \
-    still open, or not at all.";
+const NOT_COMMITTED: &str = "A client with the consumer's client.id is past all records. If that is the consumer, it may \
+    still be processing them, be stuck on one, or commit only every auto.commit.interval.ms (5 s by default), in a \
+    transaction that is still open, or not at all.";
 const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the records that were produced before its first \
     fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'. Until the \
     first commit, a rebalance can skip records too.";

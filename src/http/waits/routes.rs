@@ -23,8 +23,8 @@ pub(in crate::http) const GOAL: Parameter<GroupWait> = Parameter::new("for")
     .description(
         "The state to wait for.\n\
          - `stable`: The group has members, and all have their assignment.\n\
-         - `consuming`: Every assigned partition has also been fetched, so a `latest` consumer receives the next \
-         record.\n\
+         - `consuming`: Every assigned partition has also been fetched, so a `latest` consumer receives its next \
+         record. New partitions count only once assigned.\n\
          - `empty`: The group has no members or does not exist.\n\
          - `caught-up`: The group has committed all records of its assigned partitions, and of those with a committed \
          offset.",

@@ -84,7 +84,7 @@ fn parse_mechanism(name: &str) -> Result<ScramMechanism, ToolError> {
 }
 
 fn not_found(user: &str) -> ToolError {
-    ToolError::failed(format!("User '{user}' does not exist."))
+    ToolError::failed(format!("User '{user}' has no SCRAM credentials."))
 }
 
 async fn list(session: &mut Session) -> Result<(), ToolError> {

@@ -145,7 +145,7 @@ fn created_user_authenticates_and_is_subject_to_acls() {
             "streamkeeper users delete ann",
             "out| Deleted the credentials of user ann (SCRAM-SHA-256, SCRAM-SHA-512).\nexit code 0",
         ),
-        ("streamkeeper users delete ann", "err| User 'ann' does not exist.\nexit code 1"),
+        ("streamkeeper users delete ann", "err| User 'ann' has no SCRAM credentials.\nexit code 1"),
         ("streamkeeper users delete ann --if-exists", "exit code 0"),
     ]);
     assert!(!broker.accepts("SCRAM-SHA-512", new));

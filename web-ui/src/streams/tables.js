@@ -35,7 +35,7 @@ function replicaCell({ instance, role, restore }) {
         ><progress max="100" value=${percent(restore)} aria-label=${label} />${label} ${percent(restore)} % ·
         ${number(restore.lag)} remaining</small
       >`
-    : role !== 'active' && html`<small>${label}${restore && ', caught up'}</small>`;
+    : role !== 'active' && html`<small>${label}${restore && ', no lag reported'}</small>`;
   return html`<div class="replica">${instanceName(instance, role)} ${progress}</div>`;
 }
 
