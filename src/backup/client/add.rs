@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::directory::BackupDir;
 use super::history::History;
-use super::manifest::{MANIFESTS_DIR, Manifest, StoredFile};
+use super::manifest::{Manifest, StoredFile};
 use super::scrub::Scrub;
 use super::source::{Source, Transfer, Transferred, manifest_of};
 use super::verify::check_files;
@@ -70,6 +70,7 @@ impl BackupDir {
         let manifest = written?;
 
         let is_used = history.file_usage();
+        scrub.report(&|path| !is_used(path) && !reusable.contains(path), progress);
         scrub.repair(self, &history, &|path| is_used(path) && !reusable.contains(path), &on_broker, source, progress);
         scrub.record(self);
         let corrupt_files = scrub.corrupt_file_count() + manifest.corrupt.len();
@@ -101,11 +102,10 @@ impl BackupDir {
         }
 
         let path = self.path().display();
-        let lower_keep = if history.bytes_beyond(0) >= shortage { " lower --keep," } else { "" };
+        let alternative = if history.bytes_beyond(0) >= shortage { "lower --keep" } else { "use another disk" };
         let shortage = shortage.div_ceil(1 << 20);
         Err(BackupError::Rejected(format!(
-            "the backup needs {shortage} MiB more free space in {path}, including a reserve; free up space,{lower_keep} \
-             or delete files in {path}/{MANIFESTS_DIR} to discard those backups"
+            "the backup needs {shortage} MiB more free space in {path}, including a reserve; free up space, or {alternative}"
         )))
     }
 

@@ -162,22 +162,21 @@ impl<'a> History<'a> {
         manifest.corrupt.is_empty() && !has_corrupt_file
     }
 
-    /// The numbers of the backups to delete: those before the newest `keep`, except the newest intact one. A corrupt file
-    /// may be repaired or only misread. So the newest backup without corrupt batches stays too, as does a backup with an
-    /// unreadable manifest until a newer one is intact.
+    /// The numbers of the backups to delete: those before the newest `keep`, except the newest intact one. While the broker
+    /// has corrupt batches, the later backups without them stay too, because their files may be repaired or only misread.
     fn beyond(&self, keep: usize) -> BTreeSet<u64> {
-        let newest = |is_match: &dyn Fn(&Manifest) -> bool| {
-            self.manifests().rev().find(|manifest| is_match(manifest)).map(|manifest| manifest.number)
-        };
-        let intact = newest(&|manifest| self.is_intact(manifest));
-        let clean = newest(&|manifest| manifest.corrupt.is_empty());
-        let is_needed =
-            |number, is_unreadable| number == intact || number == clean || (is_unreadable && number > intact);
-        let older = self.backups.iter().rev().skip(keep.max(1));
-        older
-            .filter(|(number, manifest)| !is_needed(Some(**number), manifest.is_err()))
-            .map(|(number, _)| *number)
-            .collect()
+        let intact = self.manifests().rev().find(|manifest| self.is_intact(manifest)).map(|manifest| manifest.number);
+        let has_corrupt_batch = |manifest: &Manifest| !manifest.corrupt.is_empty();
+        let is_broker_suspect = self.newest().is_none_or(has_corrupt_batch);
+        let mut surplus = BTreeSet::new();
+        for (&number, manifest) in self.backups.iter().rev().skip(keep.max(1)) {
+            let may_be_intact = Some(number) > intact && !manifest.as_ref().is_ok_and(has_corrupt_batch);
+            let is_needed = Some(number) == intact || (is_broker_suspect && may_be_intact);
+            if !is_needed {
+                surplus.insert(number);
+            }
+        }
+        surplus
     }
 
     /// The space that [`History::remove_beyond`] would free.
@@ -194,9 +193,9 @@ impl<'a> History<'a> {
         let (removed, kept): (Vec<_>, Vec<_>) =
             self.manifests().partition(|manifest| surplus.contains(&manifest.number));
         for file in removed.iter().flat_map(|manifest| &manifest.files) {
-            let has_copy = twin_path(&file.path).is_some_and(|copy| self.dir.has(&copy));
-            let file_count = if has_copy { 2 } else { 1 };
-            freed.insert(&file.path, file.bytes.saturating_mul(file_count));
+            // A file may be missing or truncated, so its size in the manifest does not count.
+            let paths = twin_path(&file.path).into_iter().chain([file.path.clone()]);
+            freed.insert(&file.path, paths.filter_map(|path| self.dir.file_len(&path)).fold(0, u64::saturating_add));
         }
 
         for file in kept.iter().flat_map(|manifest| &manifest.files) {

@@ -78,6 +78,7 @@ fn backup_that_cannot_fit_deletes_none_of_those_that_are_kept() {
         let mut grown = Broker::with("b", &[(FIRST, &[&"y".repeat(40_000)])]);
         let error = grown.back_up(&disk, keep(keep_count)).unwrap_err();
         assert!(error.to_string().starts_with("the backup needs 1 MiB more free space"), "{error}");
+        assert!(error.to_string().ends_with("or use another disk"), "no deletion would help: {error}");
         assert_eq!(disk.contents(), before);
     }
 }
@@ -159,6 +160,38 @@ fn full_disk_gives_up_old_backups_if_none_is_intact() {
     disk.set_free_bytes(10_000);
     Broker::with("w", &[(FIRST, &[&"w".repeat(10_000)])]).back_up(&disk, keep(3)).unwrap();
     assert_eq!(numbers(&disk), [2, 3, 4]);
+}
+
+#[test]
+fn early_deletion_counts_only_existing_files_and_reports_their_corruption() {
+    for is_missing in [true, false] {
+        let disk = SimDisk::new();
+        back_up_fully(&disk, 3, 3).1.unwrap();
+        let oldest = format!("logs/{FIRST}");
+        if is_missing {
+            open(&disk).remove(&oldest).unwrap();
+        } else {
+            disk.flip_bit(&Path::new(DIR).join(&oldest), 100, 0).unwrap();
+        }
+        disk.set_free_bytes(10_000);
+        let (broker, _) = back_up_fully(&disk, 1, 3);
+        assert_eq!(numbers(&disk), if is_missing { [1, 2, 3] } else { [2, 3, 4] });
+        assert!(broker.messages.iter().any(|text| text.contains(&oldest)), "{:?}", broker.messages);
+    }
+}
+
+#[test]
+fn every_clean_backup_stays_while_none_is_intact_and_the_broker_is_corrupt() {
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &["one"])]);
+    for _ in 0..2 {
+        broker.back_up(&disk, OPTIONS).unwrap();
+    }
+    disk.flip_bit(&Path::new(DIR).join(format!("logs/{FIRST}")), 30, 0).unwrap();
+    broker.run = "b";
+    broker.segments[0].1[64] ^= 1;
+    broker.back_up(&disk, keep(1)).unwrap();
+    assert_eq!(numbers(&disk), [1, 2, 3]);
 }
 
 #[test]
