@@ -6,7 +6,7 @@
 //! - A batch that fails leaves a gap in the log before it ([`database`]).
 //! - A read that still restructures the tree is followed by an fsync too ([`database`]).
 //! - A batch that has lost its first segment header is removed before sled's recovery sees it ([`torn_tail`]).
-//! - sled's recovery takes a failed read for the end of its log. If it stops early, a second copy must stop there too.
+//! - sled's recovery skips a segment that it fails to read. If it stops early, a second copy must give the same result.
 //! - Our fsync uses its own handle, which is opened before sled's. After a truncation, sled fsyncs in the background and
 //!   reports an error late or never. Linux reports a writeback error to every handle that was open, so we see it too.
 //! - No background flusher (it ignores fsync errors), no `flush_async` (it deadlocks) and no compression.
@@ -78,8 +78,8 @@ pub(crate) struct SledStore {
     overflow: Overflow,
     /// The LSN of the last checkpoint.
     lsn: Lsn,
-    /// Where sled's recovery has stopped, if a failed read can explain that.
-    early_end: Option<i64>,
+    /// The checksum of the result of sled's recovery, if that has stopped early. The log is then torn, or was misread.
+    early_result: Option<u32>,
     /// The error after which the store must not be used.
     poison: Option<String>,
 }
@@ -109,11 +109,11 @@ impl SledStore {
     /// checkpoint, to which the partition logs would be truncated, and its later batches would mix with new ones.
     fn open_confirmed(mut open_copy: impl FnMut() -> Result<Self, StoreError>) -> Result<Self, StoreError> {
         let first = open_copy()?;
-        let Some(first_end) = first.early_end else { return Ok(first) };
+        let Some(first_result) = first.early_result else { return Ok(first) };
         drop(first);
         let second = open_copy()?;
-        if second.early_end.is_some_and(|end| end != first_end) {
-            return Err(corrupt(&second.dir, "two reads of its log ended at different positions"));
+        if second.early_result != Some(first_result) {
+            return Err(corrupt(&second.dir, "two reads of its log gave different results"));
         }
         Ok(second)
     }
@@ -138,8 +138,9 @@ impl SledStore {
         torn_tail::remove(&copy.path(), &file).map_err(StoreError::io("recover", &path))?;
         let last_read = torn_tail::last_read_position(&copy.path(), &file).map_err(StoreError::io("read", &path))?;
         let db = Database::new(call_sled(&dir, || config.open())?, path);
-        let end = db.written_position() + 1;
-        let early_end = last_read.filter(|position| end.unsigned_abs() <= *position).map(|_| end);
+        let end = (db.written_position() + 1).unsigned_abs();
+        let early_result = last_read.filter(|position| end <= *position).map(|_| torn_tail::snapshot_crc(&copy.path()));
+        let early_result = early_result.transpose().map_err(StoreError::io("read", &copy.path()))?;
         crate::storage::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
@@ -156,7 +157,7 @@ impl SledStore {
             pages,
             overflow,
             lsn,
-            early_end,
+            early_result,
             poison: None,
         })
     }

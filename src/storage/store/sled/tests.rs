@@ -198,18 +198,18 @@ fn entries_lost_by_sled_are_detected_at_startup() {
 
 /// A copy that ends at the first checkpoint stands in for one whose later segments sled has failed to read.
 #[test]
-fn misread_copy_is_replaced_by_a_second_one() {
+fn misread_copy_is_rejected() {
     let (_dir, data) = data_dir();
     let dir = data.store_dir();
     SledStore::open(&data).unwrap().checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
     let mut store = SledStore::open(&data).unwrap();
-    assert_eq!(store.early_end, None, "a complete log is opened once");
+    assert_eq!(store.early_result, None, "a complete log is opened once");
     let older = crate::platform::fs::read_locked(&store.copy.path().join("db")).unwrap();
     store.checkpoint(Lsn(2), &[put("a", "2")]).unwrap();
     drop(store);
 
     // If both copies end there, the batch is torn.
-    for (misread_count, expected) in [(1, Lsn(2)), (2, Lsn(1))] {
+    for (misread_count, expected) in [(1, None), (2, Some(Lsn(1)))] {
         let mut count = 0;
         let opened = SledStore::open_confirmed(|| {
             let copy = WorkingCopy::begin(&dir)?;
@@ -219,7 +219,7 @@ fn misread_copy_is_replaced_by_a_second_one() {
             }
             SledStore::open_in(dir.clone(), copy)
         });
-        assert_eq!((opened.unwrap().lsn, count), (expected, 2));
+        assert_eq!((opened.ok().map(|store| store.lsn), count), (expected, 2));
     }
 }
 

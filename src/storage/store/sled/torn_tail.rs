@@ -39,7 +39,7 @@ pub(super) fn remove(dir: &Path, mut file: &File) -> io::Result<()> {
 }
 
 /// The position in the log from which sled's last read of `file` continues, or `None` for an empty log. sled reads whole
-/// segments, so a recovery that gets further has read all of them.
+/// segments, so a recovery that gets further has read the last one.
 pub(super) fn last_read_position(dir: &Path, file: &File) -> io::Result<Option<u64>> {
     let Some((number, _)) = read_segments(file)?.pop_last() else { return Ok(None) };
     Ok(Some((number * SEGMENT_BYTES + HEADER_BYTES).max(snapshot_position(dir)?)))
@@ -66,6 +66,14 @@ fn read_segments(mut file: &File) -> io::Result<BTreeMap<u64, Segment>> {
         }
     }
     Ok(segments)
+}
+
+/// The checksum of sled's newest snapshot, which a recovery writes. It has the log's end and the location of each page.
+pub(super) fn snapshot_crc(dir: &Path) -> io::Result<u32> {
+    match snapshot_position(dir)? {
+        0 => Ok(0),
+        position => Ok(crc32c::crc32c(&fs::read(dir.join(format!("snap.{position:016X}")))?)),
+    }
 }
 
 /// The position in the log that sled's newest snapshot covers, or 0 if there is none.
