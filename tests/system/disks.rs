@@ -174,7 +174,7 @@ fn data_directory_on_overlayfs_survives_a_topic_deletion_and_a_crash() {
 
 /// Commits 50 offsets with close to the maximum metadata size for group number `group`. Returns whether the broker
 /// responded.
-async fn commit(client: &mut Client, group: usize) -> bool {
+pub(crate) async fn commit(client: &mut Client, group: usize) -> bool {
     let mut rng = WorkloadRng::new(group as u64);
     let partitions = (0..50).map(|partition| {
         // The KV store would compress repeated text.

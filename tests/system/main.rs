@@ -19,6 +19,7 @@ mod decompression;
 mod disks;
 mod doc_examples;
 mod ephemeral;
+mod failed_reads;
 mod large_requests;
 mod memory;
 mod owner;
