@@ -69,8 +69,8 @@ pub(in crate::cli) fn verify(backup: StoredBackup, path: &Path) -> Result<(), Ba
         "the corruption came from the broker, so check the broker's disk and data directory"
     };
     Err(rejected(&format!(
-        "{} is corrupt; {advice}. `streamkeeper restore --give-up` restores the readable records of an affected \
-         backup, if its manifest and KV store are readable",
+        "{} is corrupt or unreadable; {advice}. `streamkeeper restore --give-up` restores the readable records of an \
+         affected backup, if its manifest and KV store are readable",
         path.display()
     )))
 }
