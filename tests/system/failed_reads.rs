@@ -1,4 +1,4 @@
-//! Reads that fail once, which strace injects.
+//! Failed reads, which strace injects.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -11,16 +11,15 @@ use crate::support::kafka::{connect, create_topic, produce};
 use crate::support::tools::require;
 
 /// Enough to cover sled's recovery, which reads the log first.
-const READS: usize = 16;
+const READS: usize = 10;
 
-/// Starts a broker, and kills it if it becomes ready. In each of its threads, read number `read` of the KV store fails.
-/// Returns the number of failed reads.
-fn start_with_failed_read(data: &Path, read: usize) -> usize {
+/// Starts a broker, and kills it if it becomes ready. `reads` selects each thread's reads of the KV store that fail.
+fn start_with_failed_reads(data: &Path, reads: &str) {
     let trace = data.with_extension("trace");
     let serve = Launcher::on(data).command();
     let mut command = Command::new("strace");
     // With `-D`, the child process is the broker.
-    command.args(["-D", "-f", "-e", "trace=pread64", "-e", &format!("inject=pread64:error=EIO:when={read}")]);
+    command.args(["-D", "-f", "-e", "trace=pread64", "-e", &format!("inject=pread64:error=EIO:when={reads}")]);
     command.arg("-o").arg(&trace).arg("-P").arg(data.join("state/2/db"));
     command.arg(serve.get_program()).args(serve.get_args()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut broker = command.spawn().expect("strace starts");
@@ -31,8 +30,8 @@ fn start_with_failed_read(data: &Path, read: usize) -> usize {
     }
     // strace keeps stderr open until it has written the trace.
     let output = broker.wait_with_output().expect("the broker exits");
-    assert!(is_ready || output.status.code() == Some(1), "read {read}: {output:?}");
-    fs::read_to_string(trace).expect("the trace is readable").matches("INJECTED").count()
+    assert!(is_ready || output.status.code() == Some(1), "reads {reads}: {output:?}");
+    assert!(fs::read_to_string(trace).expect("the trace is readable").contains("INJECTED"), "reads {reads}");
 }
 
 /// Stores records and the offsets of `group_count` groups, and checks them after each failed read.
@@ -48,22 +47,17 @@ async fn assert_no_failed_read_loses_data(group_count: usize) {
     assert_eq!(produce(&mut client, "orders", 0, 3).await, (0, 0));
     assert_eq!(broker.terminate(), Some(0));
 
-    let mut checked_count = 0;
-    for read in 1..=READS {
-        let data = dir.path().join(read.to_string());
+    // One read, all from there on, and every second or third, which can fail both recoveries at the same place.
+    for reads in (1..=READS).flat_map(|first| ["", "+", "+2", "+3"].map(|step| format!("{first}{step}"))) {
+        let data = dir.path().join(&reads);
         assert!(Command::new("cp").arg("-a").args([&original, &data]).status().expect("cp starts").success());
-        // Two recoveries that fail at the same place look like a torn log.
-        if start_with_failed_read(&data, read) != 1 {
-            continue;
-        }
-        checked_count += 1;
+        start_with_failed_reads(&data, &reads);
 
         let broker = Launcher::on(&data).quiet().start();
-        assert_eq!(broker.ready["loaded"]["groups"], group_count, "read {read}");
+        assert_eq!(broker.ready["loaded"]["groups"], group_count, "reads {reads}");
         let mut client = connect(broker.bootstrap()).await;
-        assert_eq!(produce(&mut client, "orders", 0, 1).await, (0, 3), "read {read}");
+        assert_eq!(produce(&mut client, "orders", 0, 1).await, (0, 3), "reads {reads}");
     }
-    assert!(checked_count >= READS / 2, "only {checked_count} starts had exactly one failed read");
 }
 
 #[tokio::test]

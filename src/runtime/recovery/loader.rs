@@ -33,7 +33,8 @@ use crate::storage::journal::{
     self, Entry, Item, Journal, JournalError, MISSING_BATCH, Reference, ReferenceError, ReferencedBatches, TornTail,
 };
 use crate::storage::log::{
-    BatchLocation, DirStatus, LogError, LogOptions, LogWriter, Logs, RecoveredOffsets, UnsyncedBatches, partition_of,
+    BatchLocation, CheckedLogs, DirStatus, LogError, LogOptions, LogWriter, Logs, RecoveredOffsets, UnsyncedBatches,
+    partition_of,
 };
 use crate::storage::store::{DataDir, KvStore, LastRun, LossMarker, ScratchStore, SledStore, StoreError};
 use crate::types::{ClusterId, Lsn, MetadataImage, Offset, Rng, TopicId, TopicPartition};
@@ -176,8 +177,11 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     let log_options =
         LogOptions { open_files_max, ..LogOptions::with_budget(options.config.memory_budget(), disk, logs_dir) };
     let dir_status = |partition| directory_status(partition, &image, &suffix);
-    let opened = LogWriter::open(&log_options, checkpoint_lsn, bounds.into_iter(), &dir_status);
-    let (mut log_writer, logs) = opened.map_err(|error| with_repair_hint(error, &options.data_dir, &image))?;
+    let with_hint = |error| with_repair_hint(error, &options.data_dir, &image);
+    let checked =
+        CheckedLogs::check(&log_options, checkpoint_lsn, bounds.into_iter(), &dir_status).map_err(with_hint)?;
+    store.discard_later_checkpoints()?;
+    let (mut log_writer, logs) = checked.open(&log_options).map_err(with_hint)?;
     for partition in suffix.referenced_ends.keys().copied() {
         logs.note_checkpointed_end(partition, engine.partitions().partition_state(partition).log_end_offset);
     }

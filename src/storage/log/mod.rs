@@ -75,7 +75,7 @@ pub(crate) use intact::{IntactBatch, IntactBatches};
 pub(crate) use names::partition_of;
 pub(crate) use partition::PartitionLog;
 pub(crate) use read_limit::{ReadBatches, ReadLimit};
-pub(crate) use recovery::{DirStatus, RecoveredOffsets};
+pub(crate) use recovery::{CheckedLogs, DirStatus, RecoveredOffsets};
 pub(crate) use retention::Retention;
 pub(crate) use roll::SegmentSettings;
 pub(crate) use share::{ShareBatch, ShareBatches, ShareRead};

@@ -100,24 +100,46 @@ pub(super) struct SegmentFiles {
 }
 
 impl LogWriter {
-    /// Opens all logs and truncates each to its durable log end offset. If corruption is found, nothing on disk is
-    /// changed.
-    ///
-    /// `checkpoint` is the LSN of the KV store's checkpoint. The log start offsets in `recovered` are
-    /// as of the end of the journal, because the segments below them may already be deleted. `dir_status` reports each
-    /// partition's status in the cluster metadata as of the end of the journal. Before anything is read, the caller
-    /// must replay the appends that the journal holds after the checkpoint.
+    /// Checks all logs and opens them.
     pub(crate) fn open(
         options: &LogOptions,
         checkpoint: Lsn,
         recovered: impl Iterator<Item = RecoveredOffsets>,
         dir_status: &dyn Fn(TopicPartition) -> DirStatus,
     ) -> Result<(Self, Arc<Logs>), LogError> {
+        CheckedLogs::check(options, checkpoint, recovered, dir_status)?.open(options)
+    }
+}
+
+/// The partition logs, once recovery has found no corruption in them.
+pub(crate) struct CheckedLogs {
+    plan: RecoveryPlan,
+    manifest_state: ManifestState,
+}
+
+impl CheckedLogs {
+    /// Checks all logs, and changes nothing on disk.
+    ///
+    /// `checkpoint` is the LSN of the KV store's checkpoint. The log start offsets in `recovered` are
+    /// as of the end of the journal, because the segments below them may already be deleted. `dir_status` reports each
+    /// partition's status in the cluster metadata as of the end of the journal.
+    pub(crate) fn check(
+        options: &LogOptions,
+        checkpoint: Lsn,
+        recovered: impl Iterator<Item = RecoveredOffsets>,
+        dir_status: &dyn Fn(TopicPartition) -> DirStatus,
+    ) -> Result<Self, LogError> {
         let disk = &*options.disk;
         let by_partition: BTreeMap<_, _> = recovered.map(|offsets| (offsets.partition, offsets)).collect();
         let (manifest, manifest_state) = load_manifest(disk, &options.dir, checkpoint);
         let plan = RecoveryPlan::build(disk, &options.dir, by_partition, dir_status, &manifest)?;
-        plan.apply(options, manifest_state)
+        Ok(Self { plan, manifest_state })
+    }
+
+    /// Truncates each log to its durable log end offset. Before anything is read, the caller must replay the appends
+    /// that the journal holds after the checkpoint.
+    pub(crate) fn open(self, options: &LogOptions) -> Result<(LogWriter, Arc<Logs>), LogError> {
+        self.plan.apply(options, self.manifest_state)
     }
 }
 

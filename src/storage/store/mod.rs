@@ -68,6 +68,12 @@ pub(crate) trait KvStore: Send {
     /// an error it is unknown whether they were applied, and the store must not be used again.
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError>;
 
+    /// Ensures that no later startup loads a newer checkpoint than this one did. Call it before the partition logs are
+    /// truncated to the checkpoint.
+    fn discard_later_checkpoints(&mut self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Reserves up to `bytes_max` of disk space for a checkpoint of `changes`. Does not modify the store, so it may be
     /// retried after an error. The reservation is not a guarantee: sled releases it whenever it truncates free segments at
     /// the end of its file, and another process can then take the space.

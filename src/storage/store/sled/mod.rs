@@ -32,6 +32,7 @@ mod torn_tail;
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -105,8 +106,8 @@ impl SledStore {
         })
     }
 
-    /// Opens a copy, and a second one if the recovery has stopped early. A misread copy must not be used: it has an older
-    /// checkpoint, to which the partition logs would be truncated, and its later batches would mix with new ones.
+    /// Opens a copy, and a second one if the recovery has stopped early. A misread copy has an older checkpoint, and its
+    /// later batches could mix with new ones.
     fn open_confirmed(mut open_copy: impl FnMut() -> Result<Self, StoreError>) -> Result<Self, StoreError> {
         let first = open_copy()?;
         let Some(first_result) = first.early_result else { return Ok(first) };
@@ -295,6 +296,11 @@ impl KvStore for SledStore {
         self.write_and_sync(lsn, changes).inspect_err(|error| self.poison(error))
     }
 
+    fn discard_later_checkpoints(&mut self) -> Result<(), StoreError> {
+        // Both recoveries may have failed to read the same segment. A checkpoint replaces the copy that has it.
+        if self.early_result.is_some() { self.checkpoint(self.lsn, &[]) } else { Ok(()) }
+    }
+
     fn reserve(&mut self, changes: &[Change], bytes_max: u64) -> Result<(), StoreError> {
         let sizes = changes.iter().map(|change| match change {
             Change::Put { key, value } => 2 * (key.len() + value.len()) as u64,
@@ -343,11 +349,19 @@ fn corrupt(dir: &Path, reason: &str) -> StoreError {
     StoreError::Corrupt { path: dir.to_owned(), reason: reason.to_owned() }
 }
 
+/// Recovers the system's error from sled's clone of it, which has only its debug text.
+fn original_error(error: io::Error) -> io::Error {
+    let text = error.to_string();
+    let code = text.split_once("Os { code: ").and_then(|(_, rest)| rest.split(',').next()?.parse().ok());
+    code.map_or(error, io::Error::from_raw_os_error)
+}
+
 /// Calls into sled and converts errors and panics to `StoreError`. sled may panic on corrupt data.
 fn call_sled<T>(dir: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(sled::Error::Io(source))) => Err(StoreError::io("access", dir)(source)),
+        Ok(Err(sled::Error::Io(source))) => Err(StoreError::io("access", dir)(original_error(source))),
+        Ok(Err(sled::Error::Corruption { .. })) => Err(corrupt(dir, "a record or its cached location is invalid")),
         Ok(Err(error)) => Err(corrupt(dir, &error.to_string())),
         Err(panic) => Err(corrupt(dir, panic_message(&*panic))),
     }

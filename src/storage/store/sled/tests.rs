@@ -196,6 +196,16 @@ fn entries_lost_by_sled_are_detected_at_startup() {
     }
 }
 
+#[test]
+fn cloned_error_of_sled_keeps_its_error_code() {
+    let error = sled::Error::Io(io::Error::from_raw_os_error(5));
+    let once = error.clone();
+    for clone in [once.clone(), once, error] {
+        let error = call_sled::<()>(Path::new("state"), || Err(clone)).unwrap_err();
+        assert!(matches!(&error, StoreError::Io { source, .. } if source.raw_os_error() == Some(5)), "{error}");
+    }
+}
+
 /// A copy that ends at the first checkpoint stands in for one whose later segments sled has failed to read.
 #[test]
 fn misread_copy_is_rejected() {
