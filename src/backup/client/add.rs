@@ -37,12 +37,12 @@ impl BackupDir {
 
         let on_broker = plan::full(listing, number, &history.file_usage())?;
         let mut transfers = on_broker.clone();
-        let previous = history.newest().filter(|_| !options.is_full);
-        // Repairing these files takes no more space than copying them again. The others must not take the new backup's space.
-        let reusable: BTreeSet<String> =
-            previous.iter().flat_map(|manifest| manifest.segments()).map(|(_, file)| file.path.clone()).collect();
-        let corrupt_files = scrub.repair(self, &history, &|path| reusable.contains(path), &on_broker, source, progress);
-        if let Some(previous) = previous {
+        // Repair the newest backup first, so that its files can be reused and an older one can be deleted for space. The
+        // other repairs must not take the new backup's space.
+        let in_newest = history.newest().map(|newest| scrub.corrupt_paths_of(newest.number)).unwrap_or_default();
+        let corrupt_files =
+            scrub.repair(self, &history, &|path| in_newest.contains(path), &on_broker, source, progress);
+        if let Some(previous) = history.newest().filter(|_| !options.is_full) {
             let is_usable = |file: &StoredFile| !corrupt_files.contains_key(&file.path) && self.is_present(file);
             plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
         }
@@ -63,15 +63,15 @@ impl BackupDir {
             Ok(manifest)
         });
         if let Err(error) = &written {
-            scrub.report(&|path| !reusable.contains(path), progress);
+            scrub.report(&|path| !in_newest.contains(path), progress);
             // Free the space of a failed backup now. If the cleanup fails too, the next backup frees the space.
             let _ = clean_up_after(error, &mut history, keep, progress);
         }
         let manifest = written?;
 
         let is_used = history.file_usage();
-        scrub.report(&|path| !is_used(path) && !reusable.contains(path), progress);
-        scrub.repair(self, &history, &|path| is_used(path) && !reusable.contains(path), &on_broker, source, progress);
+        scrub.report(&|path| !is_used(path) && !in_newest.contains(path), progress);
+        scrub.repair(self, &history, &|path| is_used(path) && !in_newest.contains(path), &on_broker, source, progress);
         scrub.record(self);
         let corrupt_files = scrub.corrupt_file_count() + manifest.corrupt.len();
         Ok(Summary { manifest, copied_bytes, corrupt_files })

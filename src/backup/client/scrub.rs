@@ -69,6 +69,12 @@ impl Scrub {
         self.problems.len() + self.unreadable_count
     }
 
+    /// The files that make a backup corrupt.
+    pub(super) fn corrupt_paths_of(&self, number: u64) -> BTreeSet<&str> {
+        let problems = self.problems.iter().filter(|problem| problem.numbers.contains(&number));
+        problems.map(|problem| &*problem.path).collect()
+    }
+
     /// Stores the time of this scrub. A failed or lost write is harmless: the next scrub reads some files again.
     pub(super) fn record(&self, dir: &BackupDir) {
         let Some(TimestampMs(time)) = self.time else { return };

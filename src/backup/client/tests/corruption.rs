@@ -137,7 +137,7 @@ fn large_directory_is_read_only_when_it_is_due_and_not_again_by_a_retry() {
     assert!(!finds_corruption(1, false, false));
     assert!(!finds_corruption(1, true, false), "a retry does not read the file again");
     assert!(finds_corruption(1, false, true), "--verify does, even if the new backup does not use the file");
-    assert!(finds_corruption(2, false, false), "so does the next week's backup");
+    assert!(finds_corruption(2, true, false), "so does the next week's backup");
 }
 
 #[test]

@@ -298,6 +298,24 @@ fn repair_of_an_older_backup_does_not_take_the_space_of_the_new_one() {
 }
 
 #[test]
+fn newest_backup_is_repaired_so_that_an_older_one_can_make_room() {
+    for is_missing in [true, false] {
+        let disk = SimDisk::new();
+        back_up_fully(&disk, 2, 2).1.unwrap();
+        let manifest = open(&disk).manifest(2).unwrap();
+        let (_, segment) = manifest.segments().next().unwrap();
+        disk.set_free_bytes(10_000);
+        if is_missing {
+            open(&disk).remove(&segment.path).unwrap();
+        } else {
+            disk.flip_bit(&Path::new(DIR).join(&segment.path), 100, 0).unwrap();
+        }
+        back_up_fully(&disk, 1, 2).1.unwrap();
+        assert_eq!(numbers(&disk), [2, 3]);
+    }
+}
+
+#[test]
 fn backup_with_an_unreadable_manifest_stays_until_a_newer_one_is_intact() {
     let disk = SimDisk::new();
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
