@@ -62,8 +62,11 @@ impl BackupMetrics {
         self.corrupt_files.inc_by(corrupt_files.into());
     }
 
-    pub(crate) fn record_failure(&self) {
-        self.has_failed.set(1);
+    /// A failure is superseded if a backup that began later has succeeded.
+    pub(crate) fn record_failure(&self, is_superseded: bool) {
+        if !is_superseded {
+            self.has_failed.set(1);
+        }
         self.failures.inc();
     }
 }

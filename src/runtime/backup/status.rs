@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
@@ -20,6 +21,9 @@ pub(super) struct BackupStatus {
     metrics: Arc<Metrics>,
     /// When the last complete backup began. The lock also serializes the writes to the status files.
     last_success: Mutex<Option<TimestampMs>>,
+    attempt_count: AtomicU64,
+    /// The highest number of an attempt that has succeeded.
+    newest_success: AtomicU64,
 }
 
 impl BackupStatus {
@@ -35,13 +39,15 @@ impl BackupStatus {
 
         let disk = options.durability.disk();
         let metrics = Arc::clone(&options.metrics);
-        Self { disk, data_dir, metrics, last_success: Mutex::new(last_success) }
+        let last_success = Mutex::new(last_success);
+        Self { disk, data_dir, metrics, last_success, attempt_count: 0.into(), newest_success: 0.into() }
     }
 }
 
 /// A backup in progress. It counts as failed if it is dropped before [`Attempt::succeed`].
 pub(super) struct Attempt {
     status: Arc<BackupStatus>,
+    number: u64,
     /// When the last complete backup before this one began.
     pub(super) previous_success: Option<TimestampMs>,
     has_succeeded: bool,
@@ -57,12 +63,14 @@ impl Attempt {
         let _ = last_backup::write_incomplete(&status.data_dir);
         let previous_success = *last_success;
         drop(last_success);
-        Self { status, previous_success, has_succeeded: false }
+        let number = status.attempt_count.fetch_add(1, Ordering::Relaxed) + 1;
+        Self { status, number, previous_success, has_succeeded: false }
     }
 
     /// Records the success in the metrics and on disk. Blocks.
     pub(super) fn succeed(&mut self, began: TimestampMs, corrupt_files: u32) {
         self.has_succeeded = true;
+        self.status.newest_success.fetch_max(self.number, Ordering::Relaxed);
         let mut last_success = self.status.last_success.lock();
         *last_success = Some(began);
         self.status.metrics.backup.record_success(began, corrupt_files);
@@ -75,8 +83,11 @@ impl Attempt {
 impl Drop for Attempt {
     fn drop(&mut self) {
         if !self.has_succeeded {
-            tracing::warn!("backup failed or was interrupted; the output of `streamkeeper backup` gives the reason");
-            self.status.metrics.backup.record_failure();
+            // An interrupted backup ends only at its timeout, which can be after its retry has succeeded.
+            let is_superseded = self.status.newest_success.load(Ordering::Relaxed) > self.number;
+            let backup = if is_superseded { "an earlier backup" } else { "backup" };
+            tracing::warn!("{backup} failed or was interrupted; the output of `streamkeeper backup` gives the reason");
+            self.status.metrics.backup.record_failure(is_superseded);
         }
     }
 }

@@ -24,6 +24,11 @@ fn failed_backup_shows_in_the_metrics_until_one_succeeds() {
     host.run("sk backup copies");
     assert_eq!(status(&broker), [1, 0, 1]);
 
+    let abandoned = Session::begin(&host, &broker);
+    host.run("sk backup copies");
+    abandoned.request("DELETE", "");
+    assert_eq!(status(&broker), [1, 0, 2], "the retry began later, and has succeeded");
+
     Session::begin(&host, &broker);
     broker.kill();
     let broker = host.launcher("data").start();
