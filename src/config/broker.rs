@@ -462,6 +462,11 @@ const REPLACED_BY_OPTIONS: [&str; 7] = [
 ];
 
 impl Config {
+    /// Whether a new topic may ask for this many replicas.
+    pub(crate) const fn accepts_replication_factor(&self, replication_factor: i16) -> bool {
+        replication_factor <= 1 || self.accept_any_replication_factor
+    }
+
     /// Creates memory pools of the configured size.
     pub(crate) fn memory_budget(&self) -> Budget {
         let positive = |bytes: i64| usize::try_from(bytes).ok().filter(|bytes| *bytes > 0);

@@ -317,7 +317,7 @@ fn check_replication_factor(replication_factor: i16) -> Result<(), MetadataError
 }
 
 fn check_enough_brokers(replication_factor: i16, config: &Config) -> Result<(), MetadataError> {
-    if replication_factor > 1 && !config.accept_any_replication_factor {
+    if !config.accepts_replication_factor(replication_factor) {
         let message = format!(
             "Unable to replicate the partition {replication_factor} time(s): The target replication factor of \
              {replication_factor} cannot be reached because only 1 broker(s) are registered or some brokers have all \

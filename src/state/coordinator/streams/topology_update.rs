@@ -27,14 +27,14 @@ use super::status::Status;
 use super::topology::diff::TopologyDiff;
 use super::topology::finding::Severity;
 use super::{StreamsGroup, config, topology};
-use crate::config::TopologyUpdates;
+use crate::config::{TopicConfig, TopologyUpdates};
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{Coordinator, Effect, GroupError, Record, Soft, capacity};
-use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
+use crate::state::coordinator::{Coordinator, Effect, GroupError, InternalTopic, Record, Soft, capacity};
+use crate::types::{Authorizer, ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
 
 /// The topology of a request, compared with that of the group.
 pub(super) enum OfferedTopology {
@@ -87,6 +87,7 @@ pub(super) fn prepare(
     group_id: &GroupId,
     request: &StreamsGroupHeartbeatRequest,
     offered: &OfferedTopology,
+    authorizer: &Authorizer,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
     let OfferedTopology::Changed(offered) = offered else { return Ok(None) };
     let Some(group) = coordinator.streams_group(group_id) else { return Ok(None) };
@@ -121,7 +122,10 @@ pub(super) fn prepare(
     let hazard = hazard.filter(|_| override_matches != Some(true)).map(ToString::to_string);
 
     // Check the topics first, so that the user learns of a problem before stopping the running application.
-    let problem = find_problem(offered, &env.image);
+    // A gateway reads the offsets outside the sequencer. It cannot know which topics its cluster would create.
+    let is_local = offsets.group_lsn.is_none();
+    let problem =
+        find_problem(offered, &env.image, &|topic| creation_error(topic, env, authorizer).filter(|_| is_local));
     let outcome = match updates {
         TopologyUpdates::Reject => Outcome::Disabled,
         TopologyUpdates::WhenEmpty if problem.is_some() => Outcome::Unusable,
@@ -168,11 +172,21 @@ fn check_outcome(change: &TopologyChange, hazard: Option<String>) -> Result<(), 
 }
 
 /// Returns why a topology cannot run on the existing topics, if it cannot.
-fn find_problem(offered: &StreamsGroupTopologyValue, image: &MetadataImage) -> Option<String> {
-    let problem = match configure(offered, image) {
-        Ok(configured) => configured.problem?,
+fn find_problem(
+    offered: &StreamsGroupTopologyValue,
+    image: &MetadataImage,
+    creation_error: &dyn Fn(&InternalTopic) -> Option<String>,
+) -> Option<String> {
+    let configured = match configure(offered, image) {
+        Ok(configured) => configured,
         Err(error) => return Some(shortened(error.message.unwrap_or_default())),
     };
+    for topic in &configured.missing_internal {
+        if let Some(error) = creation_error(topic) {
+            return Some(shortened(format!("Topic {} cannot be created: {error}", topic.name)));
+        }
+    }
+    let problem = configured.problem?;
     let mut internal_topics = offered.subtopologies.iter().flat_map(Subtopology::internal_topics);
     let is_obstacle = match problem.status {
         Status::IncorrectlyPartitionedTopics => true,
@@ -181,6 +195,17 @@ fn find_problem(offered: &StreamsGroupTopologyValue, image: &MetadataImage) -> O
         _ => false,
     };
     is_obstacle.then(|| shortened(problem.detail))
+}
+
+/// Returns why this broker would not create a topic, whatever its limits.
+fn creation_error(topic: &InternalTopic, env: &Env, authorizer: &Authorizer) -> Option<String> {
+    if !authorizer.can_create_topic(&topic.name) {
+        return Some("the client lacks the Create permission.".to_owned());
+    }
+    if !env.config.accepts_replication_factor(topic.replication_factor) {
+        return Some(format!("its replication factor is {}, and there is one broker.", topic.replication_factor));
+    }
+    TopicConfig::validate(&env.config, &env.image.broker_configs, &topic.configs).err().map(|error| error.message)
 }
 
 /// Decides by the group's live members.

@@ -154,7 +154,7 @@ fn update_member(
     let group_id = GroupId::from(&*request.group_id);
     let stored = existing.unwrap_or(&empty_group);
     let offered = OfferedTopology::of(request, stored, env);
-    let update = topology_update::prepare(coordinator, soft, env, &group_id, request, &offered)?;
+    let update = topology_update::prepare(coordinator, soft, env, &group_id, request, &offered, &context.authorizer)?;
     // After an update, the group already has the offered topology.
     let offered = if update.is_some() { OfferedTopology::NothingNew } else { offered };
     let group = update.as_ref().map_or(stored, |update| &update.next_group);

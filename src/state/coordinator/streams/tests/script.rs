@@ -397,13 +397,20 @@ pub(crate) fn parse_topology(words: &[&str]) -> Topology {
 }
 
 /// Parses `name` or `name/3`, where 3 is the partition count. The default count is 0, which means undefined.
-/// `name+key=value` adds a config.
+/// `name+key=value` adds a config, and `name*3` sets the replication factor.
 fn parse_topic_info(text: &str) -> TopicInfo {
+    let name_and_replicas = text.split_once('*').and_then(|(name, count)| Some((name, count.parse().ok()?)));
+    let (text, replicas) = name_and_replicas.unwrap_or((text, 0));
     let (text, config) = text.split_once('+').unwrap_or((text, ""));
     let config = config.split_once('=').map(|(key, value)| message!(KeyValue { key: key.into(), value: value.into() }));
     let name_and_count = text.split_once('/').and_then(|(name, count)| Some((name, count.parse().ok()?)));
     let (name, partitions) = name_and_count.unwrap_or((text, 0));
-    message!(TopicInfo { name: name.into(), partitions: partitions, topic_configs: config.into_iter().collect() })
+    message!(TopicInfo {
+        name: name.into(),
+        partitions: partitions,
+        replication_factor: replicas,
+        topic_configs: config.into_iter().collect()
+    })
 }
 
 /// Parses topic indexes such as `s0,r1`, where `s` marks a source topic and `r` a repartition source topic.

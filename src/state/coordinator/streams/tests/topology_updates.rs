@@ -278,6 +278,10 @@ fn change_that_the_topics_cannot_serve_writes_nothing() {
          topology 0: source=in,wide copartition=s0,s1
          J B pB
          topology 0: source=in 1: repartition=unwritten
+         J B pB
+         topology 0: source=in changelog=counts,added*3
+         J B pB
+         topology 0: source=in changelog=counts,added+segment.bytes=1
          J B pB",
         &expect![[r#"
             J B pB
@@ -288,6 +292,10 @@ fn change_that_the_topics_cannot_serve_writes_nothing() {
               STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Following topics do not have the same number of partitions: [{in=2, wide=3}]
             J B pB
               STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Failed to compute number of partitions for all repartition topics, because a repartition source topic is never used as a sink topic.
+            J B pB
+              STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Topic added cannot be created: its replication factor is 3, and there is one broker.
+            J B pB
+              STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Topic added cannot be created: Invalid value 1 for configuration segment.bytes: Value must be at least 1048576
         "#]],
     );
 }

@@ -196,7 +196,7 @@ fn lag_is_judged_by_current_offsets_once_the_members_have_left() {
 
 #[test]
 fn changed_topology_has_the_size_limit_of_a_first_one() {
-    let large = format!("0: source=in changelog=a+retention.ms={}", "1".repeat(20_000));
+    let large = format!("0: source=in changelog=a+retention.ms={}", "0".repeat(20_000));
     let mut script = running("0: source=in", &large);
     script.command("L A");
     script.harness.env.limits.decision_bytes = 20_000;
