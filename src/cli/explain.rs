@@ -1,7 +1,7 @@
 //! `streamkeeper explain`: prints a running broker's explanation of a group, or waits for the group to reach a state.
 
 use std::fmt::Display;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
@@ -122,7 +122,7 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
         WaitResponse { state: Some(state), members: Some(members), nearest, .. } if status == StatusCode::OK => {
             if state == ClassicGroupState::Dead.name() {
                 let hint = with_suggestion(format!("group {group} does not exist"), nearest.as_deref());
-                let _ = writeln!(io::stderr(), "streamkeeper: warning: {hint}");
+                super::warn(&hint);
             }
             let noun = if members == 1 { "member" } else { "members" };
             print_result(arguments, format!("{group} is {state} and has {members} {noun}\n"), &body)

@@ -156,6 +156,11 @@ fn exit_code(outcome: Result<(), impl Display>) -> ExitCode {
     }
 }
 
+/// Prints a warning, whatever the log level.
+fn warn(message: &str) {
+    let _ = writeln!(io::stderr(), "streamkeeper: warning: {message}");
+}
+
 /// Prints the error of a failed command.
 fn fail(error: &dyn Display) -> ExitCode {
     // If stderr is closed, the exit code still reports the failure.

@@ -10,6 +10,7 @@ use crate::cli::backup::{self, UndoArguments};
 use crate::cli::serve::{parse_key_value, read_settings};
 use crate::cli::small_memory::tune_allocator;
 use crate::cli::values::Output;
+use crate::cli::warn;
 use crate::config::Config;
 use crate::offline::OwnerKeeper;
 use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
@@ -211,7 +212,7 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
             backup::note_retention_hold();
         }
         OfflineCommand::Compact { .. } => print(compact(dir)? + "\n")?,
-        OfflineCommand::Repair { give_up: Some(partition), .. } => print(give_up(dir, partition)? + "\n")?,
+        OfflineCommand::Repair { give_up: Some(partition), .. } => print(give_up(dir, partition, warn)? + "\n")?,
         OfflineCommand::Repair { from, give_up: None, .. } => {
             let (dump_path, lsn) = repair(dir, from.as_deref())?;
             print(format_args!(

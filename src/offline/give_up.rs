@@ -10,7 +10,8 @@ use crate::types::printable::format_offsets;
 use crate::types::{TopicId, TopicPartition};
 
 /// Discards the unreadable records of `partition`, given as `TOPIC-INDEX`. Returns a report of the lost offsets.
-pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineError> {
+/// `warn` gets the offsets before they are discarded.
+pub(crate) fn give_up(path: &Path, partition: &str, warn: fn(&str)) -> Result<String, OfflineError> {
     let data = ReadOnlyDataDir::open(path)?;
     let reject = |reason: &str| OfflineError::Rejected(format!("{reason}. Nothing has been changed"));
     let Some((topic_name, index)) = parse_partition(partition) else {
@@ -24,7 +25,7 @@ pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineErr
         return Err(reject(&format!("there is no partition {partition} in {}", path.display())));
     };
 
-    let announce = &mut |lost: &[_]| tracing::warn!("discarding the offsets {} of {partition}", format_offsets(lost));
+    let announce = &mut |lost: &[_]| warn(&format!("discarding the offsets {} of {partition}", format_offsets(lost)));
     let SalvageSummary { lost, quarantine_dir } =
         data.salvage(TopicPartition { topic_id: topic.id, partition: index }, announce)?;
     if lost.is_empty() {

@@ -47,9 +47,9 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
     }
     Err(first_error.unwrap_or_else(|| {
         OfflineError::Rejected(format!(
-            "there is no dump in {} that the broker wrote; if `streamkeeper verify` reports a corrupt KV store, restore the data \
-             directory from a backup. (The broker writes dumps if dump.interval.ms is set.) For a corrupt partition \
-             log, `verify` explains how to use a backup or --give-up",
+            "there is no dump in {} that the broker wrote; if `streamkeeper verify` reports a corrupt KV store, see \
+             \"Corruption\" in docs/operations.md. (The broker writes dumps if dump.interval.ms is set.) For a corrupt \
+             partition log, `verify` explains how to use a backup or --give-up",
             dir.dumps_dir().display()
         ))
     }))

@@ -177,7 +177,7 @@ fn verify_and_recover(dir: &Path, expected: &Observations, corrupted: &Path) -> 
 fn discard_lost_records(dir: &Path, expected: &Observations) -> Result<Outcome, String> {
     let mut lost = Vec::new();
     for partition in expected.keys().filter_map(|query| query.strip_suffix(" bounds")) {
-        match give_up(dir, partition).map_err(|error| error.to_string()) {
+        match give_up(dir, partition, |_| {}).map_err(|error| error.to_string()) {
             Ok(output) => lost.push((partition, lost_offsets(&output))),
             Err(error) if error.contains(" is intact: ") => {}
             // A corrupted file name is fixed by renaming the file, so no records are discarded.

@@ -43,7 +43,7 @@ fn partition_is_usable_after_its_lost_records_are_discarded() {
         let dir = fill(&[], shutdown_mode);
         let before = observe(dir.path()).unwrap();
         let partition = format!("{topic}-0");
-        let error = give_up(dir.path(), &partition).unwrap_err().to_string();
+        let error = give_up(dir.path(), &partition, |_| {}).unwrap_err().to_string();
         assert_eq!(error, format!("{partition} is intact: all of its records are readable. Nothing has been changed"));
 
         let first = &segments(dir.path(), topic)[0];
@@ -58,7 +58,7 @@ fn partition_is_usable_after_its_lost_records_are_discarded() {
             "{output}"
         );
 
-        let output = give_up(dir.path(), &partition).unwrap();
+        let output = give_up(dir.path(), &partition, |_| {}).unwrap();
         let lost = lost_offsets(&output);
         assert!(!lost.is_empty() && output.ends_with("No segment files were left to keep"), "{output}");
         assert_eq!(run_verify(dir.path()).0, 0);
@@ -83,7 +83,7 @@ fn lost_abort_markers_are_recreated() {
     for segment in segments(dir.path(), "ledger") {
         fs::write(segment, b"").unwrap();
     }
-    let output = give_up(dir.path(), "ledger-0").unwrap();
+    let output = give_up(dir.path(), "ledger-0", |_| {}).unwrap();
     assert!(output.contains("The corrupt segments are kept in "), "{output}");
     let mut marker_offsets = Vec::new();
     for segment in segments(dir.path(), "ledger") {
@@ -103,7 +103,7 @@ fn partition_can_be_named_by_its_directory() {
     let first = &segments(dir.path(), "ledger")[0];
     fs::remove_file(first).unwrap();
     let directory = first.parent().unwrap().file_name().unwrap();
-    give_up(dir.path(), directory.to_str().unwrap()).unwrap();
+    give_up(dir.path(), directory.to_str().unwrap(), |_| {}).unwrap();
     assert_eq!(run_verify(dir.path()).0, 0);
 }
 
@@ -117,7 +117,7 @@ fn invalid_or_unknown_partition_is_rejected() {
         ("ledger--1", "there is no partition ledger--1 in "),
         ("nothing-0", "there is no partition nothing-0 in "),
     ] {
-        let error = give_up(dir.path(), name).unwrap_err().to_string();
+        let error = give_up(dir.path(), name, |_| {}).unwrap_err().to_string();
         assert!(error.starts_with(reason) && error.ends_with(". Nothing has been changed"), "{error}");
     }
     assert!(files(dir.path()) == before);

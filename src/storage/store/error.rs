@@ -87,8 +87,8 @@ pub(crate) enum StoreError {
     /// The KV store is corrupt. sled's recovery does not report a failed read, which can therefore look the same.
     #[error(
         "the KV store in {} is corrupt or was misread: {reason}. If this error repeats, run `streamkeeper repair {}` \
-         to rebuild the store from the newest dump and the journal. Without dumps, restore the data directory from a \
-         backup",
+         to rebuild the store from the newest dump and the journal. Without dumps, try the step in \"Corruption\" in \
+         docs/operations.md before you restore a backup",
         path.display(),
         shell_path(data_dir(path))
     )]

@@ -297,7 +297,7 @@ async fn printed_command_ends_a_shutdown_loop() {
         Shutdown loop:
           Member first requested a shutdown of the application after a fatal error. The request lasts until the group is empty. 2 joins since then got SHUTDOWN_APPLICATION. A static member stays in the group for 45 s after it stops, and each restart renews that time.
           What to do:
-            1. Stop all instances, keep them from being restarted, and wait until the group is empty.
+            1. Stop all instances, keep them from being restarted, and wait until the group is empty. Offsets that are older than offsets.retention.minutes can then expire.
                streamkeeper explain --wait empty --timeout 105s --http http://HTTP shop
             2. Fix the error, which is in that member's log, and start the application."]].assert_eq(&first_section(&server, "shop"));
 

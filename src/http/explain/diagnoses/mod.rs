@@ -83,7 +83,8 @@ fn shutdown(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Diagnosis
 }
 
 fn stop_all_instances(group: &ExplainedGroup, commands: &Commands<'_>) -> Step {
-    let text = "Stop all instances, keep them from being restarted, and wait until the group is empty.";
+    let text = "Stop all instances, keep them from being restarted, and wait until the group is empty. \
+                Offsets that are older than offsets.retention.minutes can then expire.";
     Step::new(text, commands.wait_until_empty(group.session_timeout_ms))
 }
 
