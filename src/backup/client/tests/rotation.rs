@@ -245,7 +245,8 @@ fn no_backup_deletes_the_last_intact_one_or_deletes_in_vain() {
             }
 
             let (before, had_intact) = (numbers(&disk), has_intact_backup(&disk));
-            let result = broker.back_up(&disk, keep(usize::try_from(1 + rng.below(3)).unwrap()));
+            let options = Options { is_full: rng.below(4) == 0, ..keep(usize::try_from(1 + rng.below(3)).unwrap()) };
+            let result = broker.back_up(&disk, options);
             assert!(has_intact_backup(&disk) || !had_intact, "seed {seed}: {:?}", broker.messages);
             assert!(has_clean_backup(&disk), "seed {seed}: {:?}", broker.messages);
             assert!(result.is_ok() || numbers(&disk) == before, "seed {seed}: {result:?}, {:?}", broker.messages);
@@ -297,21 +298,25 @@ fn repair_of_an_older_backup_does_not_take_the_space_of_the_new_one() {
     );
 }
 
+/// The disk has no room for a further full backup, so the oldest must be deleted first.
 #[test]
-fn newest_backup_is_repaired_so_that_an_older_one_can_make_room() {
-    for is_missing in [true, false] {
+fn one_damaged_file_does_not_stop_a_schedule_on_a_tight_disk() {
+    for seed in 0..seeds::sample_size(200) {
+        let mut rng = Rng::from_seed(seed);
         let disk = SimDisk::new();
-        back_up_fully(&disk, 2, 2).1.unwrap();
-        let manifest = open(&disk).manifest(2).unwrap();
-        let (_, segment) = manifest.segments().next().unwrap();
+        let count = usize::try_from(2 + rng.below(3)).unwrap();
+        back_up_fully(&disk, count, count).1.unwrap();
         disk.set_free_bytes(10_000);
-        if is_missing {
-            open(&disk).remove(&segment.path).unwrap();
+        let files: Vec<_> = disk.contents().into_iter().filter(|(path, _)| !path.ends_with("BACKUP")).collect();
+        let (path, bytes) = &files[usize::try_from(rng.below(files.len() as u64)).unwrap()];
+        if rng.below(2) == 0 || bytes.is_empty() {
+            disk.remove_file(Path::new(path)).unwrap();
         } else {
-            disk.flip_bit(&Path::new(DIR).join(&segment.path), 100, 0).unwrap();
+            disk.flip_bit(Path::new(path), rng.below(bytes.len() as u64), 0).unwrap();
         }
-        back_up_fully(&disk, 1, 2).1.unwrap();
-        assert_eq!(numbers(&disk), [2, 3]);
+        let (broker, result) = back_up_fully(&disk, count, count);
+        assert!(result.is_ok(), "seed {seed}, {path}: {result:?}, {:?}", broker.messages);
+        assert!(has_intact_backup(&disk), "seed {seed}, {path}");
     }
 }
 
