@@ -1,5 +1,7 @@
 //! Failed reads, which strace injects.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
