@@ -1,9 +1,14 @@
 //! Tests `streams.topology.updates=when-empty`, with which a group without live members accepts a changed topology.
 
+use std::sync::Arc;
+
 use expect_test::expect;
 
 use super::{Script, check};
+use crate::protocol::Response;
+use crate::state::coordinator::Input;
 use crate::state::coordinator::harness::config;
+use crate::types::{Authorizer, Principal};
 
 /// Runs `commands` without output, and returns a script that prints the records of later commands.
 fn records_after(commands: &str) -> Script {
@@ -298,6 +303,31 @@ fn change_that_the_topics_cannot_serve_writes_nothing() {
               STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Topic added cannot be created: Invalid value 1 for configuration segment.bytes: Value must be at least 1048576
         "#]],
     );
+}
+
+#[test]
+fn change_needs_the_permission_to_create_its_new_topics() {
+    let mut script = records_after(
+        "topic in 2
+         config streams.topology.updates=when-empty
+         J A pA
+         L A
+         topology 0: source=in changelog=added",
+    );
+    let (version, request) = script.request("B", 0, &["pB"]);
+    let (response, result) = script.harness.call(version, request, |mut context| {
+        context.authorizer = Authorizer::with_acls(Arc::default(), Principal::user("alice"), None, false);
+        Input::StreamsGroupHeartbeat(context)
+    });
+    let Response::StreamsGroupHeartbeat(response) = response else { panic!("{response:?}") };
+    assert_eq!(
+        response.error_message.as_deref(),
+        Some(
+            "The changed topology cannot run on the existing topics. Topic added cannot be created: the client lacks \
+             the Create permission."
+        )
+    );
+    assert!(result.records.is_empty());
 }
 
 #[test]
