@@ -46,11 +46,21 @@ impl BackupDir {
             let is_usable = |file: &StoredFile| !corrupt_files.contains_key(&file.path) && self.is_present(file);
             plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
         }
+        let repaired_count = in_newest.iter().filter(|path| !corrupt_files.contains_key(**path)).count();
         history.corrupt_files = corrupt_files;
 
         let copied_bytes = plan::missing_bytes(&transfers);
         // Count the KV store again, because the directory keeps a second copy of it.
-        let room = self.make_room(copied_bytes.saturating_add(listing.state_bytes), &mut history, keep, progress);
+        let needed_bytes = copied_bytes.saturating_add(listing.state_bytes);
+        if let Some(now) = scrub.time_if_partial()
+            && self.keep_for_room(needed_bytes, &history, keep).is_some()
+        {
+            // Backups will be deleted before the new one exists. Only reading the others shows which one must stay.
+            let scrub = self.scrub(now, Options { verifies: true, ..options }, progress)?;
+            let summary = self.add(listing, source, options, &scrub, progress)?;
+            return Ok(Summary { corrupt_files: summary.corrupt_files + repaired_count, ..summary });
+        }
+        let room = self.make_room(needed_bytes, &mut history, keep, progress);
         let written = room.and_then(|()| {
             progress.begin("copying", Some(copied_bytes));
             let (files, changed_paths) = self.copy(transfers, source, progress)?;
@@ -91,22 +101,23 @@ impl BackupDir {
         keep: Option<usize>,
         progress: &mut dyn Progress,
     ) -> Result<(), BackupError> {
-        let Some(mut shortage) = self.shortage(bytes) else { return Ok(()) };
-        // The new backup will be one of those that are kept. Delete early only if that frees enough space.
-        if let Some(others) = keep.map(|keep| keep.saturating_sub(1))
-            && history.bytes_beyond(others) >= shortage
-        {
+        if let Some(others) = self.keep_for_room(bytes, history, keep) {
             history.remove_beyond(others, "to make room for the new backup", progress)?;
-            let Some(remaining) = self.shortage(bytes) else { return Ok(()) };
-            shortage = remaining;
         }
-
+        let Some(shortage) = self.shortage(bytes) else { return Ok(()) };
         let path = self.path().display();
         let alternative = if history.bytes_beyond(0) >= shortage { "lower --keep" } else { "use another disk" };
         let shortage = shortage.div_ceil(1 << 20);
         Err(BackupError::Rejected(format!(
             "the backup needs {shortage} MiB more free space in {path}, including a reserve; free up space, or {alternative}"
         )))
+    }
+
+    /// How many old backups to keep, if space for `bytes` is short and deleting the others frees enough.
+    fn keep_for_room(&self, bytes: u64, history: &History<'_>, keep: Option<usize>) -> Option<usize> {
+        let shortage = self.shortage(bytes)?;
+        // The new backup will be one of those that are kept.
+        keep.map(|keep| keep.saturating_sub(1)).filter(|others| history.bytes_beyond(*others) >= shortage)
     }
 
     /// Fails unless the file at `path` can grow to `bytes` and leave the reserve free.

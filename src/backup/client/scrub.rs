@@ -25,6 +25,8 @@ const SMALL_BYTES: u64 = 32 << 20;
 pub(crate) struct Scrub {
     /// `None` if the directory is so small that the next scrub reads everything again.
     time: Option<TimestampMs>,
+    /// Whether some files may not have been read.
+    is_partial: bool,
     problems: Vec<Problem>,
     /// The number of backups that have no readable manifest.
     unreadable_count: usize,
@@ -49,11 +51,12 @@ impl BackupDir {
         let last_backup = manifests.last().map(|manifest| manifest.origin.time_ms);
         let previous = read_time(self).or(last_backup).unwrap_or(now);
 
-        let is_selected = |path: &str| is_small || options.verifies || is_due(path, previous, now);
+        let is_partial = !is_small && !options.verifies;
+        let is_selected = |path: &str| !is_partial || is_due(path, previous, now);
         let mut problems = check_manifests(self, &manifests);
         problems.extend(check_files(self, &manifests, &is_selected, progress));
         let time = if is_small { None } else { Some(now) };
-        let scrub = Scrub { time, problems, unreadable_count: history.errors().count() };
+        let scrub = Scrub { time, is_partial, problems, unreadable_count: history.errors().count() };
 
         // Record a clean scrub at once, so that the retry of a failed backup does not read the files again. A scrub
         // with problems is recorded only after the backup has succeeded, so that a retry finds the problems again.
@@ -67,6 +70,11 @@ impl BackupDir {
 impl Scrub {
     pub(super) fn corrupt_file_count(&self) -> usize {
         self.problems.len() + self.unreadable_count
+    }
+
+    /// The time of this scrub, unless it has read every file.
+    pub(super) fn time_if_partial(&self) -> Option<TimestampMs> {
+        self.time.filter(|_| self.is_partial)
     }
 
     /// The files that make a backup corrupt.

@@ -270,6 +270,26 @@ fn corruption_that_the_scrub_has_not_found_does_not_cost_the_last_intact_backup(
     assert!(messages.0.iter().any(|text| text.ends_with("is corrupt; affected backups: 2, 3")), "{:?}", messages.0);
 }
 
+/// The directory is so large that the scrub reads only the files that are due.
+#[test]
+fn backups_are_verified_before_one_is_deleted_for_space() {
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &[&"x".repeat(17 << 20)])]);
+    let options = Options { is_full: true, ..keep(2) };
+    broker.back_up(&disk, options).unwrap();
+    broker.back_up(&disk, options).unwrap();
+    disk.set_free_bytes(10 << 20);
+    disk.flip_bit(&Path::new(DIR).join(format!("logs/{FIRST}.2")), 100, 0).unwrap();
+    broker.segments[0].1[64] ^= 1;
+    assert!(broker.back_up(&disk, options).is_err(), "{:?}", broker.messages);
+    assert_eq!(numbers(&disk), [1, 2]);
+
+    broker.segments[0].1[64] ^= 1;
+    broker.back_up(&disk, options).unwrap();
+    assert!(broker.messages[0].ends_with("it has been repaired, but check the disk"), "{:?}", broker.messages);
+    assert_eq!(numbers(&disk), [2, 3]);
+}
+
 #[test]
 fn repair_of_a_missing_file_leaves_the_reserve_free() {
     let disk = SimDisk::new();
