@@ -1,7 +1,8 @@
 //! Data directories in which some parts are older than the others, or missing.
 
 use super::*;
-use crate::runtime::tests::sample_dir::fill_and_visit;
+use crate::runtime::tests::sample_dir::{fill_after_a_dump, fill_and_visit};
+use crate::types::seeds;
 
 const SETTINGS: &[(&str, &str)] = &[("dump.interval.ms", "1"), ("dump.count", "1")];
 
@@ -79,5 +80,22 @@ fn dump_reveals_that_all_data_was_removed() {
         let (corruption_count, output) = run_verify(dir.path());
         assert!(corruption_count == 1 && output.contains("end at LSN 0."), "{output}");
         assert!(observe(dir.path()).unwrap_err().contains("end at LSN 0."));
+    }
+}
+
+/// The journal still has the original batches, but the partition state no longer marks the aborted ones.
+#[tokio::test(flavor = "multi_thread")]
+async fn older_kv_store_does_not_undo_a_compaction() {
+    for seed in 0..seeds::sample_size(40) {
+        let dir = fill_after_a_dump(seed).await;
+        let dumped_batches = || {
+            let text = dump_text(dir.path(), true);
+            text.lines().filter(|line| line.contains("\"batch\":")).map(str::to_owned).collect::<Vec<_>>()
+        };
+        let before = (dumped_batches(), observe(dir.path()).unwrap());
+        corrupt_kv_store(dir.path());
+        repair(dir.path(), None).unwrap();
+        assert_eq!(run_verify(dir.path()).0, 0, "seed {seed}");
+        assert_eq!((dumped_batches(), observe(dir.path()).unwrap()), before, "seed {seed}");
     }
 }

@@ -350,12 +350,8 @@ fn tombstone_of(item: &Item) -> Option<persist::Record> {
 /// The offsets that each partition's log must cover. `engine` must not include the journal's record batches yet.
 pub(crate) fn recovered_bounds(engine: &Engine, suffix: &JournalSuffix) -> Vec<RecoveredOffsets> {
     let mut all: BTreeSet<_> = engine.partitions().iter().map(|(partition, _)| partition).collect();
-    for partition in suffix.referenced_ends.keys() {
-        let is_live = engine.image().topic_by_id(partition.topic_id).is_some();
-        if is_live {
-            all.insert(*partition);
-        }
-    }
+    let is_live = |partition: &TopicPartition| engine.image().topic_by_id(partition.topic_id).is_some();
+    all.extend(suffix.dirty.appended_partitions().filter(is_live));
 
     let mut bounds = Vec::with_capacity(all.len());
     for partition in all {

@@ -175,10 +175,6 @@ impl ReadOnlyDataDir {
     ) -> Result<(), DumpError> {
         let image = self.engine.image();
         let dir_status = |partition| directory_status(partition, image, &self.suffix);
-        let mut bounds = self.bounds.iter().map(|offsets| (offsets.partition, *offsets)).collect_map();
-        for partition in spill_file.ranges.keys().copied() {
-            bounds.entry(partition).or_insert_with(|| RecoveredOffsets::empty(partition));
-        }
 
         let mut last_partition = TopicPartition::default();
         let mut dumped_up_to = Offset(0);
@@ -197,13 +193,20 @@ impl ReadOnlyDataDir {
         };
 
         let dir = self.dir.logs_dir();
-        read_logs(&*self.disk, &dir, self.checkpoint, bounds.into_values(), &dir_status, &mut |partition, batch| {
-            match batch {
-                Some(batch) => write(partition, batch),
-                // The partition's segments have been read. Its batches from the journal come next.
-                None => spill_file.take(partition, &mut |batch| write(partition, batch)),
-            }
-        })
+        read_logs(
+            &*self.disk,
+            &dir,
+            self.checkpoint,
+            self.bounds.iter().copied(),
+            &dir_status,
+            &mut |partition, batch| {
+                match batch {
+                    Some(batch) => write(partition, batch),
+                    // The partition's segments have been read. Its batches from the journal come next.
+                    None => spill_file.take(partition, &mut |batch| write(partition, batch)),
+                }
+            },
+        )
     }
 
     /// Reads all partition logs and reports each problem to `report`.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use super::super::{Clock, Durability, Handle, Input, Options, Reply, Runtime, persist};
+use super::super::{Clock, Durability, Handle, Input, Options, Reply, Runtime, dumps_in, persist};
 use super::transactions::{Model, create_topics, fill_logs, submit};
 use super::workload::context;
 use crate::config::Config;
@@ -19,10 +19,11 @@ use crate::protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatReques
 use crate::protocol::{Response, message};
 use crate::runtime::recovery::loader::{self, Recovered};
 use crate::state::coordinator::{self, Assignors};
+use crate::state::partitions;
 use crate::storage::disk::RealDisk;
 use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
 use crate::storage::store::Key;
-use crate::types::{Offset, TimestampMs, TopicPartition};
+use crate::types::{Offset, Rng, TimestampMs, TopicPartition};
 
 const START: TimestampMs = TimestampMs(1_700_000_000_000);
 
@@ -142,6 +143,36 @@ async fn fill_over_three_runs(
         }
         visit(dir.path());
     }
+    dir
+}
+
+/// Returns a data directory whose only dump predates a compaction. The seed decides whether the dump has the compacted
+/// partition, and how far its log start offset has advanced since.
+pub(crate) async fn fill_after_a_dump(seed: u64) -> TempDir {
+    let dir = temp_dir();
+    let clock = Clock::manual(START);
+    let mut rng = Rng::from_seed(seed);
+    let mut model = Model::new(seed);
+    let settings = [("dump.interval.ms", "3600000"), ("journal.bypass.min.bytes", "100000")];
+    let runtime = Runtime::load(&options(dir.path(), clock.clone(), &settings)).unwrap().start();
+    let handle = runtime.handle();
+    create_topics(handle).await;
+    fill_logs(&mut model, handle, &clock, 20 * usize::from(rng.below(2) == 0)).await;
+    clock.advance(Duration::from_millis(100));
+    while dumps_in(&RealDisk::new(), &dir.path().join("dumps")).unwrap().is_empty() {
+        tokio::task::yield_now().await;
+    }
+
+    fill_logs(&mut model, handle, &clock, 60).await;
+    let partition = TopicPartition { topic_id: handle.image().topic("table").unwrap().id, partition: 0 };
+    let log = handle.logs().get_or_empty(partition);
+    let stable = log.bounds().last_stable_offset;
+    let offset = Offset(i64::try_from(rng.below(2) * rng.below(1 + stable.0.unsigned_abs())).unwrap());
+    submit(handle, |to| Input::Partitions(partitions::Input::AdvanceLogStartOffset { to, partition, offset })).await;
+    while !log.segment_infos().iter().any(|info| info.compactions > 0 && info.next_offset > stable) {
+        fill_logs(&mut model, handle, &clock, 10).await;
+    }
+    runtime.stop().await.unwrap();
     dir
 }
 

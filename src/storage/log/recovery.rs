@@ -517,18 +517,12 @@ impl SegmentFiles {
         Ok(files)
     }
 
-    /// If `durable_end` lies within a compacted segment, advances it to the end of that segment. Only checkpointed
-    /// data is compacted, so this only happens when the KV store has been rolled back to an older checkpoint. The
-    /// journal still holds the skipped batches, but they need not be appended again.
+    /// Advances `durable_end` to the end of the last compacted segment. Only checkpointed data is compacted, so this
+    /// only happens when the KV store has been rolled back to an older checkpoint. The journal still holds the skipped
+    /// batches. They must not be appended again, because the partition state no longer marks the aborted ones.
     pub(super) fn skip_compacted(&self, offsets: RecoveredOffsets) -> RecoveredOffsets {
-        let mut durable_end = offsets.durable_end;
-        for segment in self.logs.keys().take_while(|name| name.base_offset <= offsets.journal_end) {
-            let Some(compacted) = segment.compacted else { continue };
-            let end = compacted.next_offset;
-            if segment.base_offset <= durable_end && end <= offsets.journal_end {
-                durable_end = durable_end.max(end);
-            }
-        }
+        let ends = self.logs.keys().filter_map(|name| Some(name.compacted?.next_offset));
+        let durable_end = ends.filter(|end| *end <= offsets.journal_end).fold(offsets.durable_end, Offset::max);
         RecoveredOffsets { durable_end, ..offsets }
     }
 
