@@ -83,6 +83,9 @@ impl fmt::Display for ChaosReport {
         }
         let Some(Chaos { seed, intensity, kinds }) = &self.options else {
             let injected: u64 = self.injected.values().sum();
+            if injected == 0 && self.planned.is_empty() {
+                return out.write_str("no fault is planned at present");
+            }
             write!(out, "chaos injected {injected} of the planned faults")?;
             if !self.planned.is_empty() {
                 write!(out, ", and had no suitable request for: {}", self.planned.join(" "))?;
@@ -92,5 +95,19 @@ impl fmt::Display for ChaosReport {
         let count = |kind: &ChaosKind| format!("{} {}", kind.name(), self.injected.get(kind).unwrap_or(&0));
         let counts = kinds.iter().map(count).collect::<Vec<_>>().join(", ");
         write!(out, "chaos with seed {seed} at {} intensity injected: {counts}", intensity.name())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A parent test gets a new plan after its subtest, and its report still lists the subtest's faults.
+    #[test]
+    fn empty_plan_does_not_claim_that_nothing_was_injected() {
+        let mut report = ChaosReport { state: ChaosState::Running, ..ChaosReport::default() };
+        assert_eq!(report.to_string(), "no fault is planned at present");
+        report.planned.push("Produce#1:error".to_owned());
+        assert!(report.to_string().starts_with("chaos injected 0 of the planned faults"));
     }
 }
