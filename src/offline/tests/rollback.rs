@@ -96,6 +96,13 @@ async fn older_kv_store_does_not_undo_a_compaction() {
         corrupt_kv_store(dir.path());
         repair(dir.path(), None).unwrap();
         assert_eq!(run_verify(dir.path()).0, 0, "seed {seed}");
+        let without_compacted = temp_dir();
+        let mut kept = files(dir.path());
+        // The name of a compacted segment has three numbers.
+        kept.retain(|path, _| !path.starts_with("logs") || path.to_string_lossy().matches('.').count() < 3);
+        power_loss::write(without_compacted.path(), &kept);
+        assert!(observe(without_compacted.path()).unwrap_err().contains("missing"), "seed {seed}");
+
         assert_eq!((dumped_batches(), observe(dir.path()).unwrap()), before, "seed {seed}");
     }
 }

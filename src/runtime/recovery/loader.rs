@@ -320,6 +320,8 @@ pub(crate) struct JournalSuffix {
     deleted_topics: BTreeSet<TopicId>,
     /// The offset after each partition's last referenced batch.
     referenced_ends: BTreeMap<TopicPartition, Offset>,
+    /// The offset after each partition's last abort marker whose transaction is no longer tracked.
+    removed_abort_ends: BTreeMap<TopicPartition, Offset>,
     pub(crate) has_unsynced_references: bool,
 }
 
@@ -333,8 +335,15 @@ impl JournalSuffix {
                 self.has_unsynced_references |= !reference.is_synced;
                 self.referenced_ends.insert(reference.partition, header.next_offset());
             }
-            if let Some(persist::Record::Metadata(metadata::Record::Topic { topic_id, .. })) = tombstone_of(item) {
-                self.deleted_topics.insert(topic_id);
+            match tombstone_of(item) {
+                Some(persist::Record::Metadata(metadata::Record::Topic { topic_id, .. })) => {
+                    self.deleted_topics.insert(topic_id);
+                }
+                Some(persist::Record::Partitions(partitions::Record::Aborted { partition, last_offset, .. })) => {
+                    let end = self.removed_abort_ends.entry(partition).or_default();
+                    *end = Offset(last_offset.0.saturating_add(1)).max(*end);
+                }
+                _ => {}
             }
         }
     }
@@ -357,7 +366,9 @@ pub(crate) fn recovered_bounds(engine: &Engine, suffix: &JournalSuffix) -> Vec<R
     for partition in all {
         let state = engine.partitions().partition_state(partition);
         let referenced_end = suffix.referenced_ends.get(&partition).copied().unwrap_or_default();
-        let durable_end = state.log_end_offset.max(referenced_end);
+        // Above the log start offset, only compaction removes an abort. The journal cannot replace its segments.
+        let compacted_end = suffix.removed_abort_ends.get(&partition).filter(|end| **end > state.log_start_offset);
+        let durable_end = state.log_end_offset.max(referenced_end).max(compacted_end.copied().unwrap_or_default());
         let journal_end = suffix.dirty.log_end(partition).unwrap_or(durable_end);
         bounds.push(RecoveredOffsets { partition, durable_end, log_start: state.log_start_offset, journal_end });
     }

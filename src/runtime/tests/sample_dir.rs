@@ -146,8 +146,8 @@ async fn fill_over_three_runs(
     dir
 }
 
-/// Returns a data directory whose only dump predates a compaction. The seed decides whether the dump has the compacted
-/// partition, and how far its log start offset has advanced since.
+/// Returns a data directory whose only dump predates a compaction that removed an aborted transaction. The seed
+/// decides whether the dump has the compacted partition, and how far its log start offset has advanced since.
 pub(crate) async fn fill_after_a_dump(seed: u64) -> TempDir {
     let dir = temp_dir();
     let clock = Clock::manual(START);
@@ -169,8 +169,11 @@ pub(crate) async fn fill_after_a_dump(seed: u64) -> TempDir {
     let stable = log.bounds().last_stable_offset;
     let offset = Offset(i64::try_from(rng.below(2) * rng.below(1 + stable.0.unsigned_abs())).unwrap());
     submit(handle, |to| Input::Partitions(partitions::Input::AdvanceLogStartOffset { to, partition, offset })).await;
-    while !log.segment_infos().iter().any(|info| info.compactions > 0 && info.next_offset > stable) {
-        fill_logs(&mut model, handle, &clock, 10).await;
+    let aborted = || log.aborted_txns(stable, log.bounds().last_stable_offset);
+    let mut watched = None;
+    while watched.is_none_or(|txn| aborted().contains(&txn)) {
+        fill_logs(&mut model, handle, &clock, 5).await;
+        watched = watched.or(aborted().first().copied());
     }
     runtime.stop().await.unwrap();
     dir

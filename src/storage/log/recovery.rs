@@ -34,8 +34,8 @@ use crate::types::{Lsn, Offset, TopicPartition};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecoveredOffsets {
     pub(crate) partition: TopicPartition,
-    /// Records below this offset are in the segments, and later ones are in the journal. It is the higher of the log
-    /// end offset at the checkpoint and the end of the last batch that the journal holds only a reference to.
+    /// Records below this offset are in the segments, and later ones are in the journal. It is the log end offset at
+    /// the checkpoint, unless the journal refers to later batches or shows that they were compacted.
     pub(crate) durable_end: Offset,
     /// The log start offset at the end of the journal. It may exceed `durable_end`.
     pub(crate) log_start: Offset,
