@@ -84,10 +84,10 @@ fn dump_reveals_that_all_data_was_removed() {
 }
 
 /// The journal still has the original batches, but the partition state no longer marks the aborted ones.
-#[tokio::test(flavor = "multi_thread")]
-async fn older_kv_store_does_not_undo_a_compaction() {
+#[test]
+fn older_kv_store_does_not_undo_a_compaction() {
     for seed in 0..seeds::sample_size(40) {
-        let dir = fill_after_a_dump(seed).await;
+        let dir = fill_after_a_dump(seed);
         let dumped_batches = || {
             let text = dump_text(dir.path(), true);
             text.lines().filter(|line| line.contains("\"batch\":")).map(str::to_owned).collect::<Vec<_>>()

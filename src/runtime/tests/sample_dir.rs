@@ -148,7 +148,11 @@ async fn fill_over_three_runs(
 
 /// Returns a data directory whose only dump predates a compaction that removed an aborted transaction. The seed
 /// decides whether the dump has the compacted partition, and how far its log start offset has advanced since.
-pub(crate) async fn fill_after_a_dump(seed: u64) -> TempDir {
+pub(crate) fn fill_after_a_dump(seed: u64) -> TempDir {
+    tokio::runtime::Runtime::new().unwrap().block_on(dump_and_compact(seed))
+}
+
+async fn dump_and_compact(seed: u64) -> TempDir {
     let dir = temp_dir();
     let clock = Clock::manual(START);
     let mut rng = Rng::from_seed(seed);
