@@ -1,6 +1,7 @@
 //! Swaps compacted segments into the log, in an order that leaves a consistent log after a crash at any step. The steps
 //! are specified in `migrations/logs.md`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -29,7 +30,10 @@ impl CompactionRun<'_> {
         // The segment that is being split consists of the prefix and the output's offsets.
         let original_of = |prefix: &SegmentInfo| SegmentInfo { next_offset: info.next_offset, ..*prefix };
         if let Some((prefix, _)) = prefix {
-            self.remove_leftovers(&original_of(prefix))?;
+            // Recovery could pick a file that the segment has superseded instead of one of its pieces.
+            let original = original_of(prefix);
+            let offsets = original.base_offset..original.next_offset;
+            self.remove_leftovers(&|name| name != original.name() && offsets.contains(&name.base_offset))?;
         }
 
         let mut index_file = TempFile::adopt(self.disk(), self.path_of(&info, FileKind::Index));
@@ -124,15 +128,25 @@ impl CompactionRun<'_> {
         file.sync_data().map_err(LogError::io("sync", &path))
     }
 
-    /// Removes any files that `segment` superseded and that an earlier compaction failed to delete. Call this before
-    /// splitting `segment`, or recovery could pick such a file instead of one of the pieces.
-    fn remove_leftovers(&self, segment: &SegmentInfo) -> Result<(), LogError> {
+    /// Removes the compacted segments that an earlier compaction failed to delete. Recovery could pick such a file
+    /// instead of the segments that this compaction writes.
+    pub(super) fn remove_stale_segments(&self) -> Result<(), LogError> {
+        let live = self.log.segment_infos();
+        let Some(first) = live.first() else { return Ok(()) };
+        let names: BTreeSet<_> = live.iter().map(SegmentInfo::name).collect();
+        // Retention deletes the files before the first segment.
+        self.remove_leftovers(&|name| {
+            name.compacted.is_some_and(|range| range.next_offset > first.base_offset) && !names.contains(&name)
+        })
+    }
+
+    /// Durably removes the selected segment files.
+    fn remove_leftovers(&self, is_selected: &dyn Fn(SegmentName) -> bool) -> Result<(), LogError> {
         let directory = self.log.dir();
         let mut has_removed = false;
         for entry in self.disk().list(directory).map_err(LogError::io("list", directory))? {
             if let Some((name, FileKind::Log)) = SegmentName::parse(&entry.name)
-                && name != segment.name()
-                && (segment.base_offset..segment.next_offset).contains(&name.base_offset)
+                && is_selected(name)
             {
                 let path = directory.join(entry.name);
                 self.disk().remove_file(&path).map_err(LogError::io("remove", &path))?;

@@ -302,6 +302,7 @@ impl CompactionRun<'_> {
         // Make the removals of an interrupted compaction durable first. This run relies on those records being gone, so
         // a power loss must not bring them back.
         self.sync_directory()?;
+        self.remove_stale_segments()?;
         let mut summary = CompactionSummary::default();
         while !segments.is_empty() {
             let mut memory = self.charge(BUFFER_BYTES);

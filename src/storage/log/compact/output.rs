@@ -63,7 +63,7 @@ impl TempFile {
 impl Drop for TempFile {
     fn drop(&mut self) {
         if !self.is_kept {
-            // If this fails, recovery removes the file.
+            // If this fails, the next compaction or recovery deals with the file.
             let _ = self.disk.remove_file(&self.path);
         }
     }

@@ -94,7 +94,7 @@ impl Fixture {
     }
 
     /// Runs a checkpoint and then a compaction.
-    fn compact(&mut self, now: i64) -> CompactionSummary {
+    pub(super) fn compact(&mut self, now: i64) -> CompactionSummary {
         self.sync();
         self.compact_at(&COMPACTION, now)
     }

@@ -77,3 +77,28 @@ fn compaction_that_fails_at_any_step_leaves_the_log_intact() {
     }
     assert!(failures > 20, "{failures}");
 }
+
+/// A compaction abandons an output that has its final name, and cannot remove it. The next output begins within it.
+#[test]
+fn leftover_of_a_failed_compaction_does_not_hide_a_later_segment() {
+    for (sync_nth, namespace_nth, log_start) in
+        (1..4).flat_map(|sync| (1..12).flat_map(move |namespace| (0..4).map(move |start| (sync, namespace, start))))
+    {
+        let label = format!("sync {sync_nth}, namespace change {namespace_nth}, log start {log_start}");
+        let mut fixture = Fixture::with_small_segments();
+        (0..4).for_each(|_| fixture.put(&[("a", Some("1"))]));
+        fixture.sync();
+        fixture.disk.fail(Fault::SyncDir, sync_nth);
+        fixture.disk.fail(Fault::Namespace, namespace_nth);
+        let _ = fixture.log(partition(0)).compact(&COMPACTION, TimestampMs(5_000), &|_| true);
+        fixture.disk.heal();
+
+        fixture.writer.raise_log_start(partition(0), Offset(log_start));
+        ["a", "b", "b", "c"].iter().for_each(|key| fixture.put(&[(key, Some("2"))]));
+        fixture.compact(5_000);
+        let after =
+            Fixture::open_all(fixture.disk.process_kill(), fixture.lsn, &[recovered(partition(0), 8, log_start)]);
+        let after = after.unwrap_or_else(|error| panic!("{label}: {error}"));
+        assert_eq!(after.all_records(), fixture.all_records(), "{label}");
+    }
+}
