@@ -115,7 +115,7 @@ async fn run_old_version_again(server: &Process, join: StreamsGroupHeartbeatRequ
 fn section_without_caveat(server: &Process, cluster: &Process) -> String {
     let caveat = " A gateway does not see deployments that use the classic protocol. If the changed topology was the last \
         to run, with that protocol, the comparison is with an older version. In that case skip the steps that change \
-        the topology, and use the override.";
+        the topology, and use the override if there is one.";
     let section = first_section(server, "shop");
     assert_eq!(section.contains(caveat), !std::ptr::eq(server, cluster));
     section.replace(caveat, "")
@@ -295,7 +295,7 @@ async fn printed_command_ends_a_shutdown_loop() {
     assert!(restart("second", false).await && restart("third", false).await);
     expect![[r"
         Shutdown loop:
-          Member first requested a shutdown of the application after a fatal error. The request lasts until the group is empty. 2 joins since then got SHUTDOWN_APPLICATION. A static member stays in the group for 45 s after it stops, and each restart renews that time.
+          Member first requested a shutdown of the application after a fatal error. The request lasts until the group is empty. 2 joins since then got SHUTDOWN_APPLICATION. A static or killed member stays in the group for 45 s after it stops, and each restart renews that time.
           What to do:
             1. Stop all instances, keep them from being restarted, and wait until the group is empty. Offsets that are older than offsets.retention.minutes can then expire.
                streamkeeper explain --wait empty --timeout 105s --http http://HTTP shop

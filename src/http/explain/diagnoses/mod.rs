@@ -65,8 +65,8 @@ fn shutdown(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Diagnosis
     };
     let summary = format!(
         "Member {requested_by} requested a shutdown of the application after a fatal error. The request lasts until \
-         the group is empty. {joins} A static member stays in the group for {} s after it stops, and each restart \
-         renews that time.",
+         the group is empty. {joins} A static or killed member stays in the group for {} s after it stops, and each \
+         restart renews that time.",
         group.session_timeout_ms / 1000
     );
     Some(Diagnosis {

@@ -18,7 +18,8 @@ const START_OVER: &str = "If the change cannot be made safe, use a new applicati
 
 const CLASSIC_DEPLOYMENT: &str = "A gateway does not see deployments that use the classic protocol. If the changed \
                                   topology was the last to run, with that protocol, the comparison is with an older \
-                                  version. In that case skip the steps that change the topology, and use the override.";
+                                  version. In that case skip the steps that change the topology, and use the override \
+                                  if there is one.";
 
 pub(super) fn diagnosis(
     change: &TopologyChange,
