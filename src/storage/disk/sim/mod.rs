@@ -53,6 +53,8 @@ pub(crate) enum Fault {
     SyncDir,
     /// A create, rename or remove fails.
     Namespace,
+    /// A rename takes effect, and then fails.
+    AppliedRename,
     /// A read fails.
     Read,
     /// A read returns the first half of the requested bytes, then reports end of file.
@@ -438,7 +440,8 @@ impl Disk for SimDisk {
         let mut state = self.state();
         state.check_namespace_change(to)?;
         state.check_rename(from, to)?;
-        state.namespace.rename(from, to)
+        state.namespace.rename(from, to)?;
+        state.take_due_fault(&[Fault::AppliedRename]).map_or(Ok(()), |_| Err(io::Error::other("injected: applied")))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {

@@ -2,6 +2,7 @@
 //! are specified in `migrations/logs.md`.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -33,7 +34,9 @@ impl CompactionRun<'_> {
             // Recovery could pick a file that the segment has superseded instead of one of its pieces.
             let original = original_of(prefix);
             let offsets = original.base_offset..original.next_offset;
-            self.remove_leftovers(&|name| name != original.name() && offsets.contains(&name.base_offset))?;
+            let mut files = self.segment_files()?;
+            files.retain(|name| *name != original.name() && offsets.contains(&name.base_offset));
+            self.remove_leftovers(&files)?;
         }
 
         let mut index_file = TempFile::adopt(self.disk(), self.path_of(&info, FileKind::Index));
@@ -94,7 +97,11 @@ impl CompactionRun<'_> {
         let replacement = self.log.begin_replacement();
         let mut sync_result = Ok(());
         if from != to {
-            self.disk().rename(&from, &to).map_err(LogError::io("rename", &from))?;
+            if let Err(error) = self.disk().rename(&from, &to) {
+                // The rename may have taken effect, and recovery then needs the other files.
+                keep_files();
+                return Err(LogError::io("rename", &from)(error).into());
+            }
             // Commit the replacement even if the sync fails, because the file already has its new name.
             sync_result = self.sync_directory();
         }
@@ -133,27 +140,34 @@ impl CompactionRun<'_> {
     pub(super) fn remove_stale_segments(&self) -> Result<(), LogError> {
         let live = self.log.segment_infos();
         let Some(first) = live.first() else { return Ok(()) };
-        let names: BTreeSet<_> = live.iter().map(SegmentInfo::name).collect();
-        // Retention deletes the files before the first segment.
-        self.remove_leftovers(&|name| {
-            name.compacted.is_some_and(|range| range.next_offset > first.base_offset) && !names.contains(&name)
-        })
+        let mut files = self.segment_files()?;
+        let missing = live.iter().find(|info| !files.contains(&info.name()));
+        for info in &live {
+            files.remove(&info.name());
+        }
+        // Retention may still be deleting the files before the first segment.
+        files.retain(|name| name.compacted.is_some_and(|range| range.next_offset > first.base_offset));
+        // A rename that has failed may still have taken effect. The file then has the only copy of its records.
+        if let Some(info) = missing
+            && files.iter().filter_map(|name| name.compacted).any(|range| range.next_offset > info.base_offset)
+        {
+            return Err(LogError::io("find", &self.path_of(info, FileKind::Log))(ErrorKind::NotFound.into()));
+        }
+        self.remove_leftovers(&files)
     }
 
-    /// Durably removes the selected segment files.
-    fn remove_leftovers(&self, is_selected: &dyn Fn(SegmentName) -> bool) -> Result<(), LogError> {
-        let directory = self.log.dir();
-        let mut has_removed = false;
-        for entry in self.disk().list(directory).map_err(LogError::io("list", directory))? {
-            if let Some((name, FileKind::Log)) = SegmentName::parse(&entry.name)
-                && is_selected(name)
-            {
-                let path = directory.join(entry.name);
-                self.disk().remove_file(&path).map_err(LogError::io("remove", &path))?;
-                has_removed = true;
-            }
+    fn segment_files(&self) -> Result<BTreeSet<SegmentName>, LogError> {
+        let entries = self.disk().list(self.log.dir()).map_err(LogError::io("list", self.log.dir()))?;
+        let names = entries.iter().filter_map(|entry| SegmentName::parse(&entry.name));
+        Ok(names.filter(|(_, kind)| *kind == FileKind::Log).map(|(name, _)| name).collect())
+    }
+
+    fn remove_leftovers(&self, names: &BTreeSet<SegmentName>) -> Result<(), LogError> {
+        for name in names {
+            let path = name.path(self.log.dir(), FileKind::Log);
+            self.disk().remove_file(&path).map_err(LogError::io("remove", &path))?;
         }
-        if has_removed { self.sync_directory() } else { Ok(()) }
+        if names.is_empty() { Ok(()) } else { self.sync_directory() }
     }
 
     fn write_index(&self, info: &SegmentInfo, entries: &[IndexEntry]) -> Result<(), LogError> {

@@ -6,6 +6,7 @@ use super::compaction::{COMPACTION, ConsumedRecord};
 use super::*;
 use crate::memory::{Budget, Purpose};
 use crate::protocol::batch::Compression;
+use crate::storage::disk::sim::Fault;
 use crate::types::CollectMap;
 
 /// With this much free space a piece holds about 1,000 bytes.
@@ -123,6 +124,27 @@ fn with_a_large_segment(is_clean: bool) -> Fixture {
     fixture.put_segment(0..2, 4);
     fixture.roll_and_sync();
     fixture
+}
+
+#[test]
+fn failed_rename_loses_no_record_whether_or_not_it_has_taken_effect() {
+    for (is_clean, fault) in
+        [false, true].into_iter().flat_map(|it| [(it, Fault::AppliedRename), (it, Fault::Namespace)])
+    {
+        for (nth, attempts) in (1..12).flat_map(|nth| [(nth, 1), (nth, 3)]) {
+            let fixture = with_a_large_segment(is_clean);
+            let expected = latest(&fixture.all_records());
+            fixture.disk.set_free_bytes(TIGHT_FREE_BYTES);
+            fixture.disk.fail(fault, nth);
+            for _ in 0..attempts {
+                let _ = fixture.log(partition(0)).compact(&NO_MERGE, TimestampMs(0), &|_| true);
+            }
+            let label = format!("{fault:?} {nth}, {attempts} attempts, clean: {is_clean}");
+            let after = Fixture::open_all(fixture.disk.process_kill(), fixture.lsn, &fixture.recovered_offsets());
+            let after = after.unwrap_or_else(|error| panic!("{label}: {error}"));
+            assert_eq!(latest(&after.all_records()), expected, "{label}");
+        }
+    }
 }
 
 #[test]
