@@ -119,7 +119,10 @@ pub(super) fn read_archive(
     let mut start = Vec::new();
     input.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut start).map_err(unreadable)?;
     if let Some(command) = decompressor(&start) {
-        return Err(rejected(&format!("is compressed; pipe it through {command}, and specify - instead of the file")));
+        return Err(rejected(&format!(
+            "is compressed; pipe it through {command}, and specify - instead of the file. A dump must be \
+             decompressed to a file"
+        )));
     }
 
     let foreign = || {
