@@ -141,8 +141,6 @@ impl PeriodicDumps {
         let recycled = Lsn(self.progress.recycled_lsn.load(Ordering::Acquire));
         if self.newest.is_some_and(|newest| newest.lsn < recycled) {
             self.newest = None;
-            tracing::warn!("the disk was nearly full, so the journal needed by the newest dump may have been deleted");
-            self.metrics.set_dump_failed(true);
             // Write the next dump as soon as there is enough disk space.
             self.last_attempt = None;
         }

@@ -286,10 +286,13 @@ impl Committer {
         self.journal.confirm_references(Lsn(stored))?;
 
         // When the disk is nearly full, stop retaining the journal for the newest dump, to free space for clients.
-        let dumped =
-            if self.space.is_below_floor() { NO_DUMP } else { self.progress.dumped_lsn.load(Ordering::Acquire) };
-        let obsolete = stored.min(dumped);
+        let dumped = self.progress.dumped_lsn.load(Ordering::Acquire);
+        let obsolete = if self.space.is_below_floor() { stored } else { stored.min(dumped) };
         let already_recycled = self.progress.recycled_lsn.fetch_max(obsolete, Ordering::AcqRel);
+        if (already_recycled..obsolete).contains(&dumped) {
+            tracing::warn!("the disk is nearly full, so the journal is no longer retained for the newest dump");
+            self.metrics.set_dump_failed(true);
+        }
         if obsolete > already_recycled {
             self.journal.recycle(Lsn(obsolete))?;
             self.metrics.set_journal_live_bytes(self.journal.live_bytes());

@@ -323,6 +323,8 @@ async fn idle_broker_truncates_the_journal_when_another_process_fills_the_disk()
         tokio::task::yield_now().await;
     }
 
+    let newest_dump = || dumps_in(&disk, &harness.options().data_dir.join("dumps")).unwrap().pop();
+    let dropped_dump = newest_dump();
     disk.set_free_bytes(500_000);
     let space_reclaimed = async {
         while disk.volume(&harness.options().data_dir).unwrap().usable_bytes < 1_125_000 {
@@ -330,6 +332,9 @@ async fn idle_broker_truncates_the_journal_when_another_process_fills_the_disk()
         }
     };
     tokio::time::timeout(Duration::from_mins(1), space_reclaimed).await.expect("the journal's space is reclaimed");
+    let is_reported = harness.options().metrics.text().unwrap().contains("\nstreamkeeper_dump_failed 1\n");
+    // On a busy host, the last commit's checkpoint can come this late and write a new dump.
+    assert!(is_reported || newest_dump() != dropped_dump);
     runtime.stop().await.unwrap();
 }
 
