@@ -32,6 +32,8 @@ fn buckets_max() -> usize {
 pub(super) struct Allowance {
     key: u64,
     rate: f64,
+    /// Usage that would cause a longer wait is not charged.
+    pub(super) throttle_max: Duration,
 }
 
 /// The buckets of all clients.
@@ -57,7 +59,7 @@ impl Buckets {
     /// The allowance of the clients identified by `shared_by`. The rate is part of the bucket's key, so a changed quota
     /// starts with an empty bucket.
     pub(super) fn allowance(&self, shared_by: impl Hash, rate: f64) -> Allowance {
-        Allowance { key: self.hasher.hash_one((shared_by, rate.to_bits())), rate }
+        Allowance { key: self.hasher.hash_one((shared_by, rate.to_bits())), rate, throttle_max: THROTTLE_TIME_MAX }
     }
 
     /// The amount that may be used at once when the bucket is empty.
@@ -90,7 +92,8 @@ impl Buckets {
         let key = if has_own_bucket { allowance.key } else { OVERFLOW_KEY };
         let empty_at = levels.empty_at.entry(key).or_insert(now);
         // A bucket's level is the time that it takes to drain. The client waits for the part above one window.
-        let level = empty_at.saturating_duration_since(now).saturating_add(cost).min(self.window + THROTTLE_TIME_MAX);
+        let level_max = self.window + allowance.throttle_max.min(THROTTLE_TIME_MAX);
+        let level = empty_at.saturating_duration_since(now).saturating_add(cost).min(level_max);
         let wait = level.saturating_sub(self.window);
         if wait > wait_max {
             return None;

@@ -114,6 +114,11 @@ impl Throttle {
         self.produce = allowance(context, &access, Quota::ProducerByteRate);
         self.fetch = allowance(context, &access, Quota::ConsumerByteRate);
         self.request_time = allowance(context, &access, Quota::RequestPercentage);
+        if let Some(allowance) = &mut self.request_time {
+            // As in Kafka. This quota applies to every request, including the one that would remove it.
+            let seconds = context.handle().config().quota_window_size_seconds;
+            allowance.throttle_max = Duration::from_secs(seconds.unsigned_abs().into());
+        }
         let is_timed = self.request_time.is_some();
         if is_timed != was_timed {
             self.busy = if is_timed { BusyTime::enabled() } else { BusyTime::default() };

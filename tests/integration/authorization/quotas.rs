@@ -103,7 +103,8 @@ async fn fetch_over_the_quota_returns_one_batch_and_a_throttle_time() {
 async fn request_quota_applies_to_any_api() {
     let mut fixture = setup().await;
     set_quota(&mut fixture.admin, "user=alice", "request_percentage", Some(1e-6)).await;
-    assert!(call!(fixture.alice, ListGroups 5, ListGroupsRequest::default()).throttle_time_ms > 0);
+    let throttle_ms = call!(fixture.alice, ListGroups 5, ListGroupsRequest::default()).throttle_time_ms;
+    assert!((1..=1_000).contains(&throttle_ms), "{throttle_ms}");
     assert_eq!(call!(fixture.admin, ListGroups 5, ListGroupsRequest::default()).throttle_time_ms, 0);
 }
 
