@@ -2,7 +2,7 @@
 //! are specified in `migrations/logs.md`.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -151,7 +151,8 @@ impl CompactionRun<'_> {
         if let Some(info) = missing
             && files.iter().filter_map(|name| name.compacted).any(|range| range.next_offset > info.base_offset)
         {
-            return Err(LogError::io("find", &self.path_of(info, FileKind::Log))(ErrorKind::NotFound.into()));
+            let reason = io::Error::other("it may have been renamed; restart the broker");
+            return Err(LogError::io("find", &self.path_of(info, FileKind::Log))(reason));
         }
         self.remove_leftovers(&files)
     }

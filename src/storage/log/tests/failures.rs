@@ -94,7 +94,9 @@ fn leftover_of_a_failed_compaction_does_not_hide_a_later_segment() {
         fixture.disk.heal();
 
         fixture.writer.raise_log_start(partition(0), Offset(log_start));
-        ["a", "b", "b", "c"].iter().for_each(|key| fixture.put(&[(key, Some("2"))]));
+        for key in ["a", "b", "b", "c"] {
+            fixture.put(&[(key, Some("2"))]);
+        }
         fixture.compact(5_000);
         let after =
             Fixture::open_all(fixture.disk.process_kill(), fixture.lsn, &[recovered(partition(0), 8, log_start)]);
