@@ -147,8 +147,8 @@ impl GroupPlan {
         }
         for (partition, old) in self.change.delete.iter().filter_map(|it| self.current.get_key_value(it)) {
             print_line(&format!(
-                "{deleted} the offset {} of group {id} in {partition}, where the backup has none; auto.offset.reset \
-                 decides where the group starts",
+                "{deleted} the offset {} of group {id} in {partition}, where the backup has none; its reset \
+                 policy decides where the group starts",
                 old.offset
             ))?;
         }
