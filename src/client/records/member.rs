@@ -138,22 +138,21 @@ impl Member {
         Ok(find_name(&self.topic_ids).unwrap_or_else(|| id.to_string()))
     }
 
-    /// Commits the given offsets. If the member has been fenced, nothing is committed and no error is returned. The
-    /// partitions' new owners then read the uncommitted records again.
+    /// Commits the given offsets. Returns `false` if the member has been fenced or its epoch is stale.
     pub(crate) async fn commit(
         &self,
         admin: &mut Admin,
         positions: &BTreeMap<TopicPartition, i64>,
-    ) -> Result<(), AdminError> {
+    ) -> Result<bool, AdminError> {
         let offsets = positions
             .iter()
             .map(|(partition, position)| (partition.clone(), CommittedOffset::new(*position)))
             .collect_map();
         let committed = admin.commit(&self.group_id, (&self.id, self.epoch), &offsets).await;
         let fenced_codes = [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::StaleMemberEpoch];
-        let Err(error) = committed.and_then(all) else { return Ok(()) };
+        let Err(error) = committed.and_then(all) else { return Ok(true) };
         let is_fenced = error.code().is_some_and(|code| fenced_codes.contains(&code));
-        if is_fenced { Ok(()) } else { Err(error) }
+        if is_fenced { Ok(false) } else { Err(error) }
     }
 
     pub(crate) async fn leave(mut self, admin: &mut Admin) -> Result<(), AdminError> {

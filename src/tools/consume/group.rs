@@ -8,8 +8,10 @@ use super::{admin_error, start};
 use crate::client::admin::{Admin, AdminError, TopicPartition, all};
 use crate::client::records::{HeartbeatOutcome, Member, RecordReader};
 use crate::runtime::Clock;
-use crate::tools::ToolError;
+use crate::tools::{ToolError, output};
 use crate::types::{CollectMap, TimestampMs};
+
+const REPEAT_WARNING: &str = "WARN The group has taken back partitions. Some printed records may be read again.";
 
 /// The group membership and its commit progress.
 pub(super) struct GroupConsumer {
@@ -48,6 +50,21 @@ impl GroupConsumer {
         }
     }
 
+    /// Like [`Self::poll`], while the records before the reader's positions are still being written.
+    pub(super) async fn poll_while_printing(
+        &mut self,
+        clock: &Clock,
+        plan: &ConsumePlan,
+        reader: &mut RecordReader,
+    ) -> Result<(), ToolError> {
+        let before = reader.positions.clone();
+        self.poll(clock, plan, reader).await?;
+        if before.iter().any(|(partition, position)| reader.positions.get(partition) != Some(position)) {
+            output::eprint_now(format_args!("{REPEAT_WARNING}"));
+        }
+        Ok(())
+    }
+
     /// Sends any heartbeat or commit that is due, and applies assignment changes to the reader.
     pub(super) async fn poll(
         &mut self,
@@ -67,6 +84,7 @@ impl GroupConsumer {
                     self.next_heartbeat = deadline_after(clock.now(), self.member.heartbeat_interval());
                 }
                 HeartbeatOutcome::Fenced => {
+                    self.warn_if_uncommitted();
                     reader.positions.clear();
                     self.printed.clear();
                     self.committed.clear();
@@ -74,6 +92,7 @@ impl GroupConsumer {
                 HeartbeatOutcome::Assigned(partitions) => {
                     if reader.positions.keys().any(|partition| !partitions.contains(partition)) {
                         self.commit().await.map_err(admin_error)?;
+                        self.warn_if_uncommitted();
                     }
                     reader.positions.retain(|partition, _| partitions.contains(partition));
                     self.printed.retain(|partition, _| partitions.contains(partition));
@@ -101,21 +120,32 @@ impl GroupConsumer {
     }
 
     async fn commit(&mut self) -> Result<(), AdminError> {
-        if self.printed != self.committed {
-            self.member.commit(&mut self.admin, &self.printed).await?;
+        if self.printed != self.committed && self.member.commit(&mut self.admin, &self.printed).await? {
             self.committed.clone_from(&self.printed);
         }
         Ok(())
     }
 
+    fn warn_if_uncommitted(&self) {
+        if self.printed != self.committed {
+            output::eprint_now(format_args!("{REPEAT_WARNING}"));
+        }
+    }
+
     /// Commits the final offsets and leaves the group.
-    pub(super) async fn finish(mut self) -> Result<(), AdminError> {
+    pub(super) async fn finish(mut self) -> Result<(), ToolError> {
         if self.printed != self.committed {
             // A commit is only accepted with the current member epoch, so refresh it first.
-            self.member.send_heartbeat(&mut self.admin).await?;
-            self.commit().await?;
+            self.member.send_heartbeat(&mut self.admin).await.map_err(admin_error)?;
+            self.commit().await.map_err(admin_error)?;
         }
-        self.member.leave(&mut self.admin).await
+        let has_left = self.member.leave(&mut self.admin).await;
+        if self.printed != self.committed {
+            return Err(ToolError::failed(
+                "the group has rejected this member's last commit, so some printed records will be read again",
+            ));
+        }
+        has_left.map_err(admin_error)
     }
 }
 

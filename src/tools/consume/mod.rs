@@ -85,12 +85,12 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     };
 
     let ConsumerState { mut printer, reader, mut group } = state;
-    let is_flushed = printer.flush();
+    let is_flushed = printer.flush().await;
     if is_flushed && let Some(group) = &mut group {
         group.mark_printed(&reader);
     }
     let leave_result = match group {
-        Some(group) => group.finish().await.map_err(admin_error),
+        Some(group) => group.finish().await,
         None => Ok(()),
     };
     if plan.is_console {
@@ -175,7 +175,14 @@ async fn read(
             tokio::time::sleep(wait.min(throttle)).await;
             last_record_at = clock.now();
         }
-        let is_flushed = printer.flush();
+        // A slow reader of stdout must not cost the membership.
+        let is_flushed = loop {
+            match (tokio::time::timeout(FETCH_WAIT, printer.flush()).await, group.as_mut()) {
+                (Ok(is_flushed), _) => break is_flushed,
+                (Err(_), Some(group)) => group.poll_while_printing(clock, plan, reader).await?,
+                (Err(_), None) => {}
+            }
+        };
         if is_flushed && let Some(group) = group {
             group.mark_printed(reader);
         }

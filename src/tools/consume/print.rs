@@ -2,6 +2,8 @@
 
 use std::io::{self, IsTerminal};
 
+use tokio::task::JoinHandle;
+
 use super::format::{Formatted, RecordFormatter};
 use super::usage::ConsumePlan;
 use crate::client::records::{FetchedRecord, Visit};
@@ -10,6 +12,8 @@ use crate::types::printable::{printable_json, printable_lines};
 
 /// The buffer size that triggers a flush.
 const BUFFER_BYTES: usize = 64 * 1024;
+/// A group member writes only between fetches, where it can send heartbeats. It stops reading a fetch at this size.
+const MEMBER_BUFFER_BYTES: usize = 8 << 20;
 
 /// The reason the printer stopped.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,6 +30,9 @@ pub(super) struct Printer {
     pub(super) formatter: RecordFormatter,
     count_max: Option<u64>,
     buffer: Vec<u8>,
+    is_member: bool,
+    /// The write of a flush that has not completed.
+    writing: Option<JoinHandle<Option<StopReason>>>,
     /// Whether stdout is a terminal, in which case records are escaped. A pipe or file gets their exact bytes.
     is_terminal: bool,
     /// The number of records printed.
@@ -39,6 +46,8 @@ impl Printer {
             formatter: RecordFormatter::new(plan),
             count_max: plan.max_records,
             buffer: Vec::new(),
+            is_member: plan.group.is_some(),
+            writing: None,
             is_terminal: io::stdout().is_terminal(),
             count: 0,
             stopped: (plan.max_records == Some(0)).then_some(StopReason::LimitReached),
@@ -46,6 +55,9 @@ impl Printer {
     }
 
     pub(super) fn print(&mut self, record: &FetchedRecord<'_>) -> Visit {
+        if self.buffer.len() >= MEMBER_BUFFER_BYTES {
+            return Visit::Defer;
+        }
         match self.formatter.format(record, &mut self.buffer) {
             Ok(Formatted::Written) => self.count_record(),
             Ok(Formatted::Skipped) => return Visit::Continue,
@@ -65,8 +77,8 @@ impl Printer {
 
     fn count_record(&mut self) {
         self.count += 1;
-        if self.buffer.len() >= BUFFER_BYTES {
-            self.flush();
+        if self.buffer.len() >= BUFFER_BYTES && !self.is_member {
+            self.stopped = write(&self.take_buffer());
         }
         if self.stopped.is_none() && self.count_max == Some(self.count) {
             self.stopped = Some(StopReason::LimitReached);
@@ -74,17 +86,32 @@ impl Printer {
     }
 
     /// Writes the buffer to stdout. Returns `false` if the printer has stopped because of an error or a closed pipe.
-    pub(super) fn flush(&mut self) -> bool {
-        if self.is_terminal {
-            let escape = if self.formatter.is_json() { printable_json } else { printable_lines };
-            self.buffer = escape(&String::from_utf8_lossy(&self.buffer)).into_bytes();
+    /// After a cancellation, the next call waits for the same write.
+    pub(super) async fn flush(&mut self) -> bool {
+        if self.writing.is_none() && !self.buffer.is_empty() {
+            let bytes = self.take_buffer();
+            self.writing = Some(tokio::task::spawn_blocking(move || write(&bytes)));
         }
-        match stdout::write(&self.buffer) {
-            Ok(Pipe::Open) => {}
-            Ok(Pipe::Closed) => self.stopped = Some(StopReason::Closed),
-            Err(error) => self.stopped = Some(StopReason::Failed(error.to_string())),
+        if let Some(writing) = &mut self.writing {
+            let stopped = writing.await.unwrap_or_else(|error| Some(StopReason::Failed(error.to_string())));
+            self.stopped = stopped.or(self.stopped.take());
+            self.writing = None;
         }
-        self.buffer.clear();
         !matches!(self.stopped, Some(StopReason::Closed | StopReason::Failed(_)))
+    }
+
+    fn take_buffer(&mut self) -> Vec<u8> {
+        let buffer = std::mem::take(&mut self.buffer);
+        let escape = if self.formatter.is_json() { printable_json } else { printable_lines };
+        if self.is_terminal { escape(&String::from_utf8_lossy(&buffer)).into_bytes() } else { buffer }
+    }
+}
+
+/// Writes to stdout, and returns the reason to stop if there is one.
+fn write(bytes: &[u8]) -> Option<StopReason> {
+    match stdout::write(bytes) {
+        Ok(Pipe::Open) => None,
+        Ok(Pipe::Closed) => Some(StopReason::Closed),
+        Err(error) => Some(StopReason::Failed(error.to_string())),
     }
 }

@@ -1,9 +1,12 @@
-//! A rebalance test and a test of a `latest` consumer, for use as templates. `STREAMKEEPER_REPEAT=100` repeats them.
+//! Tests of `consume --group` through the fixture. The first two serve as templates, and `STREAMKEEPER_REPEAT=100`
+//! repeats them.
 
 use std::process::Stdio;
 use std::time::Duration;
 
-use streamkeeper::{Fixture, FixtureError, GroupWait, Record};
+use streamkeeper::protocol::ApiKey;
+use streamkeeper::types::ErrorCode;
+use streamkeeper::{Fault, Fixture, FixtureError, GroupWait, NewTopic, Record, Server};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
@@ -89,5 +92,32 @@ async fn second_member_takes_half_of_the_partitions() -> Result<(), FixtureError
         };
         kafka.run(test).await?;
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn consumer_sends_heartbeats_while_its_output_is_blocked() -> Result<(), FixtureError> {
+    let kafka = Fixture::start(&["orders:2"]).await?;
+    let mut blocked = Application::start(&kafka, "orders", "blocked");
+    kafka.wait_for_group("billing", GroupWait::consuming(), TIMEOUT).await?;
+    // The record is larger than a pipe, and only its first line is read.
+    kafka.produce("orders", [Record::new(format!("first\n{}", "x".repeat(500_000)))]).await?;
+    assert_eq!(blocked.next_value().await, "first");
+    let _second = Application::start(&kafka, "orders", "second");
+    kafka.wait_for_group("billing", GroupWait::stable().members(2), TIMEOUT).await?;
+    assert_eq!(partition_counts(&kafka).await?, [1, 1]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn consumer_fails_if_its_last_commit_is_rejected() -> Result<(), FixtureError> {
+    let kafka = Fixture::embedded(Server::builder().topic(NewTopic::new("orders"))).await?;
+    kafka.produce("orders", [Record::new("one")]).await?;
+    kafka.server()?.faults().add(Fault::of(ApiKey::OffsetCommit).times(100).error(ErrorCode::UnknownMemberId));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    command.args(["consume", "orders", "--group=billing", "--bootstrap-server", kafka.bootstrap()]);
+    let output = command.output().await.expect("the binary starts");
+    assert_eq!((output.status.code(), &output.stdout[..]), (Some(1), &b"one\n"[..]));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("some printed records will be read again"));
     Ok(())
 }
