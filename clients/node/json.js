@@ -32,6 +32,7 @@ const toJsonText = (data) => {
     const fields = Object.entries(data).filter(([, value]) => value !== undefined);
     return `{${fields.map(([name, value]) => `${JSON.stringify(name)}:${toJsonText(value)}`).join(',')}}`;
   }
+  if (type === 'Date' && Number.isNaN(data.getTime())) throw new TypeError('cannot convert an invalid Date to JSON');
   if (['Null', 'Boolean', 'String', 'Date'].includes(type) || Number.isFinite(data)) return JSON.stringify(data);
   throw new TypeError(`cannot convert ${type === 'Number' ? data : type} to JSON`);
 };

@@ -82,6 +82,7 @@ describe('with a registered server', () => {
     expect(String(text.data)).toContain('is not JSON');
     expect(Object.keys(text)).toEqual(['key', 'value', 'text', 'headers', 'partition', 'offset', 'timestampMs']);
     await expect(server.produce('orders', { value: { tags: new Set() } })).rejects.toThrow('cannot convert Set');
+    await expect(server.produce('orders', { value: { at: new Date('soon') } })).rejects.toThrow('an invalid Date');
   });
 });
 
