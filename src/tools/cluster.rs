@@ -8,6 +8,7 @@ use super::output::Output;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
 use super::specs::COMMAND_CONFIG;
 use super::{ToolError, api_versions};
+use crate::client::Admin;
 use crate::protocol::message;
 use crate::protocol::messages::MetadataRequest;
 
@@ -89,10 +90,15 @@ fn check_action(options: &Options) -> Result<Action, ToolError> {
 }
 
 async fn print_id(session: &mut Session<()>) -> Result<(), ToolError> {
-    let response = session.admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
-    let id = response.cluster_id.ok_or_else(|| ToolError::failed("The cluster has no id.".to_owned()))?;
+    let id = cluster_id(&mut session.admin).await?;
+    let id = id.ok_or_else(|| ToolError::failed("The cluster has no id.".to_owned()))?;
     session.output.data(&format!("Cluster ID: {}\n", id.escape_debug()));
     Ok(())
+}
+
+pub(super) async fn cluster_id(admin: &mut Admin) -> Result<Option<String>, ToolError> {
+    let response = admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
+    Ok(response.cluster_id.as_deref().map(str::to_owned))
 }
 
 async fn print_endpoints(session: &mut Session<()>) -> Result<(), ToolError> {

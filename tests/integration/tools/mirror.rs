@@ -90,6 +90,17 @@ async fn offset_is_translated_exactly_and_keeps_its_metadata() {
 }
 
 #[tokio::test]
+async fn source_as_its_own_target_gets_a_warning() {
+    let clusters = Clusters::start().await;
+    clusters.append(&clusters.source, "orders", "ab");
+    clusters.commit("a", "orders", &[1]).await;
+    let itself = clusters.source.server.bootstrap();
+    let command = format!("streamkeeper groups copy-offsets --from a --target-bootstrap-server {itself} --dry-run");
+    let output = clusters.source.call(&command);
+    assert!(output.contains("err| WARN The target has the source's cluster id."), "{output}");
+}
+
+#[tokio::test]
 async fn inexact_results_are_reported() {
     let clusters = Clusters::start().await;
     clusters.target.call("streamkeeper topics create compacted --config cleanup.policy=compact");
