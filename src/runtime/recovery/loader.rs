@@ -179,7 +179,8 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     let dir_status = |partition| directory_status(partition, &image, &suffix);
     let with_hint = |error| with_repair_hint(error, &options.data_dir, &image);
     let checked =
-        CheckedLogs::check(&log_options, checkpoint_lsn, bounds.into_iter(), &dir_status).map_err(with_hint)?;
+        CheckedLogs::check(&*log_options.disk, &log_options.dir, checkpoint_lsn, bounds.into_iter(), &dir_status)
+            .map_err(with_hint)?;
     store.discard_later_checkpoints()?;
     let (mut log_writer, logs) = checked.open(&log_options).map_err(with_hint)?;
     for partition in suffix.referenced_ends.keys().copied() {

@@ -10,17 +10,17 @@ use super::error::LogError;
 use super::index;
 use super::manifest::{Manifest, Slot};
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
-use super::recovery::{self, DirStatus, RecoveredOffsets, RecoveryPlan, SegmentFiles};
+use super::recovery::{CheckedLogs, DirStatus, RecoveredOffsets, SegmentFiles};
 use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, Finding, OpenMode};
-use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
+use crate::types::{Lsn, Offset, TopicPartition};
 
 /// A callback that receives each batch of a partition, followed by `None` at the end of the partition.
 pub(crate) type VisitBatch<'a, E> = &'a mut dyn FnMut(TopicPartition, Option<&[u8]>) -> Result<(), E>;
 
 /// Visits every batch that recovery would keep, ordered by partition and offset.
 ///
-/// The arguments are those of [`super::LogWriter::open`]. Batches that the journal holds after the checkpoint are not
+/// The arguments are those of [`CheckedLogs::check`]. Batches that the journal holds after the checkpoint are not
 /// included.
 pub(crate) fn read_logs<E: From<LogError>>(
     disk: &dyn Disk,
@@ -30,10 +30,7 @@ pub(crate) fn read_logs<E: From<LogError>>(
     dir_status: &dyn Fn(TopicPartition) -> DirStatus,
     visit: VisitBatch<'_, E>,
 ) -> Result<(), E> {
-    let by_partition = recovered.map(|offsets| (offsets.partition, offsets)).collect_map();
-    let (manifest, _) = recovery::load_manifest(disk, dir, checkpoint);
-    let plan = RecoveryPlan::build(disk, dir, by_partition, dir_status, &manifest)?;
-    for (partition, segments) in plan.into_segments() {
+    for (partition, segments) in CheckedLogs::check(disk, dir, checkpoint, recovered, dir_status)?.into_segments() {
         for info in segments {
             let path = info.name().path(&dir.join(dir_name(partition)), FileKind::Log);
             let mut batches = BatchReader::open(disk, &path, info)?;
@@ -46,7 +43,7 @@ pub(crate) fn read_logs<E: From<LogError>>(
     Ok(())
 }
 
-/// The expected state of the logs, according to the KV store and the journal. See [`super::LogWriter::open`].
+/// The expected state of the logs, according to the KV store and the journal. See [`CheckedLogs::check`].
 pub(crate) struct ExpectedLogs<'a> {
     pub(crate) recovered: BTreeMap<TopicPartition, RecoveredOffsets>,
     pub(crate) dir_status: &'a dyn Fn(TopicPartition) -> DirStatus,

@@ -63,7 +63,7 @@ pub(crate) enum DirStatus {
 
 /// The changes that recovery will make, computed without modifying the disk.
 #[derive(Default)]
-pub(super) struct RecoveryPlan {
+struct RecoveryPlan {
     partitions: Vec<PartitionPlan>,
     /// Partitions of deleted topics whose directories have not been renamed yet.
     delete: Vec<TopicPartition>,
@@ -107,7 +107,7 @@ impl LogWriter {
         recovered: impl Iterator<Item = RecoveredOffsets>,
         dir_status: &dyn Fn(TopicPartition) -> DirStatus,
     ) -> Result<(Self, Arc<Logs>), LogError> {
-        CheckedLogs::check(options, checkpoint, recovered, dir_status)?.open(options)
+        CheckedLogs::check(&*options.disk, &options.dir, checkpoint, recovered, dir_status)?.open(options)
     }
 }
 
@@ -124,15 +124,15 @@ impl CheckedLogs {
     /// as of the end of the journal, because the segments below them may already be deleted. `dir_status` reports each
     /// partition's status in the cluster metadata as of the end of the journal.
     pub(crate) fn check(
-        options: &LogOptions,
+        disk: &dyn Disk,
+        dir: &Path,
         checkpoint: Lsn,
         recovered: impl Iterator<Item = RecoveredOffsets>,
         dir_status: &dyn Fn(TopicPartition) -> DirStatus,
     ) -> Result<Self, LogError> {
-        let disk = &*options.disk;
         let by_partition: BTreeMap<_, _> = recovered.map(|offsets| (offsets.partition, offsets)).collect();
-        let (manifest, manifest_state) = load_manifest(disk, &options.dir, checkpoint);
-        let plan = RecoveryPlan::build(disk, &options.dir, by_partition, dir_status, &manifest)?;
+        let (manifest, manifest_state) = load_manifest(disk, dir, checkpoint);
+        let plan = RecoveryPlan::build(disk, dir, by_partition, dir_status, &manifest)?;
         Ok(Self { plan, manifest_state })
     }
 
@@ -141,11 +141,16 @@ impl CheckedLogs {
     pub(crate) fn open(self, options: &LogOptions) -> Result<(LogWriter, Arc<Logs>), LogError> {
         self.plan.apply(options, self.manifest_state)
     }
+
+    /// The segments to keep, by partition.
+    pub(super) fn into_segments(self) -> BTreeMap<TopicPartition, Vec<SegmentInfo>> {
+        self.plan.partitions.into_iter().map(|plan| (plan.offsets.partition, plan.segments)).collect()
+    }
 }
 
 /// Loads the manifest of the KV store's checkpoint, or an empty one if there is none. Also selects the other file for
 /// the next manifest, so that the loaded one is not overwritten.
-pub(super) fn load_manifest(disk: &dyn Disk, dir: &Path, checkpoint: Lsn) -> (Manifest, ManifestState) {
+fn load_manifest(disk: &dyn Disk, dir: &Path, checkpoint: Lsn) -> (Manifest, ManifestState) {
     let mut manifests = Vec::new();
     for slot in Slot::BOTH {
         if let Some(manifest) = Manifest::load(disk, &slot.path(dir)) {
@@ -163,12 +168,7 @@ pub(super) fn load_manifest(disk: &dyn Disk, dir: &Path, checkpoint: Lsn) -> (Ma
 }
 
 impl RecoveryPlan {
-    /// The segments to keep, by partition.
-    pub(super) fn into_segments(self) -> BTreeMap<TopicPartition, Vec<SegmentInfo>> {
-        self.partitions.into_iter().map(|plan| (plan.offsets.partition, plan.segments)).collect()
-    }
-
-    pub(super) fn build(
+    fn build(
         disk: &dyn Disk,
         dir: &Path,
         mut recovered: BTreeMap<TopicPartition, RecoveredOffsets>,

@@ -141,14 +141,11 @@ impl CompactionRun<'_> {
         let live = self.log.segment_infos();
         let Some(first) = live.first() else { return Ok(()) };
         let mut files = self.segment_files()?;
-        let missing = live.iter().find(|info| !files.contains(&info.name()));
-        for info in &live {
-            files.remove(&info.name());
-        }
+        let missing: Vec<_> = live.iter().filter(|info| !files.remove(&info.name())).collect();
         // Retention may still be deleting the files before the first segment.
         files.retain(|name| name.compacted.is_some_and(|range| range.next_offset > first.base_offset));
         // A rename that has failed may still have taken effect. The file then has the only copy of its records.
-        if let Some(info) = missing
+        if let Some(info) = missing.first()
             && files.iter().filter_map(|name| name.compacted).any(|range| range.next_offset > info.base_offset)
         {
             let reason = io::Error::other("it may have been renamed; restart the broker");
