@@ -114,11 +114,6 @@ impl Throttle {
         self.produce = allowance(context, &access, Quota::ProducerByteRate);
         self.fetch = allowance(context, &access, Quota::ConsumerByteRate);
         self.request_time = allowance(context, &access, Quota::RequestPercentage);
-        if let Some(allowance) = &mut self.request_time {
-            // As in Kafka. This quota applies to every request, including the one that would remove it.
-            let seconds = context.handle().config().quota_window_size_seconds;
-            allowance.throttle_max = Duration::from_secs(seconds.unsigned_abs().into());
-        }
         let is_timed = self.request_time.is_some();
         if is_timed != was_timed {
             self.busy = if is_timed { BusyTime::enabled() } else { BusyTime::default() };
@@ -168,7 +163,13 @@ fn allowance(context: &Context, access: &AccessImage, quota: Quota) -> Option<Al
             let Some(&rate) = quotas.get(&quota) else { continue };
             let shared_by_user = entity.user.is_some().then_some(user);
             let shared_by_client = entity.client_id.is_some().then_some(client_id);
-            return Some(context.shared.buckets.allowance((quota.key(), shared_by_user, shared_by_client), rate));
+            let mut allowance = context.shared.buckets.allowance((quota.key(), shared_by_user, shared_by_client), rate);
+            if quota == Quota::RequestPercentage {
+                // As in Kafka. This quota applies to every request, including the one that would remove it.
+                let seconds = context.handle().config().quota_window_size_seconds;
+                allowance.throttle_max = Duration::from_secs(seconds.unsigned_abs().into());
+            }
+            return Some(allowance);
         }
     }
     None
