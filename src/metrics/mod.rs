@@ -132,7 +132,7 @@ impl Metrics {
             has_dump_failed: gauge(
                 storage_registry,
                 "streamkeeper_dump_failed",
-                "1 if the last state dump failed or was abandoned for lack of disk space, otherwise 0",
+                "1 if the last state dump since startup failed or was abandoned for lack of disk space, otherwise 0",
             )?,
             backup: BackupMetrics::register(storage_registry)?,
             compaction: CompactionMetrics::register(storage_registry)?,

@@ -55,7 +55,7 @@ pub(crate) fn admin_error(error: &AdminError) -> String {
             }
             ErrorCode::InvalidConfig if message(error).contains("Not a number") => {
                 format!(
-                    "{}; check the range and the unit: a duration takes ms, s, m, h or d, and a size KiB, MiB or GiB",
+                    "{}; check the range and the unit: *.ms configs take ms, s, m, h or d, and *.bytes configs KiB, MiB or GiB",
                     message(error)
                 )
             }

@@ -215,7 +215,9 @@ impl Recovery {
         let position = Some(frame.position);
         let Header { first, last, .. } = frame.header;
         if last <= checkpoint {
-            let description = format!("entries {first} to {last} cannot be read, but the KV store already has them");
+            let description = format!(
+                "entries {first} to {last} cannot be read; the KV store has them, but `repair` cannot rebuild it from an earlier dump"
+            );
             Finding::harmless(path, position, description)
         } else if first > self.synced {
             let description =

@@ -54,7 +54,7 @@ async fn rejections_give_the_next_step() {
     for (line, expected) in [
         ("produce tour-in --json", "omit --json to write the line as the value"),
         ("topics create a -r 0", "topic 'a': the replication factor must be from 1"),
-        ("topics create a --config retention.ms=1w", "a duration takes ms, s, m, h or d"),
+        ("topics create a --config retention.ms=1w", "*.ms configs take ms, s, m, h or d"),
     ] {
         let printed =
             call_with_input(&format!("streamkeeper {line} -b {}", broker.server.bootstrap()), b"{\"id\":1}\n");

@@ -332,7 +332,7 @@ fn check_classifies_unreadable_frames() {
     assert!(matches!(result, Err(JournalError::Corrupt { lsn: Lsn(3), .. })), "{result:?}");
     let path = file_path(1).display().to_string();
     for (finding, prefix) in findings.iter().zip([
-        format!("harmless: {path}, byte 4096: entries 2 to 2 cannot be read, but the KV store already has them"),
+        format!("harmless: {path}, byte 4096: entries 2 to 2 cannot be read; the KV store has them, but `repair` cannot rebuild it from an earlier dump"),
         format!("corruption: {path}, byte 8192: entries 3 to 3 were durable and cannot be read"),
         format!("corruption: {path}, byte 12288: entries 4 to 4 were durable and cannot be read"),
         format!("harmless: {path}, byte 16384: entries 5 to 5 are torn; they were never synced"),
