@@ -44,7 +44,6 @@ impl From<ControlFlow<()>> for Visit {
 pub(crate) struct OffsetReset {
     pub(crate) partition: TopicPartition,
     pub(crate) from: i64,
-    pub(crate) to: i64,
 }
 
 /// An error while fetching or decoding records.
@@ -150,9 +149,8 @@ impl RecordReader {
             let Some(&first) = earliest.get(&partition) else { continue };
             let Some(&end) = latest.get(&partition) else { continue };
             let from = *position;
-            let to = from.clamp(first, end.max(first));
-            *position = to;
-            resets.push(OffsetReset { partition, from, to });
+            *position = from.clamp(first, end.max(first));
+            resets.push(OffsetReset { partition, from });
         }
         Ok(resets)
     }

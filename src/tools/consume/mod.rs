@@ -18,6 +18,7 @@ use self::group::GroupConsumer;
 use self::print::{Printer, StopReason};
 pub(super) use self::usage::console_group;
 use self::usage::{ConsumePlan, StartPosition};
+use super::ToolError;
 use super::advice::Missing;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
@@ -25,7 +26,6 @@ use super::error::Failure;
 use super::options::Options;
 use super::output::Output;
 use super::style::Style;
-use super::{ToolError, output};
 use crate::client::admin::{Admin, AdminError};
 use crate::client::records::{Member, ReadError, RecordReader, Subscription};
 use crate::runtime::{Clock, random_seed};
@@ -214,15 +214,11 @@ async fn poll(
         }
         Err(error) => return Err(read_error(error)),
     };
+    // The reader has moved to the nearest offsets. They must not be committed if the command ends before the reset.
+    reader.positions.extend(resets.iter().map(|reset| (reset.partition.clone(), reset.from)));
     for reset in resets {
-        let partition = reset.partition;
-        let from = reset.from;
-        if plan.start == StartPosition::Committed {
-            reader.positions.insert(partition.clone(), from);
-            return Err(start::no_reset_policy(&partition));
-        }
-        let to = reset.to;
-        output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
+        let to = start::reset(admin, plan, &reset.partition, reset.from).await?;
+        reader.positions.insert(reset.partition, to);
     }
     Ok(())
 }

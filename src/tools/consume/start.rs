@@ -110,8 +110,32 @@ fn selected_partitions(topics: &[TopicDescription], plan: &ConsumePlan) -> Vec<T
 }
 
 /// The error for a missing or invalid offset with `auto.offset.reset=none`.
-pub(super) fn no_reset_policy(partition: &TopicPartition) -> ToolError {
+fn no_reset_policy(partition: &TopicPartition) -> ToolError {
     ToolError::failed(format!("{partition} has no valid committed offset, and auto.offset.reset is none"))
+}
+
+/// Returns the offset that replaces `from`, which is out of range.
+pub(super) async fn reset(
+    admin: &mut Admin,
+    plan: &ConsumePlan,
+    partition: &TopicPartition,
+    from: i64,
+) -> Result<i64, ToolError> {
+    let specs = match plan.reset {
+        StartPosition::Committed => Vec::new(),
+        StartPosition::End => vec![OffsetSpec::Latest],
+        StartPosition::Time(ms) => vec![OffsetSpec::ForTimestamp(ms), OffsetSpec::Latest],
+        _ => vec![OffsetSpec::Earliest],
+    };
+    for spec in specs {
+        let specs = BTreeMap::from([(partition.clone(), spec)]);
+        let listed = admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)?;
+        if let Some(to) = listed.get(partition).and_then(ListedOffset::found) {
+            output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
+            return Ok(to);
+        }
+    }
+    Err(no_reset_policy(partition))
 }
 
 /// Adds partitions to the reader. Each starts at its offset in `committed`, or at the plan's start position if it has
@@ -126,7 +150,7 @@ pub(super) async fn assign(
     let [log_starts, ends] =
         earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
     // With `read_committed`, `ends` has the last stable offsets. A committed offset is valid up to the log end offset,
-    // and clamping it to the last stable offset would rewind the group. Fetch the log end offsets to avoid that.
+    // so fetch those too.
     let mut log_ends = BTreeMap::new();
     if plan.isolation == Isolation::ReadCommitted && !plan.follows && !committed.is_empty() {
         [_, log_ends] =
@@ -140,29 +164,28 @@ pub(super) async fn assign(
 
     for partition in partitions {
         let (Some(first), Some(end)) = (log_starts.get(partition), ends.get(partition)) else { continue };
-        let requested = match (committed.get(partition), plan.start) {
-            (Some(offset), StartPosition::Committed) if offset >= first => *offset,
-            (_, StartPosition::Committed) => return Err(no_reset_policy(partition)),
-            (Some(offset), _) => *offset,
+        // When following the log, assume that the offset is in the log. The first fetch detects if it is not.
+        let log_end = if plan.follows { i64::MAX } else { *log_ends.get(partition).unwrap_or(end) };
+        let position = match (committed.get(partition).copied(), plan.start) {
+            (Some(offset), _) if (*first..=log_end).contains(&offset) => offset,
+            (Some(offset), _) => reset(admin, plan, partition, offset).await?,
+            (None, StartPosition::Committed) => return Err(no_reset_policy(partition)),
             (None, StartPosition::Beginning) => *first,
-            (None, StartPosition::End | StartPosition::Last(_)) => *end,
-            (None, StartPosition::Offset(offset)) => offset,
+            (None, StartPosition::End | StartPosition::Last(_)) => (*end).max(*first),
+            (None, StartPosition::Offset(offset)) if plan.is_console => offset,
+            (None, StartPosition::Offset(offset)) => {
+                let nearest = offset.clamp(*first, (*end).max(*first));
+                if nearest != offset {
+                    output::eprint_now(format_args!(
+                        "{partition} has offsets {first} to {end}; starting at {nearest} instead of {offset}"
+                    ));
+                }
+                nearest
+            }
             (None, StartPosition::Time(_)) => {
-                offsets_for_time.get(partition).and_then(ListedOffset::found).unwrap_or(*end)
+                offsets_for_time.get(partition).and_then(ListedOffset::found).unwrap_or(*end).max(*first)
             }
         };
-        // When following the log, assume that the offset is in the log. The first fetch detects if it is not.
-        let is_in_log = plan.follows || log_ends.get(partition).is_some_and(|log_end| requested <= *log_end);
-        let position = if committed.contains_key(partition) && is_in_log {
-            requested.max(*first)
-        } else {
-            requested.clamp(*first, (*end).max(*first))
-        };
-        if position != requested {
-            output::eprint_now(format_args!(
-                "{partition} has offsets {first} to {end}; starting at {position} instead of {requested}"
-            ));
-        }
         reader.positions.insert(partition.clone(), position);
         if !plan.follows {
             reader.ends.insert(partition.clone(), *end);

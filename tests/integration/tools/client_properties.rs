@@ -5,6 +5,7 @@ use std::process::Child;
 
 use super::records::{pipe, printed, spawn};
 use super::{Broker, call, write_file};
+use crate::support::kafka::{commit_offsets, connect, delete_prefix};
 
 const CONSUMER: &str = "kafka-console-consumer --timeout-ms 20000";
 
@@ -48,6 +49,27 @@ async fn auto_offset_reset_sets_the_start_or_is_rejected() {
     ] {
         let (exit_code, output) = consume(options);
         assert!(exit_code == 1 && output.contains(error), "{options}: {output}");
+    }
+}
+
+#[tokio::test]
+async fn auto_offset_reset_replaces_an_offset_that_is_out_of_range() {
+    let Broker { server, _dir } = Broker::start().await;
+    assert_eq!(pipe(&server, "streamkeeper produce orders", "deleted\nfirst\nlast\n"), printed(""));
+    let mut client = connect(server.bootstrap()).await;
+    delete_prefix(&mut client, "orders", 0, 1).await;
+    let console = "kafka-console-consumer --timeout-ms 3000 --topic orders";
+    let policies = [("earliest", 1), ("by_duration:PT1H", 1), ("latest", 3)];
+    for (index, command) in ["streamkeeper consume orders", console].into_iter().enumerate() {
+        for (from, (policy, to)) in [0, 99].into_iter().flat_map(|from| policies.map(|policy| (from, policy))) {
+            let group = format!("g{index}-{from}-{}", policy.len());
+            commit_offsets(&mut client, &group, "orders", &[from]).await;
+            let options = format!("--group {group} --max-messages 1 --command-property auto.offset.reset={policy}");
+            let (_, output) = pipe(&server, &format!("{command} {options}"), "");
+            let notice = format!("offset {from} of orders-0 is out of range; resuming at offset {to}\n");
+            assert!(output.contains(&notice), "{command} {options}: {output}");
+            assert_eq!(output.starts_with("first\n"), to == 1, "{command} {options}: {output}");
+        }
     }
 }
 
