@@ -35,6 +35,22 @@ pub(super) fn may_change(query: &str, partition: &str, lost: &[i64]) -> bool {
     })
 }
 
+#[cfg(unix)]
+#[test]
+fn segment_or_partition_behind_a_symbolic_link_is_intact() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    let before = observe(dir.path()).unwrap();
+    let other_disk = tempfile::tempdir_in(dir.path().parent().unwrap()).unwrap();
+    let segment = segments(dir.path(), "ledger").remove(0);
+    for path in [&segment, segment.parent().unwrap()] {
+        let moved = other_disk.path().join(path.file_name().unwrap());
+        fs::rename(path, &moved).unwrap();
+        std::os::unix::fs::symlink(&moved, path).unwrap();
+        assert_eq!(run_verify(dir.path()).0, 0, "{path:?}");
+        assert_eq!(observe(dir.path()).unwrap(), before, "{path:?}");
+    }
+}
+
 #[test]
 fn partition_is_usable_after_its_lost_records_are_discarded() {
     for (shutdown_mode, topic) in

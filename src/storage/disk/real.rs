@@ -67,7 +67,9 @@ impl Disk for RealDisk {
         let mut entries = Vec::new();
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            let metadata = match platform::fs::entry_metadata(&entry) {
+            // Opening a file follows a symbolic link, so its length must be the target's too.
+            let follow = |own: fs::Metadata| if own.is_symlink() { fs::metadata(entry.path()) } else { Ok(own) };
+            let metadata = match platform::fs::entry_metadata(&entry).and_then(follow) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 metadata => metadata?,
             };
