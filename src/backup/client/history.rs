@@ -67,7 +67,10 @@ impl<'a> History<'a> {
     /// Fails if the backups do not match the broker's data, and warns if earlier backups seem to be missing.
     pub(super) fn check_origin(&self, listing: &Listing, progress: &mut dyn Progress) -> Result<(), BackupError> {
         let path = self.dir.path().display();
-        if let Some(reason) = self.conflict(listing) {
+        // If all manifests are missing, as after an interrupted download, their copies still identify the broker.
+        let discarded = if self.backups.is_empty() { self.dir.discarded_numbers()? } else { BTreeSet::new() };
+        let copies: Vec<_> = discarded.into_iter().filter_map(|number| self.dir.read_manifest_copy(number)).collect();
+        if let Some(reason) = conflict(&self.manifests().chain(&copies).collect::<Vec<_>>(), listing) {
             return Err(BackupError::Rejected(format!(
                 "the backups in {path} do not match the broker's data: {reason}; use another directory, or restore a \
                  backup first if the broker has lost its data"
@@ -81,43 +84,6 @@ impl<'a> History<'a> {
             ));
         }
         Ok(())
-    }
-
-    /// If the backups are from a different broker, returns the evidence. Comparing cluster ids is not enough: an empty
-    /// replacement broker may be configured with the same id, and must not displace its predecessor's backups.
-    fn conflict(&self, listing: &Listing) -> Option<String> {
-        let broker = &listing.origin;
-        let backup = &self.manifests().next_back()?.origin;
-        if broker.cluster_id != backup.cluster_id {
-            return Some(format!(
-                "their cluster id is {}, and the broker's is {}",
-                backup.cluster_id, broker.cluster_id
-            ));
-        }
-
-        // A backup is a durable checkpoint, and a restore keeps its LSN. Only a loss of data puts a broker behind it.
-        let mut origins = self.manifests().map(|manifest| &manifest.origin);
-        let last_backup = origins.find(|origin| Some(origin.time_ms) == listing.last_backup_ms);
-        if let Some(last) = last_backup
-            && broker.lsn < last.lsn
-        {
-            return Some(format!("the broker is at LSN {}, behind its last backup at LSN {}", broker.lsn, last.lsn));
-        }
-
-        let topics: BTreeSet<_> = self.manifests().flat_map(Manifest::topics).collect();
-        let segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
-        let listed = listing.topic_ids.iter().filter_map(|id| TopicId::parse(id));
-        let shares_topic =
-            segments.map(|segment| segment.partition().topic_id).chain(listed).any(|id| topics.contains(&id));
-        if shares_topic || last_backup.is_some() || broker.run == backup.run {
-            None
-        } else if listing.last_backup_ms.is_some_and(|time| time == TimestampMs(0) || !topics.is_empty()) {
-            Some("the broker has none of their topic ids, and none of them is its last backup".to_owned())
-        } else if broker.lsn < backup.lsn {
-            Some("the broker has a shorter history and none of their topic ids".to_owned())
-        } else {
-            None
-        }
     }
 
     /// The number of backups that the directory keeps. If no manifest records the number, the default applies, with two
@@ -282,6 +248,40 @@ impl<'a> History<'a> {
             }
         }
         Ok(())
+    }
+}
+
+/// If the backups are from a different broker, returns the evidence. Comparing cluster ids is not enough: an empty
+/// replacement broker may be configured with the same id, and must not displace its predecessor's backups.
+fn conflict(manifests: &[&Manifest], listing: &Listing) -> Option<String> {
+    let broker = &listing.origin;
+    let backup = &manifests.last()?.origin;
+    if broker.cluster_id != backup.cluster_id {
+        return Some(format!("their cluster id is {}, and the broker's is {}", backup.cluster_id, broker.cluster_id));
+    }
+
+    // A backup is a durable checkpoint, and a restore keeps its LSN. Only a loss of data puts a broker behind it.
+    let mut origins = manifests.iter().map(|manifest| &manifest.origin);
+    let last_backup = origins.find(|origin| Some(origin.time_ms) == listing.last_backup_ms);
+    if let Some(last) = last_backup
+        && broker.lsn < last.lsn
+    {
+        return Some(format!("the broker is at LSN {}, behind its last backup at LSN {}", broker.lsn, last.lsn));
+    }
+
+    let topics: BTreeSet<_> = manifests.iter().copied().flat_map(Manifest::topics).collect();
+    let segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
+    let listed = listing.topic_ids.iter().filter_map(|id| TopicId::parse(id));
+    let shares_topic =
+        segments.map(|segment| segment.partition().topic_id).chain(listed).any(|id| topics.contains(&id));
+    if shares_topic || last_backup.is_some() || broker.run == backup.run {
+        None
+    } else if listing.last_backup_ms.is_some_and(|time| time == TimestampMs(0) || !topics.is_empty()) {
+        Some("the broker has none of their topic ids, and none of them is its last backup".to_owned())
+    } else if broker.lsn < backup.lsn {
+        Some("the broker has a shorter history and none of their topic ids".to_owned())
+    } else {
+        None
     }
 }
 

@@ -84,6 +84,19 @@ fn backup_that_cannot_fit_deletes_none_of_those_that_are_kept() {
 }
 
 #[test]
+fn backups_without_any_manifest_are_not_deleted_for_another_broker() {
+    let disk = SimDisk::new();
+    Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
+    open(&disk).remove("manifests/1.json").unwrap();
+    let before = disk.contents();
+    for mut broker in [Broker { cluster_id: "other", ..Broker::default() }, Broker::default()] {
+        let error = broker.back_up(&disk, OPTIONS).unwrap_err();
+        assert!(error.to_string().contains("do not match the broker's data"), "{error}");
+        assert_eq!(disk.contents(), before);
+    }
+}
+
+#[test]
 fn backup_of_another_broker_is_rejected() {
     let disk = SimDisk::new();
     Broker { time_ms: 10, ..Broker::with("a", &[(FIRST, &["one"])]) }.back_up(&disk, OPTIONS).unwrap();
