@@ -1,5 +1,5 @@
-//! A model-based test of a compacted topic. Random sequences of appends, transactions, compactions, kills and power
-//! losses are checked against the list of all acknowledged batches.
+//! A model-based test of a compacted topic. Random sequences of appends, transactions, compactions, failed renames
+//! and removals, kills and power losses are checked against the list of all acknowledged batches.
 //!
 //! A `read_committed` consumer that reads the whole log must build the same table as one that read every record as it
 //! was written. A record that has been removed must never reappear.
@@ -11,6 +11,7 @@ use proptest::prelude::*;
 use super::compaction::{COMPACTION, ConsumedRecord, build_batch, records_in};
 use super::*;
 use crate::protocol::batch::{Compression, split};
+use crate::storage::disk::sim::Fault;
 use crate::storage::log::segment_info::SegmentInfo;
 use crate::types::{ProducerEpoch, ProducerId};
 
@@ -61,21 +62,33 @@ struct Limits {
     free_bytes: Option<u64>,
     /// The process dies after this many disk changes.
     dies_after: Option<u64>,
+    /// Faults, each with the number of the matching operation that fails.
+    faults: [Option<(Fault, u64)>; 2],
 }
 
-const UNLIMITED: Limits =
-    Limits { memory_bytes: 1_000_000, marks_bytes_max: 1_000_000, min_lag_ms: 0, free_bytes: None, dies_after: None };
+const UNLIMITED: Limits = Limits {
+    memory_bytes: 1_000_000,
+    marks_bytes_max: 1_000_000,
+    min_lag_ms: 0,
+    free_bytes: None,
+    dies_after: None,
+    faults: [None; 2],
+};
 
 fn limits() -> impl Strategy<Value = Limits> {
     let size = || prop::sample::select(vec![0, 1_000_000]);
     let free_bytes = prop::option::weighted(0.6, prop_oneof![1 => Just(100), 6 => 16_600u64..17_400]);
-    (size(), size(), prop::sample::select(vec![0, 0, 300]), free_bytes, prop::option::weighted(0.3, 1u64..30)).prop_map(
-        |(memory_bytes, marks_bytes_max, min_lag_ms, free_bytes, dies_after)| Limits {
+    let fault = |kinds| prop::option::weighted(0.35, (prop::sample::select(kinds), 1u64..6));
+    let faults = [fault(vec![Fault::SyncDir, Fault::AppliedRename]), fault(vec![Fault::Namespace])];
+    let failures = (prop::option::weighted(0.25, 1u64..30), faults);
+    (size(), size(), prop::sample::select(vec![0, 0, 300]), free_bytes, failures).prop_map(
+        |(memory_bytes, marks_bytes_max, min_lag_ms, free_bytes, (dies_after, faults))| Limits {
             memory_bytes,
             marks_bytes_max,
             min_lag_ms,
             free_bytes,
             dies_after,
+            faults,
         },
     )
 }
@@ -310,12 +323,22 @@ impl World {
         if let Some(changes) = limits.dies_after {
             self.disk.die_at_change(changes);
         }
+        for (fault, nth) in limits.faults.into_iter().flatten() {
+            self.disk.fail(fault, nth);
+        }
         let result = log.compact(&settings, now, &|_| true);
+        self.disk.heal();
         self.disk.set_capacity(u64::MAX);
         assert!(log.segment_infos().ends_with(&young), "segments within min.compaction.lag.ms were changed");
         match result {
             Ok(summary) if summary.space_needed.is_some() => return Ok(()),
             Ok(_) => assert_eq!(log.dirty_ratio(&settings, now), None),
+            Err(CompactionError::Log(error)) if error.to_string().contains("injected: applied") => {
+                // The segment may be unreadable until a restart. A compaction before it must not delete the file.
+                let _ = log.compact(&settings, now, &|_| true);
+                return Err(error);
+            }
+            Err(CompactionError::Log(error)) if error.to_string().contains("injected") => return Ok(()),
             Err(CompactionError::Log(error)) => {
                 assert!(error.to_string().contains("the process"), "{error}");
                 return Err(error);
