@@ -51,6 +51,19 @@ fn segment_or_partition_behind_a_symbolic_link_is_intact() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn records_behind_a_dangling_link_are_not_discarded() {
+    let dir = fill(&[], ShutdownMode::Stop);
+    let segment = segments(dir.path(), "ledger").pop().unwrap();
+    fs::remove_file(&segment).unwrap();
+    std::os::unix::fs::symlink("not-mounted", &segment).unwrap();
+    let errors = [observe(dir.path()).unwrap_err(), give_up(dir.path(), "ledger-0", |_| {}).unwrap_err().to_string()];
+    for error in errors {
+        assert!(error.contains(&format!("open {}", segment.display())) && !error.contains("--give-up"), "{error}");
+    }
+}
+
 #[test]
 fn partition_is_usable_after_its_lost_records_are_discarded() {
     for (shutdown_mode, topic) in

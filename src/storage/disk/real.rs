@@ -67,10 +67,10 @@ impl Disk for RealDisk {
         let mut entries = Vec::new();
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            // Opening a file follows a symbolic link, so its length must be the target's too.
-            let follow = |own: fs::Metadata| if own.is_symlink() { fs::metadata(entry.path()) } else { Ok(own) };
-            let metadata = match platform::fs::entry_metadata(&entry).and_then(follow) {
+            let metadata = match platform::fs::entry_metadata(&entry) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                // Opening a file follows a link. A dangling link is listed too, because its target may return.
+                Ok(link) if link.is_symlink() => fs::metadata(entry.path()).unwrap_or(link),
                 metadata => metadata?,
             };
             let is_dir = metadata.is_dir();

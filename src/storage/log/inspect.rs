@@ -61,7 +61,7 @@ pub(crate) fn check_logs(
 ) -> Result<(), LogError> {
     let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
     let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
-    let mut checker = LogChecker { disk, data_dir: dir.parent().unwrap_or(dir), report };
+    let mut checker = LogChecker { disk, data_dir: dir.parent().unwrap_or(dir), report, truncations: Vec::new() };
     // Each partition is removed from `unchecked` when its directory is found.
     let mut unchecked = expected;
     for entry in entries {
@@ -113,6 +113,8 @@ struct LogChecker<'a> {
     disk: &'a Arc<dyn Disk>,
     data_dir: &'a Path,
     report: &'a mut dyn FnMut(Finding),
+    /// The current partition's surplus bytes. They are harmless only if the segments after them are intact.
+    truncations: Vec<Finding>,
 }
 
 impl LogChecker<'_> {
@@ -124,6 +126,7 @@ impl LogChecker<'_> {
             shell_path(self.data_dir)
         );
         (self.report)(Finding::corruption(path, position, message, &advice));
+        self.truncations.clear();
     }
 
     fn report_harmless(&mut self, path: &Path, message: &str) {
@@ -153,6 +156,7 @@ impl LogChecker<'_> {
                 self.check_index(dir, *name, end);
             }
         }
+        self.truncations.drain(..).for_each(&mut self.report);
         Ok(())
     }
 
@@ -199,7 +203,7 @@ impl LogChecker<'_> {
         // After a corrupt batch, the remaining bytes may be acknowledged batches.
         if is_valid && walk.position() < bytes {
             let message = "the next startup truncates the bytes after the segment's last batch";
-            (self.report)(Finding::harmless(&path, Some(walk.position()), message));
+            self.truncations.push(Finding::harmless(&path, Some(walk.position()), message));
         }
         Ok(())
     }

@@ -74,8 +74,17 @@ pub(crate) fn salvage(
     let files = if exists { SegmentFiles::list(&**disk, &partition_dir)? } else { SegmentFiles::default() };
     let mut corrupt = Vec::new();
     let expected = expected_segments(&files, &partition_dir, files.skip_compacted(offsets))?;
+    let mut readable_end = Offset(0);
     for segment in expected {
-        if !segment.is_intact(&**disk, &partition_dir)? {
+        if let Some(end) = segment.readable_end_if_intact(&**disk, &partition_dir)? {
+            readable_end = readable_end.max(end);
+        } else if segment.bytes.is_some() && segment.end <= readable_end {
+            // With this segment repaired, recovery would truncate the only readable copy of the records.
+            let reason = "an earlier segment has all of its offsets, so it may predate a repair; move it elsewhere";
+            return Err(LogError::io("repair", &segment.name.path(&partition_dir, FileKind::Log))(io::Error::other(
+                reason,
+            )));
+        } else {
             corrupt.push(segment);
         }
     }
@@ -210,25 +219,28 @@ fn remove(disk: &dyn Disk, path: &Path) -> Result<(), LogError> {
 }
 
 impl ExpectedSegment {
-    /// Whether recovery would accept the segment and all of its batches are readable.
-    fn is_intact(&self, disk: &dyn Disk, dir: &Path) -> Result<bool, LogError> {
-        let Some(bytes) = self.bytes else { return Ok(false) };
+    /// Returns `None` unless recovery would accept the segment and all of its batches are readable. Otherwise returns the
+    /// offset after the file's last readable batch, which may be beyond the segment's end.
+    fn readable_end_if_intact(&self, disk: &dyn Disk, dir: &Path) -> Result<Option<Offset>, LogError> {
+        let Some(bytes) = self.bytes else { return Ok(None) };
         let path = self.name.path(dir, FileKind::Log);
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let mut walk = HeaderWalk::new(file, 0, self.name.base_offset, bytes, WALK_WINDOW_BYTES);
-        while walk.offset() < self.end {
-            match walk.next() {
+        let mut is_intact = false;
+        loop {
+            let readable_end = walk.offset();
+            is_intact |= readable_end == self.end;
+            let is_valid = match walk.next() {
                 Ok(Some((position, span))) => {
-                    let is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
-                    if !is_valid {
-                        return Ok(false);
-                    }
+                    walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?
                 }
                 Err(error @ WalkError::Io(_)) => return Err(error.in_file(&path)),
-                Ok(None) | Err(WalkError::Corrupt { .. }) => return Ok(false),
+                Ok(None) | Err(WalkError::Corrupt { .. }) => false,
+            };
+            if !is_valid {
+                return Ok(is_intact.then_some(readable_end));
             }
         }
-        Ok(walk.offset() == self.end)
     }
 
     /// Replaces the segment with its readable batches. Returns the lost offsets.

@@ -103,6 +103,45 @@ fn only_unreadable_batches_are_discarded_and_corrupt_files_are_quarantined() {
 }
 
 #[test]
+fn segment_that_returns_after_a_repair_does_not_cost_the_records_written_since() {
+    for missing in [&[8][..], &[4, 8]] {
+        let fixture = log_of_ten();
+        let disk = fixture.disk.process_kill();
+        let away = |base: &i64| Path::new(ROOT).with_file_name(format!("away-{base}"));
+        let segment = |base: &i64| log_path(partition(0), *base);
+        for base in missing {
+            disk.rename(&segment(base), &away(base)).unwrap();
+        }
+        run_salvage(&disk, &BTreeMap::new()).unwrap();
+        let mut after = Fixture::open_all(disk, fixture.lsn, &[recovered(partition(0), 10, 0)]).unwrap();
+        after.write(partition(0), 1);
+        after.sync();
+
+        let disk = after.disk.process_kill();
+        for base in missing {
+            disk.rename(&away(base), &segment(base)).unwrap();
+        }
+        let before = disk.contents();
+        let (shared, offsets) = (Arc::new(disk.clone()) as Arc<dyn Disk>, recovered(partition(0), 11, 0));
+        let error = salvage(&shared, Path::new(ROOT), offsets, &BTreeMap::new(), &mut |_| {}).unwrap_err();
+        assert!(error.to_string().contains("00008.log: an earlier segment has all of its offsets"), "{error}");
+        assert_eq!(disk.contents(), before);
+
+        let mut findings = Vec::new();
+        let recovered = BTreeMap::from([(partition(0), offsets)]);
+        let expected = ExpectedLogs { recovered, dir_status: &|_| DirStatus::Live };
+        check_logs(&shared, Path::new(ROOT), Some(expected), &mut |found| findings.push(found.to_string())).unwrap();
+        assert!(!findings.is_empty() && findings.iter().all(|text| !text.contains("truncates")), "{findings:?}");
+
+        for base in missing {
+            disk.remove_file(&segment(base)).unwrap();
+        }
+        let log = Fixture::open_all(disk, after.lsn, &[offsets]).unwrap().log(partition(0));
+        assert_eq!(log.read(Offset(10), at_least_one(1), Offset(i64::MAX)).unwrap().bytes, batch(10, &[1010], 20));
+    }
+}
+
+#[test]
 fn crash_during_salvage_loses_no_additional_records() {
     for (number, (corrupt, expected)) in corruptions().into_iter().enumerate() {
         for changes in 1.. {
