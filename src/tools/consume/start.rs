@@ -121,21 +121,32 @@ pub(super) async fn reset(
     partition: &TopicPartition,
     from: i64,
 ) -> Result<i64, ToolError> {
-    let specs = match plan.reset {
-        StartPosition::Committed => Vec::new(),
-        StartPosition::End => vec![OffsetSpec::Latest],
-        StartPosition::Time(ms) => vec![OffsetSpec::ForTimestamp(ms), OffsetSpec::Latest],
-        _ => vec![OffsetSpec::Earliest],
-    };
-    for spec in specs {
-        let specs = BTreeMap::from([(partition.clone(), spec)]);
-        let listed = admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)?;
-        if let Some(to) = listed.get(partition).and_then(ListedOffset::found) {
-            output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
-            return Ok(to);
+    let partitions = std::slice::from_ref(partition);
+    let bounds = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
+    let [first, end] = bounds.map(|offsets| offsets.get(partition).copied().unwrap_or(from));
+    let to = match plan.reset {
+        Some(StartPosition::Committed) => return Err(no_reset_policy(partition)),
+        Some(StartPosition::End) => end,
+        Some(StartPosition::Time(ms)) => {
+            offsets_at(admin, plan, partitions, ms).await?.get(partition).and_then(ListedOffset::found).unwrap_or(end)
         }
+        Some(_) => first,
+        None => from.min(end),
     }
-    Err(no_reset_policy(partition))
+    .max(first);
+    output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
+    Ok(to)
+}
+
+/// Looks up each partition's first offset at or after a timestamp.
+async fn offsets_at(
+    admin: &mut Admin,
+    plan: &ConsumePlan,
+    partitions: &[TopicPartition],
+    ms: i64,
+) -> Result<BTreeMap<TopicPartition, ListedOffset>, ToolError> {
+    let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect_map();
+    admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)
 }
 
 /// Adds partitions to the reader. Each starts at its offset in `committed`, or at the plan's start position if it has
@@ -158,8 +169,7 @@ pub(super) async fn assign(
     }
     let mut offsets_for_time = BTreeMap::new();
     if let StartPosition::Time(ms) = plan.start {
-        let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect_map();
-        offsets_for_time = admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)?;
+        offsets_for_time = offsets_at(admin, plan, partitions, ms).await?;
     }
 
     for partition in partitions {

@@ -33,8 +33,8 @@ pub(super) struct ConsumePlan {
     pub(super) partition: Option<i32>,
     /// The start position. In a group, it applies only to partitions without a committed offset.
     pub(super) start: StartPosition,
-    /// Where to continue if an offset is out of range, as `auto.offset.reset` selects.
-    pub(super) reset: StartPosition,
+    /// Where to continue if an offset is out of range, as `auto.offset.reset` selects. `None` means the nearest offset.
+    pub(super) reset: Option<StartPosition>,
     /// Whether to keep waiting for new records after reaching the end.
     pub(super) follows: bool,
     pub(super) max_records: Option<u64>,
@@ -105,8 +105,7 @@ pub(super) enum RecordFormat {
 /// Builds the plan for `streamkeeper consume`.
 pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
     let client = options.client()?;
-    let reset =
-        if options.has("group") { offset_reset(client, now)? } else { None }.unwrap_or(StartPosition::Beginning);
+    let reset = if options.has("group") { offset_reset(client, now)?.or(Some(StartPosition::Beginning)) } else { None };
     let start = match (options.value("from"), options.number("last")?) {
         (_, Some(count)) if count > LAST_MAX => {
             return Err(usage_error(&format!("--last is limited to {LAST_MAX} records; use --from to read more")));
@@ -114,7 +113,7 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
         (_, Some(count)) => StartPosition::Last(count),
         (Some(from), None) => parse_start(from, now).map_err(|error| usage_error(&error))?,
         (None, None) if options.has("from-beginning") => StartPosition::Beginning,
-        (None, None) => reset,
+        (None, None) => reset.unwrap_or(StartPosition::Beginning),
     };
     let (format, decoding) = native_format(options)?;
     warn_unused(options, client, decoding.is_some());
@@ -275,7 +274,7 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
         subscription,
         partition,
         start,
-        reset: if options.has("from-beginning") { start } else { reset.unwrap_or(StartPosition::End) },
+        reset: Some(if options.has("from-beginning") { start } else { reset.unwrap_or(StartPosition::End) }),
         follows: true,
         max_records: limit(options, "max-messages")?,
         idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis),
