@@ -67,8 +67,8 @@ impl<'a> History<'a> {
     /// Fails if the backups do not match the broker's data, and warns if earlier backups seem to be missing.
     pub(super) fn check_origin(&self, listing: &Listing, progress: &mut dyn Progress) -> Result<(), BackupError> {
         let path = self.dir.path().display();
-        // If all manifests are missing, as after an interrupted download, their copies still identify the broker.
-        let discarded = if self.backups.is_empty() { self.dir.discarded_numbers()? } else { BTreeSet::new() };
+        // Without any manifest, as after an interrupted download, their copies still identify the broker.
+        let discarded = if self.manifests().next().is_none() { self.dir.discarded_numbers()? } else { BTreeSet::new() };
         let copies: Vec<_> = discarded.into_iter().filter_map(|number| self.dir.read_manifest_copy(number)).collect();
         if let Some(reason) = conflict(&self.manifests().chain(&copies).collect::<Vec<_>>(), listing) {
             return Err(BackupError::Rejected(format!(
