@@ -217,7 +217,7 @@ async fn poll(
     // The reader has moved to the nearest offsets. They must not be committed if the command ends before the reset.
     reader.positions.extend(resets.iter().map(|reset| (reset.partition.clone(), reset.from)));
     for reset in resets {
-        let to = start::reset(admin, plan, &reset.partition, reset.from).await?;
+        let to = start::reset(admin, plan, &reset.partition, reset.from, reader).await?;
         reader.positions.insert(reset.partition, to);
     }
     Ok(())

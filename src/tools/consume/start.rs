@@ -114,12 +114,13 @@ fn no_reset_policy(partition: &TopicPartition) -> ToolError {
     ToolError::failed(format!("{partition} has no valid committed offset, and auto.offset.reset is none"))
 }
 
-/// Returns the offset that replaces `from`, which is out of range.
+/// Returns the offset that replaces `from`, which is out of range. Lowers the reader's end if the log has become shorter.
 pub(super) async fn reset(
     admin: &mut Admin,
     plan: &ConsumePlan,
     partition: &TopicPartition,
     from: i64,
+    reader: &mut RecordReader,
 ) -> Result<i64, ToolError> {
     let partitions = std::slice::from_ref(partition);
     let bounds = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
@@ -134,6 +135,7 @@ pub(super) async fn reset(
         None => from.min(end),
     }
     .max(first);
+    reader.ends.entry(partition.clone()).and_modify(|old| *old = end.min(*old));
     output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
     Ok(to)
 }
@@ -145,7 +147,9 @@ async fn offsets_at(
     partitions: &[TopicPartition],
     ms: i64,
 ) -> Result<BTreeMap<TopicPartition, ListedOffset>, ToolError> {
-    let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect_map();
+    // Negative timestamps select special offsets.
+    let specs =
+        partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms.max(0)))).collect_map();
     admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)
 }
 
@@ -178,7 +182,7 @@ pub(super) async fn assign(
         let log_end = if plan.follows { i64::MAX } else { *log_ends.get(partition).unwrap_or(end) };
         let position = match (committed.get(partition).copied(), plan.start) {
             (Some(offset), _) if (*first..=log_end).contains(&offset) => offset,
-            (Some(offset), _) => reset(admin, plan, partition, offset).await?,
+            (Some(offset), _) => reset(admin, plan, partition, offset, reader).await?,
             (None, StartPosition::Committed) => return Err(no_reset_policy(partition)),
             (None, StartPosition::Beginning) => *first,
             (None, StartPosition::End | StartPosition::Last(_)) => (*end).max(*first),

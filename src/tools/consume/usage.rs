@@ -213,7 +213,7 @@ fn offset_reset(client: &ClientProperties, now: TimestampMs) -> Result<Option<St
         match OffsetReset::parse(value) {
             Some(OffsetReset::Earliest) => Some(StartPosition::Beginning),
             Some(OffsetReset::Latest) => Some(StartPosition::End),
-            Some(OffsetReset::ByDuration(ms)) => Some(StartPosition::Time(now.0.saturating_sub(ms).max(0))),
+            Some(OffsetReset::ByDuration(ms)) => Some(StartPosition::Time(now.0.saturating_sub(ms))),
             None if value == "none" => Some(StartPosition::Committed),
             None => None,
         }
@@ -222,7 +222,7 @@ fn offset_reset(client: &ClientProperties, now: TimestampMs) -> Result<Option<St
 
 /// Parses the value of `--from`.
 fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
-    let before = |ms: i64| StartPosition::Time(now.0.saturating_sub(ms).max(0));
+    let before = |ms: i64| StartPosition::Time(now.0.saturating_sub(ms));
     let ago = |duration: &str| parse_duration(duration).ok().map(before);
     let time = |text: &str| parse_datetime(text).ok().map(StartPosition::Time);
     let start = match text {

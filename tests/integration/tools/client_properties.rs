@@ -1,6 +1,6 @@
 //! Tests that each client property is either applied or reported in a warning or an error.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::process::Child;
 
 use super::records::{pipe, printed, spawn};
@@ -71,6 +71,32 @@ async fn auto_offset_reset_replaces_an_offset_that_is_out_of_range() {
             assert_eq!(output.starts_with("first\n"), to == 1, "{command} {options}: {output}");
         }
     }
+}
+
+#[tokio::test]
+async fn time_before_1970_selects_all_records() {
+    let Broker { server, _dir } = Broker::start().await;
+    assert_eq!(pipe(&server, "streamkeeper produce orders", "1\n"), printed(""));
+    for time in ["1969-12-31T23:59:59.999Z", "1970-01-01T00:00:00+01:00"] {
+        assert_eq!(pipe(&server, &format!("streamkeeper consume orders --from {time}"), ""), printed("1\n"));
+    }
+}
+
+#[tokio::test]
+async fn consume_ends_at_the_end_of_a_topic_that_was_created_again() {
+    let Broker { server, _dir } = Broker::start().await;
+    let run = |line: &str, input: &str| assert_eq!(pipe(&server, &format!("streamkeeper {line}"), input).0, 0);
+    // This is more than one fetch and the pipe can hold, so the consumer blocks before the end.
+    run("produce orders", &format!("{}\n", "x".repeat(100_000)).repeat(200));
+    let mut consumer = spawn(&server, "streamkeeper consume orders --timeout 20s");
+    let mut stdout = consumer.stdout.take().expect("stdout is piped");
+    stdout.read_exact(&mut [0]).expect("the consumer prints");
+    run("topics delete orders", "");
+    run("produce orders", "new\n");
+    std::io::copy(&mut stdout, &mut std::io::sink()).expect("stdout is readable");
+    let output = consumer.wait_with_output().expect("the consumer exits");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && errors.ends_with("resuming at offset 1\n"), "{errors}");
 }
 
 #[tokio::test]
