@@ -53,14 +53,20 @@ fn segment_or_partition_behind_a_symbolic_link_is_intact() {
 
 #[cfg(unix)]
 #[test]
-fn records_behind_a_dangling_link_are_not_discarded() {
+fn records_behind_a_link_that_cannot_be_followed_are_not_discarded() {
     let dir = fill(&[], ShutdownMode::Stop);
     let segment = segments(dir.path(), "ledger").pop().unwrap();
-    fs::remove_file(&segment).unwrap();
-    std::os::unix::fs::symlink("not-mounted", &segment).unwrap();
-    let errors = [observe(dir.path()).unwrap_err(), give_up(dir.path(), "ledger-0", |_| {}).unwrap_err().to_string()];
-    for error in errors {
-        assert!(error.contains(&format!("open {}", segment.display())) && !error.contains("--give-up"), "{error}");
+    for (target, action) in [(Path::new("not-mounted"), "open"), (&segment, "follow the link")] {
+        fs::remove_file(&segment).unwrap();
+        std::os::unix::fs::symlink(target, &segment).unwrap();
+        let errors =
+            [observe(dir.path()).unwrap_err(), give_up(dir.path(), "ledger-0", |_| {}).unwrap_err().to_string()];
+        for error in errors {
+            assert!(
+                error.contains(&format!("{action} {}", segment.display())) && !error.contains("--give-up"),
+                "{error}"
+            );
+        }
     }
 }
 

@@ -47,6 +47,15 @@ struct RealFile {
     syncs: Syncs,
 }
 
+/// The metadata of a link's target, which is the file that `open` reads. `None` if the link is dangling.
+fn follow(link: &Path) -> io::Result<Option<fs::Metadata>> {
+    match fs::metadata(link) {
+        Ok(target) => Ok(Some(target)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(io::Error::new(error.kind(), format!("cannot follow the link {}: {error}", link.display()))),
+    }
+}
+
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let mut options = private::options();
@@ -60,7 +69,13 @@ impl Disk for RealDisk {
                 options.write(true).create_new(true);
             }
         }
-        Ok(Arc::new(RealFile { file: platform::fs::open(&options, path)?, syncs: self.syncs }))
+        match platform::fs::open(&options, path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && path.is_symlink() => Err(io::Error::new(
+                error.kind(),
+                "it links to a missing file; bring that back, or else remove the link",
+            )),
+            file => Ok(Arc::new(RealFile { file: file?, syncs: self.syncs })),
+        }
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
@@ -69,8 +84,8 @@ impl Disk for RealDisk {
             let entry = entry?;
             let metadata = match platform::fs::entry_metadata(&entry) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                // Opening a file follows a link. A dangling link is listed too, because its target may return.
-                Ok(link) if link.is_symlink() => fs::metadata(entry.path()).unwrap_or(link),
+                // A dangling link is listed too, because its target may return.
+                Ok(link) if link.is_symlink() => follow(&entry.path())?.unwrap_or(link),
                 metadata => metadata?,
             };
             let is_dir = metadata.is_dir();
