@@ -52,7 +52,8 @@ fn follow(link: &Path) -> io::Result<Option<fs::Metadata>> {
     match fs::metadata(link) {
         Ok(target) => Ok(Some(target)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(io::Error::new(error.kind(), format!("cannot follow the link {}: {error}", link.display()))),
+        // Callers would take the error's own kind to describe the directory that is being listed.
+        Err(error) => Err(io::Error::other(format!("cannot follow the link {}: {error}", link.display()))),
     }
 }
 
@@ -70,10 +71,9 @@ impl Disk for RealDisk {
             }
         }
         match platform::fs::open(&options, path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound && path.is_symlink() => Err(io::Error::new(
-                error.kind(),
-                "it links to a missing file; bring that back, or else remove the link",
-            )),
+            Err(error) if error.kind() == io::ErrorKind::NotFound && path.is_symlink() => {
+                Err(io::Error::new(error.kind(), "it links to a missing file; bring that file back"))
+            }
             file => Ok(Arc::new(RealFile { file: file?, syncs: self.syncs })),
         }
     }
@@ -180,5 +180,18 @@ impl DiskFile for RealFile {
     fn set_modified(&self, time: TimestampMs) -> io::Result<()> {
         let since_epoch = Duration::from_millis(u64::try_from(time.0).unwrap_or(0));
         self.file.set_modified(UNIX_EPOCH.checked_add(since_epoch).unwrap_or(UNIX_EPOCH))
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn link_that_cannot_be_followed_does_not_make_its_directory_look_absent() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("file"), "").unwrap();
+        std::os::unix::fs::symlink("file/below", dir.path().join("link")).unwrap();
+        assert_eq!(RealDisk::new().list(dir.path()).unwrap_err().kind(), io::ErrorKind::Other);
     }
 }
