@@ -36,7 +36,7 @@ pub(super) async fn compare(
         comparison.newer += (log.end - count).max(0);
         let partition = TopicPartition::new(name, *index);
         let common = log.start..log.end.min(count);
-        comparison.add(admin, backup.records(topic, *index), partition, common, &mut progress).await?;
+        comparison.add(admin, survey.reread(backup, topic, *index), partition, common, &mut progress).await?;
     }
     Ok(comparison)
 }

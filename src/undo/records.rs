@@ -34,7 +34,7 @@ pub(super) async fn produce(
         let mut writer = Writer { partition, producer, sequence: 0, offset: surveyed.written };
         let mut to_skip = usize::try_from(surveyed.written).unwrap_or(usize::MAX);
         let mut run = Run::default();
-        let mut records = backup.records(topic, *index);
+        let mut records = survey.reread(backup, topic, *index);
         while let Some(mut batch) = records.next_batch()? {
             if to_skip > 0 {
                 to_skip -= batch.records.drain(..to_skip.min(batch.records.len())).count();

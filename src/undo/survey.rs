@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::batches::encode;
 use super::{Backup, Logs};
 use crate::backup::console::ProgressBar;
-use crate::backup::{BackupError, Loss, Progress, rejected};
+use crate::backup::{BackupError, CommittedRecords, Loss, Progress, rejected};
 use crate::client::records::Record;
 use crate::runtime::{BackupContents, StoredTopic};
 use crate::schema::wire::{self, SchemaKey};
@@ -57,6 +57,14 @@ impl Survey {
             ))),
             _ => Ok(survey),
         }
+    }
+
+    /// Reads a partition again. That fails unless the same records are readable.
+    pub(super) fn reread<'a>(&'a self, backup: &'a Backup, topic: &'a StoredTopic, index: i32) -> CommittedRecords<'a> {
+        let mut records = backup.records(topic, index);
+        let loss = self.losses.iter().find(|loss| loss.partition == index);
+        records.known_lost = Some(loss.map_or(&[], |loss| &loss.offsets));
+        records
     }
 
     pub(super) fn count(&self) -> i64 {

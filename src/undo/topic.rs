@@ -18,7 +18,7 @@ use crate::config::RETENTION_HOLD;
 use crate::runtime::StoredTopic;
 use crate::storage::store::retention_hold::HOURS;
 use crate::tools::internal_topics::has_internal_suffix;
-use crate::types::topic_names::OFFSETS_TOPIC;
+use crate::types::topic_names::is_internal;
 
 const USE_OTHER_NAME: &str = "To restore the backup's records beside it, pass --as with an unused name";
 
@@ -74,7 +74,7 @@ pub(super) async fn restore(
     match writing(&state, Box::pin(plan.write(admin))).await? {
         Some(lasting) => plan.print(&lasting, false),
         None => Err(rejected(&format!(
-            "another client has changed topic {name} during the restore, so its records differ from the backup. It keeps \
+            "another client has changed topic {name} during the restore, so its records differ from the backup. It may keep \
              temporary configs that turn off its retention and limits. {start_over}"
         ))),
     }
@@ -87,7 +87,7 @@ impl<'a> Plan<'a> {
         topic: &'a StoredTopic,
         name: &'a str,
     ) -> Result<Self, BackupError> {
-        if name == OFFSETS_TOPIC {
+        if is_internal(name) {
             return Err(rejected(&format!("{name} is written by the broker; restore offsets with --group")));
         }
         if configs::are_temporary(&topic.configs) && !backup.gives_up {

@@ -73,6 +73,8 @@ pub(crate) struct CommittedRecords<'a> {
     remaining: Range<Offset>,
     /// The offsets that were skipped so far.
     pub(crate) lost: Vec<Range<Offset>>,
+    /// The offsets that an earlier read has skipped. If it is set, skipping others is an error.
+    pub(crate) known_lost: Option<&'a [Range<Offset>]>,
 }
 
 /// The committed records of one batch.
@@ -94,7 +96,7 @@ impl<'a> CommittedRecords<'a> {
         let mut segments: Vec<_> = files.map(|(segment, file)| (segment.base_offset(), file)).collect();
         segments.sort_by_key(|(base_offset, _)| *base_offset);
         let remaining = stored.map(|stored| stored.offsets.clone()).unwrap_or_default();
-        Self { dir, stored, segments: segments.into(), batches: None, remaining, lost: Vec::new() }
+        Self { dir, stored, segments: segments.into(), batches: None, remaining, lost: Vec::new(), known_lost: None }
     }
 
     /// Returns the next batch that has committed records, or `None` at the end of the partition.
@@ -107,11 +109,23 @@ impl<'a> CommittedRecords<'a> {
             };
             self.remaining.start = self.remaining.start.max(offsets.end);
             if !batch.records.is_empty() {
-                return Ok(Some(batch));
+                return self.check_losses().map(|()| Some(batch));
             }
         }
         self.skip_to(self.remaining.end);
-        Ok(None)
+        self.check_losses().map(|()| None)
+    }
+
+    fn check_losses(&self) -> Result<(), BackupError> {
+        let Some(known) = self.known_lost else { return Ok(()) };
+        let passed = known.partition_point(|offsets| offsets.start < self.remaining.start);
+        if self.lost.len() == passed && self.lost.last() == known[..passed].last() {
+            return Ok(());
+        }
+        let path = shell_path(self.dir.path());
+        Err(BackupError::Rejected(format!(
+            "the backup's files have changed or become unreadable since they were checked; run `streamkeeper verify {path}`"
+        )))
     }
 
     /// Records the unread offsets before `offset` as lost.

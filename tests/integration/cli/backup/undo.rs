@@ -101,6 +101,26 @@ fn restore_continues_a_partial_topic_but_never_mixes_with_other_records() {
     assert!(report.ends_with("with 3 records, at their original offsets\n1\n2\n3\n"), "{report}");
 }
 
+#[test]
+fn restore_stops_if_the_backup_becomes_unreadable_and_continues_once_it_is_back() {
+    let host = Host::new();
+    let broker = host.launcher("data").set("test.control.enable", "true").start();
+    host.run_at(&broker, "seq 3 | at produce orders; sk backup copies; at topics delete orders");
+    // This holds the restore after its checks, and before its first record.
+    let fault = json!({"api": "InitProducerId", "times": 100_000, "error": "COORDINATOR_LOAD_IN_PROGRESS"});
+    assert_eq!(http::post(broker.http(), "/test/v1/faults", &fault).0, 200);
+    let restore = with_address(&broker, "at restore copies --topic orders");
+    std::thread::scope(|scope| {
+        let failure = scope.spawn(|| host.assert_fails(&restore, "become unreadable since they were checked"));
+        while !host.run_at(&broker, "at topics list").contains("orders") && !failure.is_finished() {}
+        host.run("mv copies/logs away");
+        let cleared = http::send(broker.http(), "DELETE", "/test/v1/faults", &[("Host", "localhost")], "");
+        assert_eq!(cleared.expect("a response").0, 200);
+    });
+    host.run(&format!("mv away copies/logs; {restore}"));
+    assert_eq!(host.read(&broker), "1\n2\n3\n");
+}
+
 #[tokio::test]
 async fn group_gets_its_offsets_back_once_it_has_no_members() {
     let host = Host::new();
