@@ -111,7 +111,7 @@ fn selected_partitions(topics: &[TopicDescription], plan: &ConsumePlan) -> Vec<T
 
 /// The error for a missing or invalid offset with `auto.offset.reset=none`.
 fn no_reset_policy(partition: &TopicPartition) -> ToolError {
-    ToolError::failed(format!("{partition} has no valid committed offset, and auto.offset.reset is none"))
+    ToolError::failed(format!("{partition} has no valid offset, and auto.offset.reset is none"))
 }
 
 /// Returns the offset that replaces `from`, which is out of range. Lowers the reader's end if the log has become shorter.

@@ -105,14 +105,19 @@ pub(super) enum RecordFormat {
 /// Builds the plan for `streamkeeper consume`.
 pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
     let client = options.client()?;
-    let reset = if options.has("group") { offset_reset(client, now)?.or(Some(StartPosition::Beginning)) } else { None };
+    let reset = if options.has("group") {
+        offset_reset(client, now)?.or(Some(StartPosition::Beginning))
+    } else {
+        // Another client's properties may have a value that is invalid here.
+        offset_reset(client, now).unwrap_or_default()
+    };
     let start = match (options.value("from"), options.number("last")?) {
         (_, Some(count)) if count > LAST_MAX => {
             return Err(usage_error(&format!("--last is limited to {LAST_MAX} records; use --from to read more")));
         }
         (_, Some(count)) => StartPosition::Last(count),
         (Some(from), None) => parse_start(from, now).map_err(|error| usage_error(&error))?,
-        (None, None) if options.has("from-beginning") => StartPosition::Beginning,
+        (None, None) if options.has("from-beginning") || !options.has("group") => StartPosition::Beginning,
         (None, None) => reset.unwrap_or(StartPosition::Beginning),
     };
     let (format, decoding) = native_format(options)?;
@@ -199,7 +204,7 @@ fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool)
     }
     let has_reset = client.text("auto.offset.reset").is_some_and(|reset| reset != "earliest");
     if has_reset && !options.has_any(&["from", "from-beginning", "last"]) {
-        warn("auto.offset.reset", "has no effect without --group; use --from");
+        warn("auto.offset.reset", "does not select the start without --group; use --from");
     }
 }
 

@@ -41,7 +41,7 @@ async fn auto_offset_reset_sets_the_start_or_is_rejected() {
     assert_eq!(consume("auto.offset.reset=by_duration:PT1H"), console_output("recent\n"));
     assert_eq!(consume("auto.offset.reset=by_duration:PT1H --group g"), console_output("recent\n"));
     for (options, error) in [
-        ("auto.offset.reset=none --group new", "tour-in-0 has no valid committed offset"),
+        ("auto.offset.reset=none --group new", "tour-in-0 has no valid offset"),
         ("auto.offset.reset=smallest", "auto.offset.reset = smallest: expected earliest, latest"),
         ("auto.offset.reset=latest --from-beginning", "--from-beginning contradicts auto.offset.reset"),
         ("enable.auto.commit=no", "enable.auto.commit = no: expected true or false"),
@@ -83,20 +83,26 @@ async fn time_before_1970_selects_all_records() {
 }
 
 #[tokio::test]
-async fn consume_ends_at_the_end_of_a_topic_that_was_created_again() {
-    let Broker { server, _dir } = Broker::start().await;
-    let run = |line: &str, input: &str| assert_eq!(pipe(&server, &format!("streamkeeper {line}"), input).0, 0);
-    // This is more than one fetch and the pipe can hold, so the consumer blocks before the end.
-    run("produce orders", &format!("{}\n", "x".repeat(100_000)).repeat(200));
-    let mut consumer = spawn(&server, "streamkeeper consume orders --timeout 20s");
-    let mut stdout = consumer.stdout.take().expect("stdout is piped");
-    stdout.read_exact(&mut [0]).expect("the consumer prints");
-    run("topics delete orders", "");
-    run("produce orders", "new\n");
-    std::io::copy(&mut stdout, &mut std::io::sink()).expect("stdout is readable");
-    let output = consumer.wait_with_output().expect("the consumer exits");
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && errors.ends_with("resuming at offset 1\n"), "{errors}");
+async fn consume_without_a_group_resets_and_ends_if_its_topic_is_created_again() {
+    for (option, exit_code, message) in [
+        ("", 0, "resuming at offset 1\n"),
+        ("-X auto.offset.reset=earliest", 0, "resuming at offset 0\n"),
+        ("-X auto.offset.reset=none", 1, "auto.offset.reset is none"),
+    ] {
+        let Broker { server, _dir } = Broker::start().await;
+        let run = |line: &str, input: &str| assert_eq!(pipe(&server, &format!("streamkeeper {line}"), input).0, 0);
+        // This is more than one fetch and the pipe can hold, so the consumer blocks before the end.
+        run("produce orders", &format!("{}\n", "x".repeat(100_000)).repeat(200));
+        let mut consumer = spawn(&server, format!("streamkeeper consume orders --timeout 20s {option}").trim_end());
+        let mut stdout = consumer.stdout.take().expect("stdout is piped");
+        stdout.read_exact(&mut [0]).expect("the consumer prints");
+        run("topics delete orders", "");
+        run("produce orders", "new\n");
+        std::io::copy(&mut stdout, &mut std::io::sink()).expect("stdout is readable");
+        let output = consumer.wait_with_output().expect("the consumer exits");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(exit_code) && errors.contains(message), "{option}: {errors}");
+    }
 }
 
 #[tokio::test]
