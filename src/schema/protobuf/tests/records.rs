@@ -37,6 +37,7 @@ fn json_survives_a_round_trip() {
         ("Order", r#"{"byName":{},"items":[],"state":7}"#),
         ("Known", r#"{"at":"2026-01-02T03:04:05.600Z","took":"-1.500s","count":"0","mask":"a.bC,d"}"#),
         ("Known", r#"{"extra":{"a":[null,true,1.5,"x",{}]}}"#),
+        ("Known", r#"{"extra":{"a":9007199254740991.0}}"#),
         ("Known", r#"{"any":{"@type":"type.googleapis.com/p.Order.Item","unitPrice":2.0}}"#),
         ("Known", r#"{"any":{"@type":"type.googleapis.com/google.protobuf.Duration","value":"1s"}}"#),
         ("Known", r#"{"any":{},"at":"2026-01-02T03:04:05.600Z"}"#),
