@@ -185,14 +185,19 @@ impl<'a> Runner<'a> {
         // With boxed futures, all commands share one copy of `block_on`.
         let result = runtime.block_on(execute(&mut session).boxed_local());
         match result {
-            Ok(()) => Ok(session.output),
+            Ok(()) => {}
             Err(ToolError::Failed(failure)) => {
                 let message = runtime.block_on(session.explain(failure).boxed_local());
                 report(&mut session.output, message);
-                Ok(session.output)
             }
-            Err(usage) => Err(usage),
+            Err(usage) => return Err(usage),
         }
+        if session.output.has_failed() && session.admin.is_change_in_doubt() {
+            session.output.warning(
+                "WARN A change was retried or got no response, so it may have taken effect. Check before you repeat it.",
+            );
+        }
+        Ok(session.output)
     }
 
     fn connect(self, kind: ClientKind, options: &Options) -> Result<(Runtime, Admin), ToolError> {

@@ -180,6 +180,10 @@ impl Output {
         self.warning(format_args!("{}{text}", self.style.pick(kafka_prefix, "streamkeeper: ")));
     }
 
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
     /// Sets the exit code for a command that was ended by a signal.
     pub(super) fn set_signal(&mut self, exit_code: u8) {
         self.signal_exit_code = Some(exit_code);

@@ -44,6 +44,10 @@ pub(super) struct Cluster {
     last_chosen: Option<i32>,
     /// The deadline of the current call.
     deadline: Instant,
+    /// Whether the current call has sent a change.
+    has_sent_change: bool,
+    /// Whether any change was retried or got no response. It may then have taken effect despite an error.
+    pub(super) is_change_in_doubt: bool,
 }
 
 /// The versions to use for a group request.
@@ -91,6 +95,8 @@ impl Cluster {
             options,
             security,
             deadline,
+            has_sent_change: false,
+            is_change_in_doubt: false,
             bootstrap,
             nodes: BTreeMap::new(),
             controller: -1,
@@ -119,7 +125,15 @@ impl Cluster {
     pub(super) fn begin_call(&mut self) -> Retries {
         let retries = Retries::new(&self.options);
         self.deadline = retries.deadline();
+        self.has_sent_change = false;
         retries
+    }
+
+    fn note_attempt(&mut self, api: Api, is_answered: bool) {
+        if api.is_change() {
+            self.is_change_in_doubt |= self.has_sent_change || !is_answered;
+            self.has_sent_change = true;
+        }
     }
 
     /// The timeout for the next request, capped by the deadline of the call.
@@ -195,7 +209,9 @@ impl Cluster {
             None => self.open(node_id).await?,
         };
         let response = connection.send_newest(api, build, timeout).await;
-        if matches!(response, Err(AdminError::Connection { .. })) {
+        let is_lost = matches!(response, Err(AdminError::Connection { .. }));
+        self.note_attempt(api, !is_lost);
+        if is_lost {
             self.last_failed = Some(node_id);
         } else {
             self.connections.insert(node_id, connection);
@@ -232,6 +248,9 @@ impl Cluster {
         });
         let outcomes: Vec<_> = futures_util::stream::iter(sends).buffered(CONCURRENT_BROKERS_MAX).collect().await;
 
+        if !outcomes.is_empty() {
+            self.note_attempt(api, outcomes.iter().all(|outcome| outcome.connection.is_some()));
+        }
         let mut all_responses = Vec::new();
         let mut failure = None;
         for NodeOutcome { node_id, connection, responses } in outcomes {

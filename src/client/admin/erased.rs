@@ -36,6 +36,12 @@ impl Api {
         };
         Self { name: R::NAME, key: R::KEY, versions: (min, max.min(max_version)), decode }
     }
+
+    /// Whether this is an administrative change. Producers keep track of their own records.
+    pub(super) fn is_change(self) -> bool {
+        let verbs = ["Alter", "Create", "Delete", "Commit", "Leave", "Write"];
+        verbs.iter().any(|verb| self.name.contains(verb))
+    }
 }
 
 pub(super) struct AnyRequest {

@@ -128,6 +128,11 @@ pub struct Admin {
 }
 
 impl Admin {
+    /// Whether a change was retried or got no response. It may then have taken effect despite an error.
+    pub(crate) fn is_change_in_doubt(&self) -> bool {
+        self.cluster.is_change_in_doubt
+    }
+
     /// Connects to a cluster through any of the given bootstrap addresses (`host:port`).
     ///
     /// As in Kafka, a prefix such as `PLAINTEXT://` is ignored.

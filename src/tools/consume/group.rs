@@ -142,7 +142,7 @@ impl GroupConsumer {
         let has_left = self.member.leave(&mut self.admin).await;
         if self.printed != self.committed {
             return Err(ToolError::failed(
-                "the group has rejected this member's last commit, so some printed records will be read again",
+                "the group has rejected this member's last commit, so some printed records may be read again",
             ));
         }
         has_left.map_err(admin_error)

@@ -118,6 +118,6 @@ async fn consumer_fails_if_its_last_commit_is_rejected() -> Result<(), FixtureEr
     command.args(["consume", "orders", "--group=billing", "--bootstrap-server", kafka.bootstrap()]);
     let output = command.output().await.expect("the binary starts");
     assert_eq!((output.status.code(), &output.stdout[..]), (Some(1), &b"one\n"[..]));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("some printed records will be read again"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("some printed records may be read again"));
     Ok(())
 }

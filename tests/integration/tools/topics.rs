@@ -1,6 +1,7 @@
 //! Tests of `kafka-topics` and `streamkeeper topics`.
 
 use super::Broker;
+use crate::support::{Launcher, http};
 
 /// Replaces the topic IDs, which are random, with a placeholder.
 fn without_ids(printed: &str) -> String {
@@ -156,5 +157,21 @@ fn invalid_topic_options_are_rejected() {
             format!("err| {expected}\nexit code 1"),
             "{options}"
         );
+    }
+}
+
+#[test]
+fn failure_after_a_retry_warns_that_the_change_may_have_taken_effect() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).set("test.control.enable", "true").quiet().start();
+    let broker = Broker { server, _dir: dir };
+    for (api, command) in [("CreateTopics", "topics create new"), ("DeleteTopics", "topics delete new")] {
+        let fault = serde_json::json!({"api": api, "times": 1, "lost_answer": true});
+        assert_eq!(http::post(broker.server.http(), "/test/v1/faults", &fault).0, 200);
+        for is_retried in [true, false] {
+            let output = broker.call(&format!("streamkeeper {command}"));
+            assert!(output.ends_with("exit code 1"), "{output}");
+            assert_eq!(output.contains("may have taken effect"), is_retried, "{output}");
+        }
     }
 }
