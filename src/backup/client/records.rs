@@ -119,7 +119,7 @@ impl<'a> CommittedRecords<'a> {
     fn check_losses(&self) -> Result<(), BackupError> {
         let Some(known) = self.known_lost else { return Ok(()) };
         let passed = known.partition_point(|offsets| offsets.start < self.remaining.start);
-        if self.lost.len() == passed && self.lost.last() == known[..passed].last() {
+        if known.get(..passed) == Some(&self.lost) {
             return Ok(());
         }
         let path = shell_path(self.dir.path());
