@@ -70,6 +70,16 @@ fn records_behind_a_link_that_cannot_be_followed_are_not_discarded() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn link_that_cannot_be_followed_does_not_make_its_directory_look_absent() {
+    use crate::storage::disk::{Disk, RealDisk};
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("file"), "").unwrap();
+    std::os::unix::fs::symlink("file/below", dir.path().join("link")).unwrap();
+    assert_eq!(RealDisk::new().list(dir.path()).unwrap_err().kind(), std::io::ErrorKind::Other);
+}
+
 #[test]
 fn partition_is_usable_after_its_lost_records_are_discarded() {
     for (shutdown_mode, topic) in

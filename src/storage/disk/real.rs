@@ -182,16 +182,3 @@ impl DiskFile for RealFile {
         self.file.set_modified(UNIX_EPOCH.checked_add(since_epoch).unwrap_or(UNIX_EPOCH))
     }
 }
-
-#[cfg(all(test, unix))]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn link_that_cannot_be_followed_does_not_make_its_directory_look_absent() {
-        let dir = tempfile::tempdir().unwrap();
-        fs::write(dir.path().join("file"), "").unwrap();
-        std::os::unix::fs::symlink("file/below", dir.path().join("link")).unwrap();
-        assert_eq!(RealDisk::new().list(dir.path()).unwrap_err().kind(), io::ErrorKind::Other);
-    }
-}
