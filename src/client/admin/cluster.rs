@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -46,8 +47,8 @@ pub(super) struct Cluster {
     deadline: Instant,
     /// Whether the current call has sent a change.
     has_sent_change: bool,
-    /// Whether any change was retried or got no response. It may then have taken effect despite an error.
-    pub(super) is_change_in_doubt: bool,
+    /// Whether any change was retried or got no response. It may then have taken effect despite an error. Forks share it.
+    pub(super) is_change_in_doubt: Arc<AtomicBool>,
 }
 
 /// The versions to use for a group request.
@@ -96,7 +97,7 @@ impl Cluster {
             security,
             deadline,
             has_sent_change: false,
-            is_change_in_doubt: false,
+            is_change_in_doubt: Arc::default(),
             bootstrap,
             nodes: BTreeMap::new(),
             controller: -1,
@@ -111,6 +112,7 @@ impl Cluster {
     pub(super) fn fork(&self) -> Self {
         Self {
             nodes: self.nodes.clone(),
+            is_change_in_doubt: Arc::clone(&self.is_change_in_doubt),
             ..Self::new(self.bootstrap.clone(), self.options.clone(), self.security.clone())
         }
     }
@@ -131,7 +133,7 @@ impl Cluster {
 
     fn note_attempt(&mut self, api: Api, is_answered: bool) {
         if api.is_change() {
-            self.is_change_in_doubt |= self.has_sent_change || !is_answered;
+            self.is_change_in_doubt.fetch_or(self.has_sent_change || !is_answered, Ordering::Relaxed);
             self.has_sent_change = true;
         }
     }

@@ -52,6 +52,7 @@ mod transactions;
 mod types;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -130,7 +131,7 @@ pub struct Admin {
 impl Admin {
     /// Whether a change was retried or got no response. It may then have taken effect despite an error.
     pub(crate) fn is_change_in_doubt(&self) -> bool {
-        self.cluster.is_change_in_doubt
+        self.cluster.is_change_in_doubt.load(Ordering::Relaxed)
     }
 
     /// Connects to a cluster through any of the given bootstrap addresses (`host:port`).

@@ -194,9 +194,15 @@ async fn remove(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
     }
 
     let removed = by_resource(session.admin.delete_acls(&filters).await?);
+    let is_retried = session.admin.is_change_in_doubt();
+    if is_retried {
+        session
+            .output
+            .warning("WARN The request was retried. An earlier attempt may have removed ACLs that are not shown.");
+    }
     if prints_table(session) {
         session.output.table(&text::table(&removed));
-        if removed.is_empty() {
+        if removed.is_empty() && !is_retried {
             session
                 .output
                 .warning("WARN No ACL matches. The principal, host, operation and pattern type must be equal.");

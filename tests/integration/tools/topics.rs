@@ -161,9 +161,14 @@ fn invalid_topic_options_are_rejected() {
 }
 
 #[test]
-fn failure_after_a_retry_warns_that_the_change_may_have_taken_effect() {
+fn retry_warns_that_the_change_may_have_taken_effect() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let server = Launcher::ephemeral(dir.path()).set("test.control.enable", "true").quiet().start();
+    let launcher =
+        Launcher::ephemeral(dir.path()).set("test.control.enable", "true").set("super.users", "User:ANONYMOUS");
+    let server = launcher
+        .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .quiet()
+        .start();
     let broker = Broker { server, _dir: dir };
     for (api, command) in [("CreateTopics", "topics create new"), ("DeleteTopics", "topics delete new")] {
         let fault = serde_json::json!({"api": api, "times": 1, "lost_answer": true});
@@ -173,5 +178,16 @@ fn failure_after_a_retry_warns_that_the_change_may_have_taken_effect() {
             assert!(output.ends_with("exit code 1"), "{output}");
             assert_eq!(output.contains("may have taken effect"), is_retried, "{output}");
         }
+    }
+
+    assert_eq!(super::records::pipe(&broker.server, "streamkeeper produce orders", "1\n").0, 0);
+    for (api, times, command, exit_code) in [
+        ("DeleteAcls", 1, "acls remove --topic orders --force", 0),
+        ("OffsetCommit", 1000, "consume orders --group g -X default.api.timeout.ms=3000", 1),
+    ] {
+        let fault = serde_json::json!({"api": api, "times": times, "lost_answer": true});
+        assert_eq!(http::post(broker.server.http(), "/test/v1/faults", &fault).0, 200);
+        let output = broker.call(&format!("streamkeeper {command}"));
+        assert!(output.contains("was retried") && output.ends_with(&format!("code {exit_code}")), "{output}");
     }
 }
