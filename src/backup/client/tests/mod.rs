@@ -44,7 +44,10 @@ struct Broker {
     run: &'static str,
     cluster_id: &'static str,
     segments: Vec<(&'static str, Vec<u8>)>,
+    /// The number of checksums of segments.
     checksum_count: usize,
+    /// Whether the KV store that arrives differs from the broker's.
+    damages_state: bool,
     time_ms: i64,
     last_backup_ms: Option<i64>,
     topic_ids: Vec<String>,
@@ -122,6 +125,9 @@ impl Source for Broker {
     }
 
     fn checksum(&mut self, file: usize, range: Range<u64>) -> Result<u32, BackupError> {
+        if file == 0 {
+            return Ok(crc32c::crc32c(if self.damages_state { b"stale" } else { STATE }));
+        }
         self.checksum_count += 1;
         Ok(crc32c::crc32c(&self.read(file, range)?))
     }
