@@ -153,7 +153,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
             Changelog shop-visits-changelog is added to subtopology 0.
           Effect on state, once accepted:
             Unsafe: Changelog shop-seen-changelog is no longer used, and another one is added. If its store was renamed, the state does not carry over.
-            Unsafe: Repartition topic shop-keys-repartition is no longer used, but had a lag of 16. Any unread records are not processed.
+            Unsafe: Repartition topic shop-keys-repartition is no longer used, but had a lag of 16. Any unread records may not be processed.
             Risk: Changelog shop-visits-changelog starts without records, and input before the group's offsets is not read again. If an instance has local state for its store, that state is not in the changelog.
           What to do:
             1. Give every store and repartition topic the name that it has now, unless this is a rollback. Topology.describe of the old version shows the names. Set them with Materialized.as or Grouped.as, and name new stores too. Where that does not work, as for suppress, most joins and merged repartition topics, keep the earlier operators and topology.optimization unchanged. A generated name is harmless if it stays with the same store.

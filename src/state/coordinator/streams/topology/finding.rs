@@ -153,7 +153,7 @@ impl fmt::Display for Finding {
             }
             Kind::RepartitionUnused { lag } => write!(
                 out,
-                "Repartition topic {topic} is no longer used, but had a lag of {lag}. Any unread records are not \
+                "Repartition topic {topic} is no longer used, but had a lag of {lag}. Any unread records may not be \
                  processed."
             ),
             Kind::RepartitionUnread { lag } => write!(
