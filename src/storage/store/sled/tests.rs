@@ -542,6 +542,12 @@ fn read_is_fsynced_even_if_sled_has_flushed_its_writes() {
 
 #[test]
 fn failed_read_during_a_batch_leaves_the_old_checkpoint() {
+    // sled's cache and the order of the batch decide whether it reads a corrupt byte. About one batch in 20 does not.
+    assert!((0..10).any(|_| fails_a_batch_and_recovers()));
+}
+
+/// Returns false if the batch succeeds although the file is corrupt.
+fn fails_a_batch_and_recovers() -> bool {
     let (_dir, data) = data_dir();
     let mut store = SledStore::open(&data).unwrap();
     // sled evicts nodes only if it has more than 256. Each value is incompressible, so that it takes its own page.
@@ -564,7 +570,9 @@ fn failed_read_during_a_batch_leaves_the_old_checkpoint() {
     let positions = (1_000..intact.len() - 100).step_by(300_000);
     positions.clone().for_each(|position| corrupt[position] ^= 1);
     overwrite(&corrupt);
-    store.commit(batch).unwrap_err();
+    if store.commit(batch).is_ok() {
+        return false;
+    }
     let dir = store.copy.path();
     store.poison(&StoreError::Poisoned { cause: String::new() });
     drop(store);
@@ -578,6 +586,7 @@ fn failed_read_during_a_batch_leaves_the_old_checkpoint() {
         }
     }
     assert!(open_image(&image).unwrap() == before);
+    true
 }
 
 /// Pads sled's log until a flush ends at the end of the file's first segment. Returns false if the padding skips that end.
