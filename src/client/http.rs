@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::HOST;
+use hyper::header::{HOST, HeaderName};
 use hyper::http::response::Parts;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -15,6 +16,18 @@ use super::transport;
 use crate::security::{Stream, tls};
 
 pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
+
+pub(crate) const CONTENT_DIGEST: HeaderName = HeaderName::from_static("content-digest");
+
+/// A response does not match its [`CONTENT_DIGEST`] header.
+#[derive(Debug, thiserror::Error)]
+#[error("the response was corrupted in transit; check the network, and try again")]
+pub(crate) struct CorruptResponse;
+
+/// The value of the [`CONTENT_DIGEST`] header for `body`, as RFC 9530 defines it.
+pub(crate) fn content_digest(body: &[u8]) -> String {
+    format!("crc32c=:{}:", BASE64_STANDARD.encode(crc32c::crc32c(body).to_be_bytes()))
+}
 
 /// Sends a request and returns the response's status and body. Fails if the body is larger than `bytes_max`.
 pub(crate) async fn send(
@@ -93,7 +106,7 @@ impl Connection {
     }
 }
 
-/// Sends a request on an open connection and reads the whole response.
+/// Sends a request on an open connection and reads the whole response. Checks its CRC-32C if it has one.
 async fn round_trip(
     sender: &mut SendRequest<Full<Bytes>>,
     request: Request<Bytes>,
@@ -101,8 +114,12 @@ async fn round_trip(
 ) -> Result<(StatusCode, Bytes), AnyError> {
     sender.ready().await?;
     let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
-    let body = Limited::new(body, bytes_max).collect().await?;
-    Ok((head.status, body.to_bytes()))
+    let body = Limited::new(body, bytes_max).collect().await?.to_bytes();
+    let mut digests = head.headers.get(CONTENT_DIGEST).and_then(|value| value.to_str().ok()).unwrap_or("").split(',');
+    if digests.find(|digest| digest.starts_with("crc32c=")).is_some_and(|digest| digest != content_digest(&body)) {
+        return Err(CorruptResponse.into());
+    }
+    Ok((head.status, body))
 }
 
 /// Whether a response with this status is worth another attempt.

@@ -9,13 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
+use hyper::header::HeaderValue;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::call::Call;
 use super::parameters::{Parameter, ParameterValue};
-use super::responses::{HttpError, HttpResult, done, ok, with_content_type};
+use super::responses::{HttpError, HttpResponse, HttpResult, done, ok, with_content_type};
 use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX};
+use crate::client::http::{CONTENT_DIGEST, content_digest};
 use crate::runtime::blocking::run_blocking;
 use crate::runtime::{BackupView, ViewError, random_seed};
 
@@ -75,7 +77,11 @@ pub(super) async fn begin(call: &Call<'_>) -> HttpResult {
     tracing::info!(lsn = %view.state.lsn, segments = view.segments.len(), "backup started");
 
     let id = SessionId(random_seed());
-    let (response, view) = blocking(move || (ok(&Listing::of(id.0, &view)), view)).await?;
+    let (response, view) = blocking(move || {
+        let listing = serde_json::to_vec(&Listing::of(id.0, &view)).expect("a listing has no maps");
+        (with_digest("application/json", listing), view)
+    })
+    .await?;
     sessions.insert(id, view);
     let expiry = Arc::clone(sessions).expire(id);
     tokio::spawn(call.context.stop.clone().run_until_cancelled_owned(expiry));
@@ -87,8 +93,7 @@ pub(super) async fn file(call: &Call<'_>) -> HttpResult {
     let range = requested_range(call, READ_BYTES_MAX)?;
     let id = call.get(&SESSION)?;
     let view = call.context.backups.renew(id)?.lock_owned().await;
-    let bytes = blocking(move || read(&view, file, range)).await??;
-    Ok(with_content_type("application/octet-stream", bytes.into()))
+    blocking(move || Ok(with_digest("application/octet-stream", read(&view, file, range)?))).await?
 }
 
 pub(super) async fn checksum(call: &Call<'_>) -> HttpResult {
@@ -162,6 +167,14 @@ impl Sessions {
             tokio::time::sleep_until(expires).await;
         }
     }
+}
+
+/// Builds a response that the client can check, because the checksum of TCP misses some corruption.
+fn with_digest(content_type: &'static str, body: Vec<u8>) -> HttpResponse {
+    let digest = HeaderValue::try_from(content_digest(&body)).expect("a digest is ASCII");
+    let mut response = with_content_type(content_type, body.into());
+    response.headers_mut().insert(CONTENT_DIGEST, digest);
+    response
 }
 
 fn requested_range(call: &Call<'_>, bytes_max: u64) -> Result<Range<u64>, HttpError> {

@@ -64,7 +64,7 @@ impl BackupDir {
         let written = room.and_then(|()| {
             progress.begin("copying", Some(copied_bytes));
             let (files, changed_paths) = self.copy(transfers, source, progress)?;
-            let mut manifest = manifest_of(number, listing, files, progress);
+            let mut manifest = manifest_of(number, listing, files, progress)?;
             manifest.keep = keep;
             if options.verifies {
                 self.read_back(&manifest, &changed_paths, progress)?;

@@ -43,7 +43,7 @@ pub(crate) fn write_archive(
         files.push(transferred);
     }
 
-    let manifest = manifest_of(1, listing, files, progress);
+    let manifest = manifest_of(1, listing, files, progress)?;
     archive.write_entry(&manifest_path(1), &manifest.encode())?;
     archive.write(&[0; 2 * BLOCK_BYTES])?;
     archive.out.flush().map_err(write_error)?;

@@ -41,13 +41,13 @@ pub(super) struct Transferred {
     pub(super) is_corrupt: bool,
 }
 
-/// Builds the manifest of these files, and warns about each corrupt one.
+/// Builds the manifest of these files, and warns about each corrupt segment. Fails if the KV store is corrupt.
 pub(super) fn manifest_of(
     number: u64,
     listing: &Listing,
     files: Vec<Transferred>,
     progress: &mut dyn Progress,
-) -> Manifest {
+) -> Result<Manifest, BackupError> {
     assert_eq!(files.len(), 1 + listing.segments.len(), "a backup has the KV store and every segment");
     let mut manifest = Manifest::new(number, listing);
     for Transferred { file, is_corrupt } in files {
@@ -67,7 +67,11 @@ pub(super) fn manifest_of(
         let listed = listing.segments.iter().map(|(name, bytes)| (SegmentFile::parse(name), *bytes));
         assert!(stored.eq(listed), "each segment is complete, and its path identifies it");
     }
-    manifest
+    if listing.state_crc32c.is_some_and(|crc| crc != manifest.state().crc32c) {
+        let reason = "the broker's temporary copy of its KV store is corrupt; check the broker's disk, and try again";
+        return Err(BackupError::Rejected(reason.to_owned()));
+    }
+    Ok(manifest)
 }
 
 impl Transfer {
@@ -97,11 +101,6 @@ impl Transfer {
             progress.advance(range.end - range.start);
         }
         assert_eq!(stored.bytes, bytes, "the checksum covers the whole file");
-        // A segment's batches have their own checksums, but nothing decodes the KV store before a restore.
-        if segment.is_none() && checksum_on_broker(source, number, bytes, |_| {})? != stored.crc32c {
-            let reason = "the KV store was damaged on its way from the broker; check the network, and try again";
-            return Err(BackupError::Rejected(reason.to_owned()));
-        }
         stored.end_offset = checker.as_ref().and_then(|checker| checker.expected_offset);
         let has_copied_corrupt_batch = checker.is_some_and(|checker| !checker.is_intact());
         Ok(Transferred { file: stored, is_corrupt: is_corrupt || has_copied_corrupt_batch })
@@ -113,24 +112,14 @@ impl Transfer {
         source: &mut dyn Source,
         progress: &mut dyn Progress,
     ) -> Result<bool, BackupError> {
-        Ok(checksum_on_broker(source, self.number, self.stored.bytes, |bytes| progress.advance(bytes))?
-            == self.stored.crc32c)
+        let mut crc = 0;
+        for range in pieces(0..self.stored.bytes, CHECKSUM_BYTES_MAX) {
+            let bytes = range.end - range.start;
+            let len = usize::try_from(bytes).expect("a piece has at most `CHECKSUM_BYTES_MAX`");
+            let piece_crc = source.checksum(self.number, range)?;
+            crc = crc32c::crc32c_combine(crc, piece_crc, len);
+            progress.advance(bytes);
+        }
+        Ok(crc == self.stored.crc32c)
     }
-}
-
-/// The CRC-32C of the first `bytes` of the broker's file.
-fn checksum_on_broker(
-    source: &mut dyn Source,
-    file: usize,
-    bytes: u64,
-    mut advance: impl FnMut(u64),
-) -> Result<u32, BackupError> {
-    let mut crc = 0;
-    for range in pieces(0..bytes, CHECKSUM_BYTES_MAX) {
-        let bytes = range.end - range.start;
-        let len = usize::try_from(bytes).expect("a piece has at most `CHECKSUM_BYTES_MAX`");
-        crc = crc32c::crc32c_combine(crc, source.checksum(file, range)?, len);
-        advance(bytes);
-    }
-    Ok(crc)
 }

@@ -6,6 +6,7 @@ use std::io::{self, BufRead, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
 use bytes::Bytes;
+use crc32c::Crc32cWriter;
 use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
 use parking_lot::Mutex;
 
@@ -21,6 +22,8 @@ pub(crate) struct ExportedStore {
     /// The LSN of the store's checkpoint.
     pub(crate) lsn: Lsn,
     pub(crate) bytes: u64,
+    /// The checksum of the bytes before they were written.
+    pub(crate) crc32c: u32,
     file: Mutex<File>,
 }
 
@@ -28,12 +31,12 @@ impl ExportedStore {
     /// Exports `store` to a file in `dir`.
     pub(crate) fn create(store: &mut dyn KvStore, dir: &Path) -> Result<Self, StoreError> {
         let failed = |error| StoreError::io("export the KV store to", dir)(error);
-        let file = tempfile::tempfile_in(dir).map_err(failed)?;
-        let mut out = EntryWriter::new(file);
+        let mut file = tempfile::tempfile_in(dir).map_err(failed)?;
+        let mut out = EntryWriter::new(Crc32cWriter::new(&file));
         let lsn = store.load(&mut |key, value| out.write(key, value).map_err(failed))?;
-        let mut file = out.finish().map_err(failed)?;
+        let crc32c = out.finish().map_err(failed)?.crc32c();
         let bytes = file.stream_position().map_err(failed)?;
-        Ok(Self { lsn, bytes, file: Mutex::new(file) })
+        Ok(Self { lsn, bytes, crc32c, file: Mutex::new(file) })
     }
 
     pub(crate) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
@@ -44,11 +47,11 @@ impl ExportedStore {
 }
 
 /// Writes a stream of entries.
-pub(super) struct EntryWriter(FrameEncoder<File>);
+pub(super) struct EntryWriter<W: Write>(FrameEncoder<W>);
 
-impl EntryWriter {
-    pub(super) fn new(file: File) -> Self {
-        Self(FrameEncoder::with_frame_info(FrameInfo::new().block_size(BlockSize::Max256KB), file))
+impl<W: Write> EntryWriter<W> {
+    pub(super) fn new(out: W) -> Self {
+        Self(FrameEncoder::with_frame_info(FrameInfo::new().block_size(BlockSize::Max256KB), out))
     }
 
     pub(super) fn write(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
@@ -60,7 +63,7 @@ impl EntryWriter {
         Ok(())
     }
 
-    pub(super) fn finish(self) -> io::Result<File> {
+    pub(super) fn finish(self) -> io::Result<W> {
         Ok(self.0.finish()?)
     }
 }
@@ -105,7 +108,7 @@ mod tests {
             let exported = ExportedStore::create(&mut store, &std::env::temp_dir()).unwrap();
             let mut out = vec![0; usize::try_from(exported.bytes).unwrap()];
             exported.read_exact_at(&mut out, 0).unwrap();
-            assert_eq!(exported.lsn, Lsn(9));
+            assert_eq!((exported.lsn, exported.crc32c), (Lsn(9), crc32c::crc32c(&out)));
             assert_eq!(exported_entries(&out[..]).collect::<io::Result<Vec<_>>>().unwrap(), entries);
         }
     }

@@ -44,7 +44,6 @@ struct Broker {
     run: &'static str,
     cluster_id: &'static str,
     segments: Vec<(&'static str, Vec<u8>)>,
-    /// The number of checksums of segments.
     checksum_count: usize,
     /// Whether the KV store that arrives differs from the broker's.
     damages_state: bool,
@@ -90,6 +89,7 @@ impl Broker {
                 oldest_reader: 2,
             },
             state_bytes: STATE.len() as u64,
+            state_crc32c: Some(crc32c::crc32c(if self.damages_state { b"stale" } else { STATE })),
             topic_ids: self.topic_ids.clone(),
             last_backup_ms: self.last_backup_ms.map(TimestampMs),
             segments: self.segments.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.len() as u64)).collect(),
@@ -125,9 +125,6 @@ impl Source for Broker {
     }
 
     fn checksum(&mut self, file: usize, range: Range<u64>) -> Result<u32, BackupError> {
-        if file == 0 {
-            return Ok(crc32c::crc32c(if self.damages_state { b"stale" } else { STATE }));
-        }
         self.checksum_count += 1;
         Ok(crc32c::crc32c(&self.read(file, range)?))
     }

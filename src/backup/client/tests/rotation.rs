@@ -97,14 +97,14 @@ fn backups_without_any_manifest_are_not_deleted_for_another_broker() {
 }
 
 #[test]
-fn kv_store_that_is_damaged_in_transit_does_not_replace_a_backup() {
+fn corrupt_kv_store_does_not_replace_a_backup() {
     let disk = SimDisk::new();
     let mut broker = Broker::with("a", &[(FIRST, &["one"])]);
     broker.back_up(&disk, OPTIONS).unwrap();
     let before = disk.contents();
     broker.damages_state = true;
     let error = broker.back_up(&disk, Options { keep: Some(1), ..OPTIONS }).unwrap_err();
-    assert!(error.to_string().contains("damaged on its way"), "{error}");
+    assert!(error.to_string().contains("KV store is corrupt"), "{error}");
     assert_eq!(disk.contents(), before);
 }
 

@@ -5,6 +5,7 @@
 mod generated;
 mod salvage;
 mod status;
+mod transit;
 mod undo;
 
 use std::fs;
