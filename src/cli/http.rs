@@ -225,7 +225,7 @@ impl Connection {
             )),
             Ok((StatusCode::FORBIDDEN, body)) => failed(String::from_utf8_lossy(&body).trim().to_owned()),
             Ok(response) => Ok(response),
-            Err(error) if error.is::<http::CorruptResponse>() => failed(error.to_string()),
+            Err(error) if error.is::<http::ChecksumMismatch>() => failed(error.to_string()),
             Err(error) if http::is_not_http(&error) => failed(
                 "the response is not HTTP; if the server uses TLS, use an https:// URL or set http.ssl.enable=true \
                  in --command-config"

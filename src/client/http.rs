@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{HOST, HeaderName};
+use hyper::header::{HOST, HeaderName, HeaderValue};
 use hyper::http::response::Parts;
-use hyper::{Request, StatusCode};
+use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 
@@ -17,16 +16,17 @@ use crate::security::{Stream, tls};
 
 pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-pub(crate) const CONTENT_DIGEST: HeaderName = HeaderName::from_static("content-digest");
+pub(crate) const CHECKSUM_HEADER: HeaderName = HeaderName::from_static("streamkeeper-crc32c");
 
-/// A response does not match its [`CONTENT_DIGEST`] header.
+/// A response does not match its [`CHECKSUM_HEADER`].
 #[derive(Debug, thiserror::Error)]
-#[error("the response was corrupted in transit; check the network, and try again")]
-pub(crate) struct CorruptResponse;
+#[error("the request or its response was changed in transit; check the network and any proxy, and try again")]
+pub(crate) struct ChecksumMismatch;
 
-/// The value of the [`CONTENT_DIGEST`] header for `body`, as RFC 9530 defines it.
-pub(crate) fn content_digest(body: &[u8]) -> String {
-    format!("crc32c=:{}:", BASE64_STANDARD.encode(crc32c::crc32c(body).to_be_bytes()))
+/// The value of [`CHECKSUM_HEADER`]. It covers the path and query, so that the response to a changed request is rejected.
+pub(crate) fn checksum_header(uri: &Uri, body: &[u8]) -> HeaderValue {
+    let target = uri.path_and_query().map_or("", |target| target.as_str());
+    crc32c::crc32c_append(crc32c::crc32c(target.as_bytes()), body).into()
 }
 
 /// Sends a request and returns the response's status and body. Fails if the body is larger than `bytes_max`.
@@ -113,11 +113,11 @@ async fn round_trip(
     bytes_max: usize,
 ) -> Result<(StatusCode, Bytes), AnyError> {
     sender.ready().await?;
+    let uri = request.uri().clone();
     let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
     let body = Limited::new(body, bytes_max).collect().await?.to_bytes();
-    let mut digests = head.headers.get(CONTENT_DIGEST).and_then(|value| value.to_str().ok()).unwrap_or("").split(',');
-    if digests.find(|digest| digest.starts_with("crc32c=")).is_some_and(|digest| digest != content_digest(&body)) {
-        return Err(CorruptResponse.into());
+    if head.headers.get(CHECKSUM_HEADER).is_some_and(|value| value != checksum_header(&uri, &body)) {
+        return Err(ChecksumMismatch.into());
     }
     Ok((head.status, body))
 }

@@ -8,16 +8,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::StatusCode;
-use hyper::header::HeaderValue;
+use hyper::{StatusCode, Uri};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::call::Call;
 use super::parameters::{Parameter, ParameterValue};
-use super::responses::{HttpError, HttpResponse, HttpResult, done, ok, with_content_type};
+use super::responses::{HttpError, HttpResponse, HttpResult, done, with_content_type};
 use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX};
-use crate::client::http::{CONTENT_DIGEST, content_digest};
+use crate::client::http::{CHECKSUM_HEADER, checksum_header};
 use crate::runtime::blocking::run_blocking;
 use crate::runtime::{BackupView, ViewError, random_seed};
 
@@ -77,9 +76,10 @@ pub(super) async fn begin(call: &Call<'_>) -> HttpResult {
     tracing::info!(lsn = %view.state.lsn, segments = view.segments.len(), "backup started");
 
     let id = SessionId(random_seed());
+    let uri = call.head.uri.clone();
     let (response, view) = blocking(move || {
         let listing = serde_json::to_vec(&Listing::of(id.0, &view)).expect("a listing has no maps");
-        (with_digest("application/json", listing), view)
+        (with_checksum(&uri, "application/json", listing), view)
     })
     .await?;
     sessions.insert(id, view);
@@ -93,7 +93,8 @@ pub(super) async fn file(call: &Call<'_>) -> HttpResult {
     let range = requested_range(call, READ_BYTES_MAX)?;
     let id = call.get(&SESSION)?;
     let view = call.context.backups.renew(id)?.lock_owned().await;
-    blocking(move || Ok(with_digest("application/octet-stream", read(&view, file, range)?))).await?
+    let uri = call.head.uri.clone();
+    blocking(move || Ok(with_checksum(&uri, "application/octet-stream", read(&view, file, range)?))).await?
 }
 
 pub(super) async fn checksum(call: &Call<'_>) -> HttpResult {
@@ -102,7 +103,7 @@ pub(super) async fn checksum(call: &Call<'_>) -> HttpResult {
     let id = call.get(&SESSION)?;
     let view = call.context.backups.renew(id)?.lock_owned().await;
     let crc = blocking(move || crc_of(&view, file, range)).await??;
-    Ok(ok(&crc))
+    Ok(with_checksum(&call.head.uri, "application/json", crc.to_string().into()))
 }
 
 pub(super) fn renew(call: &Call<'_>) -> HttpResult {
@@ -170,10 +171,10 @@ impl Sessions {
 }
 
 /// Builds a response that the client can check, because the checksum of TCP misses some corruption.
-fn with_digest(content_type: &'static str, body: Vec<u8>) -> HttpResponse {
-    let digest = HeaderValue::try_from(content_digest(&body)).expect("a digest is ASCII");
+fn with_checksum(uri: &Uri, content_type: &'static str, body: Vec<u8>) -> HttpResponse {
+    let checksum = checksum_header(uri, &body);
     let mut response = with_content_type(content_type, body.into());
-    response.headers_mut().insert(CONTENT_DIGEST, digest);
+    response.headers_mut().insert(CHECKSUM_HEADER, checksum);
     response
 }
 

@@ -313,7 +313,7 @@ fn to_stdout(broker: Broker, progress: &mut ProgressBar) -> Result<(), BackupErr
 fn complete(session: BackupSession, summary: &Summary, progress: &mut ProgressBar) {
     progress.erase();
     if let Err(error) = session.complete(summary.corrupt_files) {
-        progress.warn(&format!("the backup is complete, but the broker's metrics do not show it: {error}"));
+        progress.warn(&format!("the backup is complete, but the broker's metrics may not show it: {error}"));
     }
 }
 

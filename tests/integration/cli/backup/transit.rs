@@ -1,4 +1,4 @@
-//! Backups over a network that corrupts a response.
+//! Backups over a network that corrupts a request or a response.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -24,18 +24,24 @@ fn read_message(input: &mut impl BufRead) -> io::Result<(String, Vec<u8>)> {
     Ok((head, body))
 }
 
-/// Starts a proxy that flips one bit in the body of response number `target`. Returns its address.
-fn corrupting_proxy(broker: &str, target: usize, bit: usize) -> String {
+/// Starts a proxy that flips one bit in the body of response number `target`. Without a `bit`, that request reads file 2
+/// instead of file 1. Returns the proxy's address.
+fn corrupting_proxy(broker: &str, target: usize, bit: Option<usize>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address").to_string();
-    let (broker, responses) = (broker.to_owned(), Arc::new(AtomicUsize::new(0)));
+    let (broker, requests) = (broker.to_owned(), Arc::new(AtomicUsize::new(0)));
     let relay = move |client: TcpStream| -> io::Result<()> {
         let server = TcpStream::connect(&broker)?;
         let (mut from_client, mut from_server) = (BufReader::new(&client), BufReader::new(&server));
         loop {
-            (&server).write_all(read_message(&mut from_client)?.0.as_bytes())?;
+            let (mut request, _) = read_message(&mut from_client)?;
+            let is_target = requests.fetch_add(1, Ordering::Relaxed) == target;
+            if is_target && bit.is_none() {
+                request = request.replace("/files/1?", "/files/2?");
+            }
+            (&server).write_all(request.as_bytes())?;
             let (head, mut body) = read_message(&mut from_server)?;
-            if responses.fetch_add(1, Ordering::Relaxed) == target {
+            if is_target && let Some(bit) = bit {
                 let position = bit / 8 % body.len();
                 body[position] ^= 1 << (bit % 8);
             }
@@ -52,18 +58,20 @@ fn corrupting_proxy(broker: &str, target: usize, bit: usize) -> String {
 }
 
 #[test]
-fn corrupt_response_is_requested_again_or_fails_the_backup() {
+fn corrupt_exchange_is_repeated_or_fails_the_backup() {
     let host = Host::new();
     let broker = host.launcher("data").set("http.backup.enable", "true").set("http.token", TOKEN).start();
     host.write(&broker, "orders", "one");
+    host.write(&broker, "refunds", "two");
     host.run("sk backup clean");
     for seed in 0..12 {
-        // The responses are the listing, the KV store and the segment.
+        // The responses are the listing, the KV store and the first segment.
         let target = usize::try_from(seed % 3).expect("a small number");
-        let proxy = corrupting_proxy(broker.http(), target, WorkloadRng::new(seed).len_below(1 << 16));
+        let bit = (seed != 2).then(|| WorkloadRng::new(seed).len_below(1 << 16));
+        let proxy = corrupting_proxy(broker.http(), target, bit);
         let backup = format!("STREAMKEEPER_HTTP_TOKEN={TOKEN} \"$0\" backup copy{seed} --http {proxy}");
         if target == 0 {
-            host.assert_fails(&backup, "the response was corrupted in transit");
+            host.assert_fails(&backup, "was changed in transit");
         } else {
             host.run(&format!("{backup}; diff -r clean/logs copy{seed}/logs; diff -r clean/states copy{seed}/states"));
         }
