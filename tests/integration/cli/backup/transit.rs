@@ -26,6 +26,7 @@ fn read_message(input: &mut impl BufRead) -> io::Result<(String, Vec<u8>)> {
 
 /// Starts a proxy that flips one bit in the body of response number `target`. Without a `bit`, that request reads file 2
 /// instead of file 1. Returns the proxy's address.
+#[allow(clippy::disallowed_methods, reason = "the threads belong to the test")]
 fn corrupting_proxy(broker: &str, target: usize, bit: Option<usize>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address").to_string();
