@@ -37,6 +37,8 @@ fn package(module: &Path) {
 
 fn jvm(class_path: &str, main_class: &str) -> Command {
     let mut java = Command::new("java");
+    // JVMs that start together can lock each other's performance data file, and then print a warning to stdout.
+    java.arg("-XX:-UsePerfData");
     // The programs run for only seconds, so tune the JVM for startup time.
     java.args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", class_path, main_class]);
     java
