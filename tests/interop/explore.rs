@@ -34,7 +34,9 @@ impl Examples {
     /// Runs pytest as the arguments of `wrapper`. Returns the exit code and the output.
     fn run(&self, wrapper: &[&str], bug: &str) -> (Option<i32>, String) {
         let mut command = Command::new("env");
-        command.args(wrapper).arg(python("").get_program()).args(["-m", "pytest", "-p", "streamkeeper.pytest_plugin"]);
+        command.args(wrapper).arg(python("").get_program()).args(["-m", "pytest"]);
+        // `pip install` leaves metadata beside the sources, whose entry point would load the plugin a second time.
+        command.args(["-p", "no:streamkeeper", "-p", "streamkeeper.pytest_plugin"]);
         command.args(["-q", &format!("{TESTS_FILE}::{}", self.test)]).current_dir(&self.dir);
         command.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"));
         command.env("STREAMKEEPER_BINARY", BINARY).env("BUG", bug);
