@@ -48,8 +48,9 @@ async fn declared_topics_are_created_at_startup_and_existing_ones_are_unchanged(
     assert_eq!(topics(&server).await, created, "`more` was not created, because another topic was invalid");
     server.kill();
     let log = fs::read_to_string(log).expect("the log is readable");
-    let warnings: Vec<&str> =
-        log.lines().filter_map(|line| line.split_once(" WARN ")).map(|(_, text)| text.trim()).collect();
+    // Recovery warns if an earlier process ended while it wrote a manifest.
+    let lines = log.lines().filter(|line| !line.contains("segment manifest is torn"));
+    let warnings: Vec<&str> = lines.filter_map(|line| line.split_once(" WARN ")).map(|(_, text)| text.trim()).collect();
     let expected = [
         "topic orders already exists and is left unchanged: it has 6 partitions, not 9",
         "topic table already exists and is left unchanged: retention.ms is unset, not 5",
