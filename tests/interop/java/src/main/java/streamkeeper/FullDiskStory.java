@@ -148,7 +148,8 @@ final class FullDiskStory {
     /** Raises the free space threshold so that the disk counts as nearly full. Returns once the broker rejects new topics. */
     private void fillDisk() throws Exception {
         setMinFreeBytes(Long.toString(Long.MAX_VALUE));
-        for (int attempt = 0; ; attempt++) {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
+        while (true) {
             try {
                 create(topic + "-" + System.nanoTime());
             } catch (ExecutionException rejected) {
@@ -156,9 +157,10 @@ final class FullDiskStory {
                 equal(true, rejected.getCause().getMessage().startsWith("the disk is nearly full: "));
                 return;
             }
-            if (attempt > 1000) {
+            if (System.nanoTime() > deadline) {
                 throw new AssertionError("topics can still be created");
             }
+            Thread.sleep(50);
         }
     }
 
