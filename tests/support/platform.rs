@@ -51,7 +51,6 @@ mod unix {
 
 #[cfg(windows)]
 mod windows {
-    use std::collections::BTreeSet;
     use std::fs;
     use std::path::Path;
     use std::process::Stdio;
@@ -64,13 +63,16 @@ mod windows {
 
     /// A program's name is that of its file, so this runs a hard link to the binary.
     pub fn command_named(name: &str) -> Command {
-        static LINKED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+        static LINKING: Mutex<()> = Mutex::new(());
+        let binary = Path::new(env!("CARGO_BIN_EXE_streamkeeper"));
         let name = name.rsplit('/').next().unwrap_or(name);
         let link = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.exe"));
-        let mut linked = LINKED.lock();
-        if linked.insert(name.to_owned()) {
+        let modified = |path: &Path| fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
+        let _linking = LINKING.lock();
+        // Only a link to an older build is replaced. A link to this build cannot be removed while another test runs it.
+        if modified(&link) != modified(binary) {
             let _ = fs::remove_file(&link);
-            fs::hard_link(env!("CARGO_BIN_EXE_streamkeeper"), &link).expect("the binary can be linked");
+            fs::hard_link(binary, &link).expect("the binary can be linked");
         }
         Command::new(link)
     }
