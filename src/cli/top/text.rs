@@ -76,7 +76,7 @@ fn push_group_list(out: &mut Lines, list: &GroupList) {
             or_dash(row.lag),
             or_dash(row.trend.map(|trend| format!("{trend:+.1}"))),
             or_dash(row.rebalanced_ms_ago.map(|ms| format_span(TimestampMs(0), TimestampMs(ms)).replace(' ', ""))),
-            row.why.clone(),
+            if row.beyond_end > 0 { format!("{}; an offset is beyond the log end", row.why) } else { row.why.clone() },
         ];
         (if row.is_troubled { Style::Warning } else { Style::Plain }, cells)
     });
@@ -100,6 +100,10 @@ fn push_group(out: &mut Lines, group: &GroupView) {
         count => format!(" (excludes {} without a commit)", pluralize(count, "partition")),
     };
     out.push(Style::Plain, &format!("{members}; lag {}{excluded}", or_dash(summary.lag)));
+    if summary.beyond_end > 0 {
+        let partitions = pluralize(summary.beyond_end, "partition");
+        out.push(Style::Warning, &format!("The committed offset is beyond the log end in {partitions}."));
+    }
     let rows = partitions.rows.iter().map(|row| {
         let consumers = comma_separated(row.members.iter().map(|index| client_label(group, *index)));
         let cells = [

@@ -107,8 +107,8 @@ impl Findings {
         for (finding, affected) in &found.findings {
             let kind = match finding.kind {
                 SendFindingKind::StoredTwice { .. } => ConsequenceKind::StoredTwice,
-                SendFindingKind::Missing | SendFindingKind::Aborted => ConsequenceKind::Lost,
-                SendFindingKind::Unacknowledged => ConsequenceKind::Unacknowledged,
+                SendFindingKind::Missing { .. } | SendFindingKind::Aborted => ConsequenceKind::Lost,
+                SendFindingKind::Unacknowledged { .. } => ConsequenceKind::Unacknowledged,
             };
             add(finding.cause, Some(kind), finding.partition, describe_send(finding, affected, &image));
         }
@@ -153,6 +153,7 @@ fn describe_consumer(finding: &ConsumerFinding, offsets: &OffsetSet, image: &Met
 
 fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataImage) -> String {
     let Affected { count, offsets, again_at } = affected;
+    let label = |was_retried| if was_retried { "Retried without success" } else { "Never retried" };
     let partition = partition_name(finding.partition, image);
     let client = quoted(&finding.client_id);
     let records = pluralize(*count, "record");
@@ -166,11 +167,14 @@ fn describe_send(finding: &SendFinding, affected: &Affected, image: &MetadataIma
                 format!("Possibly stored twice: {copies} (a retry, or a new record with the same key and value)")
             }
         }
-        SendFindingKind::Missing => {
-            format!("Never retried: {records} for {partition} from client {client}, missing from the topic")
+        SendFindingKind::Missing { was_retried } => {
+            format!("{}: {records} for {partition} from client {client}, missing from the topic", label(was_retried))
         }
-        SendFindingKind::Unacknowledged => {
-            format!("Never retried: {offsets} of {partition} from client {client}, stored but not acknowledged")
+        SendFindingKind::Unacknowledged { was_retried } => {
+            format!(
+                "{}: {offsets} of {partition} from client {client}, stored but not acknowledged",
+                label(was_retried)
+            )
         }
         SendFindingKind::Aborted => {
             format!("Aborted and never written again: {records} for {partition} from client {client}")

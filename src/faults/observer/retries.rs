@@ -36,10 +36,10 @@ pub(super) enum SendFindingKind {
         /// Whether the copies also have the same timestamp and headers.
         is_identical: bool,
     },
-    /// Not stored, and not sent again.
-    Missing,
-    /// Stored, but neither acknowledged nor sent again.
-    Unacknowledged,
+    /// Not stored, and not retried with success.
+    Missing { was_retried: bool },
+    /// Stored, but neither acknowledged nor retried with success.
+    Unacknowledged { was_retried: bool },
     /// Aborted, and not sent again.
     Aborted,
 }
@@ -171,7 +171,11 @@ impl SendFindings {
             // The retry went into a transaction that was aborted.
             return;
         }
-        let kind = if last.send.fate == Fate::Aborted { SendFindingKind::Aborted } else { SendFindingKind::Missing };
+        let kind = if last.send.fate == Fate::Aborted {
+            SendFindingKind::Aborted
+        } else {
+            SendFindingKind::Missing { was_retried: trace.was_retried() }
+        };
         for attempt in trace.attempts.iter().filter(|attempt| std::ptr::eq(attempt.send, last.send)) {
             self.add(attempt.send, attempt.send.partition.partition, kind);
         }
@@ -180,7 +184,8 @@ impl SendFindings {
     fn add_unacknowledged(&mut self, trace: &Trace<'_>, copy: StoredCopy) {
         let Some(last) = trace.attempts.last() else { return };
         if last.send.fate == Fate::Stored && trace.aborted_count == 0 {
-            self.add(last.send, copy.partition, SendFindingKind::Unacknowledged).offsets.insert_one(copy.offset);
+            let kind = SendFindingKind::Unacknowledged { was_retried: trace.was_retried() };
+            self.add(last.send, copy.partition, kind).offsets.insert_one(copy.offset);
         }
     }
 
@@ -285,6 +290,13 @@ impl<'a> Trace<'a> {
     fn possibly_stored(&self) -> impl Iterator<Item = &'a FailedSend> {
         let sends = self.attempts.iter().map(|attempt| attempt.send);
         sends.filter(|send| matches!(send.fate, Fate::Stored | Fate::Unknown | Fate::Late))
+    }
+
+    fn was_retried(&self) -> bool {
+        self.attempts
+            .first()
+            .zip(self.attempts.last())
+            .is_some_and(|(first, last)| !std::ptr::eq(first.send, last.send))
     }
 
     /// Whether one record and its retries explain all attempts and copies.

@@ -381,5 +381,9 @@ async fn offset_beyond_the_log_end_is_counted_in_every_view() {
         for path in ["/api/groups", "/api/group?id=audit", "/api/topic?name=orders"] {
             http::get_until(server.http(), path, expected).await;
         }
+        let top =
+            crate::support::command_named("streamkeeper").args(["top", "audit", "--http", server.http()]).output();
+        let top = String::from_utf8(top.expect("the binary starts").stdout).expect("the output is UTF-8");
+        assert_eq!(top.contains("beyond the log end in 1 partition"), offset == 4, "{top}");
     }
 }

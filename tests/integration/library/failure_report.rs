@@ -180,18 +180,19 @@ async fn equal_records_are_not_taken_for_retries() {
 }
 
 #[tokio::test]
-async fn only_the_sends_that_the_client_gave_up_are_never_retried() {
+async fn only_the_sends_that_the_client_gave_up_are_reported() {
     let broker = Broker::start(0).await;
     broker.inject(Fault::of(ApiKey::Produce).times(2).error(NotEnoughReplicas));
     broker.inject(Fault::of(ApiKey::Produce).lost_response());
     assert!(!broker.send_values(&["a", "b", "c"], 0).await);
-    assert!(!broker.send_values(&["a", "b", "c"], 0).await);
+    assert!(!broker.send_values(&["a", "b", "c", "e"], 0).await);
     assert!(!broker.send_values(&["d"], 0).await);
     assert!(broker.send(broker.batch(1, &["b"], 9, Compression::Lz4)).await);
     let expected = [
         "Faults with consequences:",
         "  fault 1 (Produce: NOT_ENOUGH_REPLICAS) 2 times",
-        "    Never retried: 2 records for orders-0 from client C, missing from the topic",
+        "    Never retried: 1 record for orders-0 from client C, missing from the topic",
+        "    Retried without success: 2 records for orders-0 from client C, missing from the topic",
         "  fault 2 (Produce: lost response)",
         "    Never retried: offset 0 of orders-0 from client C, stored but not acknowledged",
     ];
