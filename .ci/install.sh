@@ -41,13 +41,6 @@ install_cargo_deny() {
     cargo install --quiet --locked --debug --root "$tools" cargo-deny@0.19.0
 }
 
-# Neither Debian nor conda-forge has a build. Its manifest optimises all dependencies, which would take 19 CPU-minutes.
-install_semver_checks() {
-  command -v cargo-semver-checks >/dev/null ||
-    cargo install --quiet --locked --debug --root "$tools" cargo-semver-checks@0.51.0 \
-      --config profile.dev.debug=false --config 'profile.dev.package."*".opt-level=0'
-}
-
 install_actionlint() {
   command -v actionlint >/dev/null || install_conda actionlint=1.7.12 ||
     GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

@@ -20,7 +20,6 @@ jobs:
       options: --init --privileged
     steps:
       - uses: actions/checkout@v6
-        # The compatibility stages build the last release from the history.
-        with: { fetch-depth: 0, persist-credentials: false }
+        with: { persist-credentials: false }
       - uses: ./.github/actions/container
       - run: .ci/run

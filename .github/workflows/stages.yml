@@ -51,8 +51,7 @@ jobs:
       options: --init --privileged --cgroupns host --volume /var/lib/containers --volume /tmp
     steps:
       - uses: actions/checkout@v6
-        # `semver` builds the releases from the history.
-        with: { fetch-depth: 0, persist-credentials: false }
+        with: { persist-credentials: false }
       - uses: ./.github/actions/container
       - if: matrix.stage == 'spring'
         uses: gradle/actions/setup-gradle@v5

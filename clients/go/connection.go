@@ -88,7 +88,7 @@ func (s *Server) attach(t testing.TB) {
 	}
 	if _, err := s.send(http.MethodGet, controlPath+"/shared", nil, &info); err != nil {
 		t.Fatalf("cannot attach to %s: %v. The URL must be the broker's HTTP address, not its Kafka port. "+
-			"The broker needs test control enabled and the /test/v1/shared routes, which older builds lack. "+
+			"The broker needs test control enabled. "+
 			"If it has an http.token, set STREAMKEEPER_HTTP_TOKEN", config.url, err)
 	}
 	if s.Bootstrap = os.Getenv("STREAMKEEPER_BOOTSTRAP"); s.Bootstrap == "" {

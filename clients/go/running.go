@@ -139,10 +139,7 @@ func (s *Server) beginTest(t testing.TB) {
 		return
 	}
 	var response struct{ ID int }
-	status, err := s.send(http.MethodPost, controlPath+"/tests", fields{"name": fullName(t), "language": "go"}, &response)
-	if status == http.StatusNotFound {
-		return // The broker is from an older release.
-	}
+	_, err := s.send(http.MethodPost, controlPath+"/tests", fields{"name": fullName(t), "language": "go"}, &response)
 	if err != nil {
 		t.Fatal(err)
 	}

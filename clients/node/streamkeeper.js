@@ -82,7 +82,7 @@ class Streamkeeper {
   #tests = new RunningTests({
     reset: async () => (this.isShared ? undefined : this.reset()),
     cleanUp: async () => (this.#isStarted ? this.#cleanUp() : undefined),
-    report: async (path, body) => (this.#url || !this.#isStarted ? {} : this.#request('POST', path, body, true)),
+    report: async (path, body) => (this.#url || !this.#isStarted ? {} : this.#request('POST', path, body)),
   });
 
   /** @param {Options} options */
@@ -395,7 +395,7 @@ class Streamkeeper {
       this.#isStarted = false;
       const advice =
         "The URL must be the broker's HTTP address, not its Kafka port. " +
-        'The broker needs test control enabled and the /test/v1/shared routes, which older builds lack. ' +
+        'The broker needs test control enabled. ' +
         'If it has an http.token, set STREAMKEEPER_HTTP_TOKEN';
       throw new Error(`cannot attach to ${this.#url}: ${String(cause)}. ${advice}`, { cause });
     }
@@ -497,10 +497,9 @@ class Streamkeeper {
    * Sends a request. The timeout of a wait is a result, not an error.
    * @param {string} method
    * @param {string} path
-   * @param {boolean} isOptional whether the broker may lack the route, as an older release does
    * @returns {Promise<ApiResponse>}
    */
-  async #request(method, path, body = {}, isOptional = false) {
+  async #request(method, path, body = {}) {
     if (!this.#isStarted) throw new Error('the server has not been started');
     // Under this prefix, the broker rejects whatever could disturb other tests.
     if (this.isShared && path.startsWith(CONTROL)) path = path.replace(CONTROL, `${CONTROL}/shared`);
@@ -510,7 +509,6 @@ class Streamkeeper {
     /** @type {http.IncomingMessage[]} */
     const [response] = await once(outgoing.end(method === 'POST' ? JSON.stringify(body) : undefined), 'response');
     const [status, content] = [response.statusCode, await text(response)];
-    if (isOptional && status === 404) return /** @type {ApiResponse} */ ({});
     if (response.headers['content-type'] !== 'application/json') {
       throw new Error(`status ${status}: ${content.trim().slice(0, 200)}`);
     }

@@ -38,7 +38,7 @@ const USAGE_EXIT_CODE: u8 = 2;
 
 /// A durable single-node Kafka broker in one binary, with no JVM, for tests, development and small deployments.
 #[derive(Parser)]
-#[command(name = "streamkeeper", version, infer_long_args = true)]
+#[command(name = "streamkeeper", version)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,

@@ -10,7 +10,7 @@ use clap::builder::PossibleValuesParser;
 use super::print;
 use super::values::Output;
 use crate::platform::signals::{SignalKind, signal};
-use crate::torture::{Mode, Plan, Report, Role, Scenario, TortureError, run_with};
+use crate::torture::{self, ClientKind, Mode, Plan, Report, TortureError};
 
 /// Arguments of `torture`.
 #[derive(Args, Debug)]
@@ -22,7 +22,7 @@ pub(super) struct TortureArguments {
     /// its data directory. The mode "backup" takes a backup under load before each kill, and checks the restored data
     /// too.
     #[arg(long, default_value = "kill",
-        value_parser = PossibleValuesParser::new(Mode::ALL.map(Mode::name).into_iter().chain([Scenario::BACKUP_MODE])))]
+        value_parser = PossibleValuesParser::new(Mode::ALL.map(Mode::name)))]
     mode: String,
     /// Repeat the random choices of an earlier run. Timing still varies between runs.
     #[arg(long, value_name = "N")]
@@ -35,7 +35,7 @@ pub(super) struct TortureArguments {
     /// that with --server, "neighbors" and "schemas" run only if they are listed. For "schemas", the command must also
     /// start a schema registry on `REGISTRY_PORT`.
     #[arg(long, value_name = "LIST", value_delimiter = ',',
-        value_parser = PossibleValuesParser::new(Role::all().map(Role::name)))]
+        value_parser = PossibleValuesParser::new(ClientKind::ALL.iter().map(|kind| kind.name())))]
     clients: Vec<String>,
     /// The directory in which to create data directories [default: the system's temporary directory].
     #[arg(long, value_name = "DIR")]
@@ -68,23 +68,17 @@ pub(super) enum TortureFailed {
 /// Runs the crash test and prints the report.
 pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
     let is_json = arguments.output == Output::Json;
-    let roles: Vec<Role> = match (arguments.clients.as_slice(), &arguments.server) {
-        ([], None) => Role::all().collect(),
-        ([], Some(_)) => Role::kafka().collect(),
-        (names, _) => Role::all().filter(|role| names.iter().any(|name| name == role.name())).collect(),
-    };
-    let scenario = if arguments.mode == Scenario::BACKUP_MODE { Scenario::Backups } else { Scenario::Crashes };
-    if scenario == Scenario::Backups && arguments.server.is_some() {
+    let plan = plan(arguments);
+    if plan.mode == Mode::Backup && plan.server.is_some() {
         return Err(TortureFailed::BackupOfOtherServer);
     }
-    let plan = plan(arguments);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let report = runtime.block_on(async {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
         // A signal drops the run's future, which cleans up its processes and files.
         tokio::select! {
-            report = run_with(&plan, &roles, scenario, progress(plan.rounds)) => Ok(report?),
+            report = torture::run(&plan, progress(plan.rounds)) => Ok(report?),
             _ = interrupt.recv() => Err(TortureFailed::Stopped),
             _ = terminate.recv() => Err(TortureFailed::Stopped),
         }
@@ -99,13 +93,19 @@ pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
 }
 
 fn plan(arguments: TortureArguments) -> Plan {
-    // The backup mode is not in `Mode::ALL`. Its fault is a kill.
+    let clients = match (arguments.clients.as_slice(), &arguments.server) {
+        ([], None) => ClientKind::ALL.to_vec(),
+        ([], Some(_)) => ClientKind::KAFKA.to_vec(),
+        (names, _) => {
+            ClientKind::ALL.iter().copied().filter(|kind| names.iter().any(|name| name == kind.name())).collect()
+        }
+    };
     let mode = Mode::ALL.into_iter().find(|mode| mode.name() == arguments.mode);
     Plan {
-        mode: mode.unwrap_or(Mode::Kill),
+        mode: mode.expect("the parser accepts only the names of modes"),
         rounds: arguments.rounds,
         seed: arguments.seed.unwrap_or_else(|| RandomState::new().hash_one(0)),
-        clients: Vec::new(),
+        clients,
         server: arguments.server,
         dir: arguments.dir.unwrap_or_else(std::env::temp_dir),
         keeps_going: arguments.keep_going,

@@ -163,11 +163,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     ///
     /// # Errors
     /// Returns a [`ClientError`] if no valid response arrives. Error codes in the response are not checked.
-    pub async fn call<R: Exchange>(&mut self, request: &R, version: i16) -> Result<R::Answer, ClientError> {
+    pub async fn call<R: Exchange>(&mut self, request: &R, version: i16) -> Result<R::Response, ClientError> {
         let api_key = self.numbering.number(R::KEY).ok_or(ClientError::NotNumbered(R::NAME))?;
         let correlation_id = self.take_correlation_id();
         let frame = request.encode_as(api_key, version, correlation_id, self.id.as_deref())?;
-        let (got, response) = R::decode_answer(version, self.round_trip(&frame).await?)?;
+        let (got, response) = R::decode_response(version, self.round_trip(&frame).await?)?;
         check_correlation(correlation_id, got)?;
         Ok(response)
     }
@@ -196,24 +196,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     ) -> Result<(), ClientError> {
         self.write(&request.into(), version).await?;
         Ok(())
-    }
-
-    /// Deprecated name of [`Client::call`].
-    ///
-    /// # Errors
-    /// See [`Client::call`].
-    #[deprecated(note = "renamed to `call`")]
-    pub async fn ask<R: Exchange>(&mut self, request: &R, version: i16) -> Result<R::Answer, ClientError> {
-        self.call(request, version).await
-    }
-
-    /// Deprecated name of [`Client::send_without_response`].
-    ///
-    /// # Errors
-    /// See [`Client::send_without_response`].
-    #[deprecated(note = "renamed to `send_without_response`")]
-    pub async fn send_unanswered(&mut self, request: impl Into<Request>, version: i16) -> Result<(), ClientError> {
-        self.send_without_response(request, version).await
     }
 
     /// Waits for the response to the oldest in-flight request.

@@ -1,4 +1,4 @@
-//! Typed views of enumerated settings. Their fields stay strings, because the released structs expose them.
+//! Typed views of enumerated settings.
 
 use super::{Config, GroupConfig};
 

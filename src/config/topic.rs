@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::key::{Bounds, Key, Kind};
 use super::table::config_table;
 use super::{Config, ConfigError, pairs};
-use crate::types::{Image, MetadataImage, TopicImage};
+use crate::types::{MetadataImage, TopicImage};
 
 /// This key has no field in [`TopicConfig`], because adding one would break programs that construct that struct.
 pub(crate) const RETENTION_HOLD: Key = Key {
@@ -113,12 +113,6 @@ config_table! {
 }
 
 impl TopicConfig {
-    /// The effective settings of a topic, given the dynamic broker configs in the public `Image` type.
-    #[must_use]
-    pub fn of(broker: &Config, image: &Image, topic: &TopicImage) -> Self {
-        Self::effective(broker, &image.broker_configs, pairs(&topic.configs))
-    }
-
     /// The effective settings of a topic, given the dynamic broker configs in the broker's `MetadataImage`.
     pub(crate) fn from_metadata(broker: &Config, image: &MetadataImage, topic: &TopicImage) -> Self {
         Self::effective(broker, &image.broker_configs, pairs(&topic.configs))

@@ -59,14 +59,6 @@ impl Server {
         self.run_to_completion(async move |host| host.restore_snapshot(&name).await).await
     }
 
-    /// Deletes a snapshot.
-    ///
-    /// # Errors
-    /// Returns a [`ControlError`] if the snapshot does not exist.
-    pub fn forget_snapshot(&self, name: &str) -> Result<(), ControlError> {
-        self.host.delete_snapshot(name)
-    }
-
     /// Fences a group member as if its session had timed out.
     ///
     /// # Errors

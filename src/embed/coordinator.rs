@@ -27,7 +27,7 @@ pub enum CoordinatorError {
     Ended(String),
     /// The request would add data to a nearly full disk, or there was no memory for its response. Retry later.
     #[error("{0}")]
-    NoRoom(String),
+    InsufficientSpace(String),
 }
 
 /// A group coordinator that stores its state in a data directory.
@@ -190,7 +190,7 @@ impl Coordinator {
     ) -> Result<Response, CoordinatorError> {
         let to_error = |error: runtime::Unavailable| match error {
             runtime::Unavailable::LowDiskSpace(_) | runtime::Unavailable::NoMemory => {
-                CoordinatorError::NoRoom(error.to_string())
+                CoordinatorError::InsufficientSpace(error.to_string())
             }
             _ => CoordinatorError::Ended(error.to_string()),
         };

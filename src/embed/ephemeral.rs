@@ -42,7 +42,7 @@ impl EphemeralDir {
     }
 
     fn create_in(parent: &Path) -> Result<Self, StartError> {
-        let to_error = |source| StartError::TemporaryFolder { parent: parent.to_owned(), source };
+        let to_error = |source| StartError::TemporaryDirectory { parent: parent.to_owned(), source };
         let dir = private::temp_dir(parent, PREFIX).map_err(to_error)?;
         let claim = DirClaim::new(dir.path()).map_err(to_error)?;
         Ok(Self { _claim: claim, dir })

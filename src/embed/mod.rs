@@ -52,7 +52,7 @@ pub enum StartError {
     },
     /// The temporary data directory could not be created.
     #[error("cannot create a temporary directory in {parent}: {source}")]
-    TemporaryFolder {
+    TemporaryDirectory {
         /// The parent directory.
         parent: PathBuf,
         /// The underlying I/O error.

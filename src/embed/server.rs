@@ -138,15 +138,6 @@ impl ServerBuilder {
         self
     }
 
-    /// Adds another Kafka listener.
-    ///
-    /// The arguments are the same as for [`ServerBuilder::listen`] and [`ServerBuilder::advertised_listener`].
-    #[must_use]
-    pub fn also_listen(mut self, address: impl Into<String>, advertised: Option<String>) -> Self {
-        self.extra_listeners.push(ListenerSpec { name: None, address: address.into(), advertised });
-        self
-    }
-
     /// Replaces all Kafka listeners with named listeners.
     ///
     /// Each listener uses the TLS and SASL settings that are configured for its name (see `docs/security.md`). Unless
@@ -527,7 +518,7 @@ impl Server {
 
     /// Returns the advertised addresses of all Kafka listeners.
     ///
-    /// The first is [`Server::bootstrap`], followed by those added with [`ServerBuilder::also_listen`].
+    /// The first is [`Server::bootstrap`].
     #[must_use]
     pub fn bootstraps(&self) -> &[String] {
         &self.addresses

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::faults::chaos::ChaosKind;
-use crate::faults::chaos::exploration::{RunPlan, UnseededPlan};
+use crate::faults::chaos::exploration::RunPlan;
 use crate::faults::chaos::plan::{ChaosFault, PlannedFault};
 use crate::protocol::ApiKey;
 use crate::types::Rng;
@@ -38,8 +38,7 @@ impl Scope {
 
     /// What the plans of all runs have in common.
     pub(super) fn blank_plan(&self) -> RunPlan {
-        let unseeded = UnseededPlan { fails_any_producer: self.kinds.contains(&ChaosKind::FinalError) };
-        RunPlan { unseeded: Some(unseeded), ..RunPlan::default() }
+        RunPlan { fails_any_producer: self.kinds.contains(&ChaosKind::FinalError), ..RunPlan::default() }
     }
 
     /// The single faults to try in all shards, in their order.

@@ -144,12 +144,6 @@ impl Fault {
         Self { effect: Some(FaultEffect::LostResponse), ..self }
     }
 
-    /// An alias of [`Fault::lost_response`].
-    #[must_use]
-    pub fn lost_answer(self) -> Self {
-        self.lost_response()
-    }
-
     /// Processes the request although it fails with the [`Fault::error`], like a write that times out after it was
     /// applied. If the request really fails, the client gets the real error instead.
     #[must_use]

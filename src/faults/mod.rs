@@ -91,10 +91,6 @@ pub(crate) struct Hit {
     pub(crate) injected: Option<InjectedFault>,
 }
 
-// These marker traits are part of the public API. The locks of `parking_lot` lack them only because they are never poisoned.
-impl std::panic::RefUnwindSafe for Faults {}
-impl std::panic::UnwindSafe for Faults {}
-
 #[derive(Debug, Default)]
 struct PendingFaults {
     last_id: u64,

@@ -120,7 +120,7 @@ fn join_group(context: &Context, request: JoinGroupRequest, slot: Slot) -> Work<
     })
 }
 
-fn describe_groups<R: Exchange + DescribeRequest>(context: &Context, request: R, slot: Slot) -> Work<R::Answer> {
+fn describe_groups<R: Exchange + DescribeRequest>(context: &Context, request: R, slot: Slot) -> Work<R::Response> {
     Work::Submitted(slot.submit(|to| Input::Coordinator(Coordinator::describe(context.wrap(to, request)))))
 }
 
@@ -131,20 +131,20 @@ fn unsupported(context: &Context, request: &Request, reason: &str) -> Work {
 }
 
 /// Calls a handler. This function's signature ensures that the handler's response type matches the request type.
-fn direct<R: Exchange<Answer: Into<Response> + 'static>>(
+fn direct<R: Exchange<Response: Into<Response> + 'static>>(
     context: &Context,
     request: R,
-    start: fn(&Context, R) -> Work<R::Answer>,
+    start: fn(&Context, R) -> Work<R::Response>,
 ) -> Work {
     start(context, request).erase()
 }
 
 /// Calls a handler that submits to the runtime. As with [`direct`], the signature checks the response type.
-fn checked<R: Exchange<Answer: Into<Response> + 'static>>(
+fn checked<R: Exchange<Response: Into<Response> + 'static>>(
     context: &Context,
     request: R,
     slot: Slot,
-    submit: fn(&Context, R, Slot) -> Work<R::Answer>,
+    submit: fn(&Context, R, Slot) -> Work<R::Response>,
 ) -> Work {
     submit(context, request, slot).erase()
 }

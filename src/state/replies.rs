@@ -35,23 +35,23 @@ impl<R> Clone for Caller<R> {
 
 impl<R> Copy for Caller<R> {}
 
-impl<R: Exchange<Answer: Into<Response>>> Caller<R> {
+impl<R: Exchange<Response: Into<Response>>> Caller<R> {
     /// A caller inside the broker, which has sent no Kafka request but expects the response of `R`.
     pub(crate) fn internal(to: ReplyTo) -> Self {
         Self { to, version: R::VERSIONS.1, request: PhantomData }
     }
 
-    pub(crate) fn reply(self, response: R::Answer) -> (ReplyTo, CheckedResponse) {
+    pub(crate) fn reply(self, response: R::Response) -> (ReplyTo, CheckedResponse) {
         (self.to, CheckedResponse(response.into()))
     }
 }
 
-impl<R: Exchange<Answer: Into<Response>>> RequestContext<R> {
+impl<R: Exchange<Response: Into<Response>>> RequestContext<R> {
     pub(crate) fn caller(&self) -> Caller<R> {
         Caller { to: self.to, version: self.version, request: PhantomData }
     }
 
-    pub(crate) fn reply(&self, response: R::Answer) -> (ReplyTo, CheckedResponse) {
+    pub(crate) fn reply(&self, response: R::Response) -> (ReplyTo, CheckedResponse) {
         self.caller().reply(response)
     }
 }
@@ -67,9 +67,9 @@ impl<R: Clone + Into<Request>> RequestContext<R> {
 
 impl<C: StateMachine<Reply = CheckedResponse>> Decision<C> {
     /// A decision with only a response, which is sent once everything up to `required_lsn` is durable.
-    pub(crate) fn respond<R: Exchange<Answer: Into<Response>>>(
+    pub(crate) fn respond<R: Exchange<Response: Into<Response>>>(
         context: &RequestContext<R>,
-        response: R::Answer,
+        response: R::Response,
         required_lsn: Lsn,
     ) -> Self {
         let (to, response) = context.reply(response);

@@ -9,10 +9,10 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use super::fault::{Fault, FaultKind};
 use super::host::describe_exit;
 use super::report::Report;
 use super::rng::{WorkloadRng, random_sleep};
+use super::violation::{Violation, ViolationKind};
 use super::workload::WorkloadControl;
 use super::{RoundFailure, TortureError};
 
@@ -127,5 +127,5 @@ async fn run(mut command: Command) -> Result<(), RoundFailure> {
         return Ok(());
     }
     let detail = format!("{}: {}", describe_exit(output.status), String::from_utf8_lossy(&output.stderr).trim());
-    Err(Fault::new(FaultKind::Answer, format!("streamkeeper {name}"), detail).into())
+    Err(Violation::new(ViolationKind::InvalidResponse, format!("streamkeeper {name}"), detail).into())
 }

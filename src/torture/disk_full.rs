@@ -8,10 +8,10 @@ use tokio::time::Instant;
 
 use super::RoundFailure;
 use super::configuration::{MIN_FREE_BYTES, Startup};
-use super::fault::{Fault, FaultKind};
 use super::host::{BrokerProcess, describe_exit};
 use super::report::Report;
 use super::runner::{DiskState, FATAL_ERROR_TIMEOUT, Runner};
+use super::violation::{Violation, ViolationKind};
 use super::workload::WorkloadControl;
 
 /// The maximum free space at the start of a round, on top of `disk.free.min.bytes` if that is set.
@@ -91,13 +91,13 @@ impl Runner {
     async fn verify_while_full(&mut self, server: &mut BrokerProcess) -> Result<(), RoundFailure> {
         let checked = self.workload.check(&server.address, Duration::ZERO).await;
         let Err(mut violations) = checked else { return Ok(()) };
-        violations.retain(|violation| violation.kind != FaultKind::Refused);
+        violations.retain(|violation| violation.kind != ViolationKind::Refused);
         // A background write, such as a checkpoint, may have failed during the check and ended the broker.
-        let may_have_exited = violations.iter().any(|violation| violation.kind == FaultKind::End);
+        let may_have_exited = violations.iter().any(|violation| violation.kind == ViolationKind::End);
         let exit_status = if may_have_exited { server.wait_for_exit(SHUTDOWN_TIMEOUT).await } else { None };
         if let Some(status) = exit_status {
             self.check_exit_status(status)?;
-            violations.retain(|violation| violation.kind != FaultKind::End);
+            violations.retain(|violation| violation.kind != ViolationKind::End);
         }
         if violations.is_empty() { Ok(()) } else { Err(violations.into()) }
     }
@@ -131,22 +131,22 @@ impl Runner {
                 Some(status) => format!("the broker exited with {}", describe_exit(status)),
                 None => "a client lost its connection".to_owned(),
             };
-            return Err(Fault::new(FaultKind::End, PLACE, self.host.with_last_log_line(&ending)).into());
+            return Err(Violation::new(ViolationKind::End, PLACE, self.host.with_last_log_line(&ending)).into());
         }
         let starved = self.workload.starved_clients(began + RECOVERY_TIMEOUT / 2);
         if !starved.is_empty() {
             let detail = format!("the broker still rejects these clients: {}", starved.join(", "));
-            return Err(Fault::new(FaultKind::Refused, PLACE, detail).into());
+            return Err(Violation::new(ViolationKind::Refused, PLACE, detail).into());
         }
         let has_enough_operations = control.answered(operations).await;
         if !has_enough_operations {
             let detail = format!("fewer than {operations} operations succeeded within {RECOVERY_TIMEOUT:?}");
-            return Err(Fault::new(FaultKind::Refused, PLACE, detail).into());
+            return Err(Violation::new(ViolationKind::Refused, PLACE, detail).into());
         }
         Ok(())
     }
 
-    fn check_exit_status(&self, status: ExitStatus) -> Result<(), Fault> {
+    fn check_exit_status(&self, status: ExitStatus) -> Result<(), Violation> {
         if status.code() == Some(ERROR_EXIT_CODE) || !self.host.command.is_own() {
             return Ok(());
         }

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::clients::Registry;
 use super::configuration::{Configuration, SHELL};
-use super::fault::{Fault, FaultKind};
 use super::neighbors::Neighbors;
 use super::shim::Shim;
+use super::violation::{Violation, ViolationKind};
 use super::{RoundFailure, TortureError};
 use crate::client::Client;
 use crate::platform::Os;
@@ -218,12 +218,12 @@ impl Host {
         if lines.is_empty() { None } else { Some(lines.join(" ")) }
     }
 
-    pub(super) fn exit_violation(&self, place: &str, status: ExitStatus) -> Fault {
-        Fault::new(FaultKind::End, place, self.with_last_log_line(&describe_exit(status)))
+    pub(super) fn exit_violation(&self, place: &str, status: ExitStatus) -> Violation {
+        Violation::new(ViolationKind::End, place, self.with_last_log_line(&describe_exit(status)))
     }
 
-    fn startup_violation(&self, reason: &str) -> Fault {
-        Fault::new(FaultKind::Start, "the data directory", self.with_last_log_line(reason))
+    fn startup_violation(&self, reason: &str) -> Violation {
+        Violation::new(ViolationKind::Start, "the data directory", self.with_last_log_line(reason))
     }
 }
 

@@ -5,9 +5,6 @@
 //! configurations that `configuration` draws for our own broker. `neighbors` are slow and dead clients that join some
 //! rounds. The test uses only the Kafka protocol and the schema registry's API, so it works with any Kafka-compatible
 //! broker.
-//!
-//! A `Fault` is a violation of the broker's guarantees that the test has detected, not an injected fault. `Mode`
-//! selects what is injected.
 
 mod backup;
 mod backup_round;
@@ -15,7 +12,6 @@ mod clients;
 mod configuration;
 mod crashable;
 mod disk_full;
-mod fault;
 mod host;
 mod neighbor_round;
 mod neighbors;
@@ -26,6 +22,7 @@ mod rng;
 mod runner;
 #[cfg_attr(not(target_os = "linux"), path = "no_shim.rs")]
 mod shim;
+mod violation;
 mod workload;
 
 use std::io;
@@ -35,29 +32,18 @@ use tokio::net::TcpSocket;
 use tokio::time::Instant;
 
 pub use self::clients::ClientKind;
-pub(crate) use self::clients::Role;
 #[doc(hidden)]
 pub use self::crashable::CrashableServer;
-pub use self::fault::{Fault, FaultKind};
 #[doc(hidden)]
 pub use self::neighbors::{Neighbor, Neighborhood, Neighbors, Pace, Traffic};
-pub use self::report::{FoundFault, Report};
+pub use self::report::{FoundViolation, Report};
 #[doc(hidden)]
 pub use self::rng::WorkloadRng;
+pub use self::violation::{Violation, ViolationKind};
 #[doc(hidden)]
 pub use self::workload::{Workload, WorkloadControl};
 
 use self::runner::Runner;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Workload`")]
-pub type Crew = Workload;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `WorkloadControl`")]
-pub type Shift = WorkloadControl;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `WorkloadRng`")]
-pub type Dice = WorkloadRng;
 
 /// The number of rounds per data directory, chosen so that directories accumulate state but stay small.
 const ROUNDS_PER_DIRECTORY: u64 = 20;
@@ -73,11 +59,13 @@ pub enum Mode {
     DiskFull,
     /// Kills the broker several times in a row while it opens its data directory.
     Open,
+    /// Takes a backup under load before each kill, and checks the restored data too.
+    Backup,
 }
 
 impl Mode {
     /// All modes.
-    pub const ALL: [Self; 4] = [Self::Kill, Self::Power, Self::DiskFull, Self::Open];
+    pub const ALL: [Self; 5] = [Self::Kill, Self::Power, Self::DiskFull, Self::Open, Self::Backup];
 
     /// The mode's name in command-line options and reports.
     #[must_use]
@@ -87,22 +75,9 @@ impl Mode {
             Self::Power => "power",
             Self::DiskFull => "disk-full",
             Self::Open => "open",
+            Self::Backup => "backup",
         }
     }
-}
-
-/// What the rounds of a run do. Adding a variant to the public [`Mode`] would be a breaking change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scenario {
-    /// Injects the failure that the plan's mode selects.
-    Crashes,
-    /// Takes a backup under load, and checks the restored data. The plan's mode must be [`Mode::Kill`].
-    Backups,
-}
-
-impl Scenario {
-    /// The name of [`Scenario::Backups`] among the modes.
-    pub(crate) const BACKUP_MODE: &str = "backup";
 }
 
 /// The options of a torture run.
@@ -159,7 +134,7 @@ pub enum TortureError {
 }
 
 impl TortureError {
-    fn not_started(violations: Vec<Fault>) -> Self {
+    fn not_started(violations: Vec<Violation>) -> Self {
         Self::NotStarted(violations.into_iter().map(|violation| violation.detail).collect())
     }
 
@@ -172,19 +147,19 @@ impl TortureError {
 /// The reason that a round failed.
 enum RoundFailure {
     /// The broker violated a guarantee.
-    Violations(Vec<Fault>),
+    Violations(Vec<Violation>),
     /// The test harness itself failed.
     Harness(TortureError),
 }
 
-impl From<Fault> for RoundFailure {
-    fn from(violation: Fault) -> Self {
+impl From<Violation> for RoundFailure {
+    fn from(violation: Violation) -> Self {
         Self::Violations(vec![violation])
     }
 }
 
-impl From<Vec<Fault>> for RoundFailure {
-    fn from(violations: Vec<Fault>) -> Self {
+impl From<Vec<Violation>> for RoundFailure {
+    fn from(violations: Vec<Violation>) -> Self {
         Self::Violations(violations)
     }
 }
@@ -201,32 +176,21 @@ impl From<TortureError> for RoundFailure {
 /// # Errors
 /// [`TortureError`] if the test cannot be run. Violations by the broker are returned in the report instead.
 pub async fn run(plan: &Plan, progress: impl Fn(&Report)) -> Result<Report, TortureError> {
-    run_with(plan, &Role::of(&plan.clients), Scenario::Crashes, progress).await
-}
-
-/// Runs the rounds of `scenario` with the clients in `roles`, and ignores `plan.clients`. See [`run`].
-pub(crate) async fn run_with(
-    plan: &Plan,
-    roles: &[Role],
-    scenario: Scenario,
-    progress: impl Fn(&Report),
-) -> Result<Report, TortureError> {
     let started_at = Instant::now();
-    let mode = if scenario == Scenario::Backups { Scenario::BACKUP_MODE } else { plan.mode.name() };
-    let mut report = Report { mode, seed: plan.seed, ..Report::default() };
+    let mut report = Report { mode: plan.mode.name(), seed: plan.seed, ..Report::default() };
     let root = tempfile::Builder::new().prefix("streamkeeper-torture-").tempdir_in(&plan.dir);
     let root = root.map_err(TortureError::io("create a directory in", &plan.dir))?;
     let library = match plan.mode {
         Mode::Power | Mode::DiskFull => Some(shim::compile(root.path())?),
-        Mode::Kill | Mode::Open => None,
+        Mode::Kill | Mode::Open | Mode::Backup => None,
     };
 
     let mut seed = plan.seed;
     while report.rounds < plan.rounds && (report.is_good() || plan.keeps_going) {
         let dir = root.path().join(seed.to_string());
-        let mut runner = Runner::new(plan, roles, &dir, seed, library.as_ref())?;
+        let mut runner = Runner::new(plan, &dir, seed, library.as_ref())?;
         let rounds = (plan.rounds - report.rounds).min(ROUNDS_PER_DIRECTORY);
-        let outcome = runner.run_rounds(rounds, scenario, &mut report, &progress).await;
+        let outcome = runner.run_rounds(rounds, &mut report, &progress).await;
         report.record_requests(runner.workload.answered(), runner.workload.refused());
         let logged_error = if outcome.is_err() { runner.host.logged_error() } else { None };
         drop(runner);
@@ -239,7 +203,8 @@ pub(crate) async fn run_with(
             Err(RoundFailure::Violations(mut violations)) => {
                 // A broker that is failing rejects requests, and only its log says why.
                 if let Some(error) = logged_error
-                    && let Some(refusal) = violations.iter_mut().find(|violation| violation.kind == FaultKind::Refused)
+                    && let Some(refusal) =
+                        violations.iter_mut().find(|violation| violation.kind == ViolationKind::Refused)
                 {
                     refusal.detail = format!("{}; the broker logged: {error}", refusal.detail);
                 }
@@ -250,7 +215,7 @@ pub(crate) async fn run_with(
                     remove(&dir)?;
                     None
                 };
-                report.repeat_command.get_or_insert_with(|| repeat_command(plan, roles, mode, seed));
+                report.repeat_command.get_or_insert_with(|| repeat_command(plan, seed));
                 report.record_violations(violations, seed, kept_dir);
             }
         }
@@ -261,10 +226,11 @@ pub(crate) async fn run_with(
 }
 
 /// The shell command that repeats the random choices for the data directory with this seed.
-fn repeat_command(plan: &Plan, roles: &[Role], mode: &str, seed: u64) -> String {
+fn repeat_command(plan: &Plan, seed: u64) -> String {
+    let mode = plan.mode.name();
     let mut words = vec![format!("streamkeeper torture --mode {mode} --rounds {ROUNDS_PER_DIRECTORY} --seed {seed}")];
-    if plan.server.is_some() || !roles.iter().copied().eq(Role::all()) {
-        let names: Vec<&str> = roles.iter().map(|role| role.name()).collect();
+    if plan.server.is_some() || plan.clients != ClientKind::ALL {
+        let names: Vec<&str> = plan.clients.iter().map(|kind| kind.name()).collect();
         words.push(format!("--clients {}", names.join(",")));
     }
     if let Some(server) = &plan.server {

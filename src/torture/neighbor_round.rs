@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::clients::{WorkerError, fill_backlog, visit};
-use super::fault::{Fault, FaultKind};
 use super::host::BrokerProcess;
 use super::neighbors::{Neighbor, Neighborhood, Neighbors};
 use super::runner::{FATAL_ERROR_TIMEOUT, Runner};
+use super::violation::{Violation, ViolationKind};
 use super::workload::{connect, wait_or_fail};
 use super::{RoundFailure, TortureError};
 use crate::client::Client;
@@ -38,7 +38,7 @@ impl Runner {
         let address = server.address.parse().map_err(io::Error::other);
         let address = address.map_err(TortureError::io("connect to", Path::new(&server.address)))?;
         let started = Neighbors::start(address, NEIGHBORHOOD, kinds, NEIGHBOR_COUNT, &mut self.rng).await;
-        let refused = |error: io::Error| Fault::new(FaultKind::End, "a bad neighbor", error.to_string());
+        let refused = |error: io::Error| Violation::new(ViolationKind::End, "a bad neighbor", error.to_string());
         server.neighbors = Some(started.map_err(refused)?);
         sleep(HEAD_START).await;
 
@@ -52,19 +52,20 @@ impl Runner {
         server: &mut BrokerProcess,
         place: &str,
         requests: impl AsyncFn(&mut Client) -> Result<(), WorkerError>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Violation> {
         let deadline = Instant::now() + if self.host.command.is_own() { Duration::ZERO } else { RETRY_TIMEOUT };
         let attempts = async {
             let mut broker = connect(&server.address).await?;
             while let Err(error) = requests(&mut broker).await {
                 wait_or_fail(error, place, deadline).await?;
             }
-            Ok::<(), Fault>(())
+            Ok::<(), Violation>(())
         };
         let Err(violation) = attempts.await else { return Ok(()) };
         let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await else {
-            let kind = if violation.kind == FaultKind::End { FaultKind::Answer } else { violation.kind };
-            return Err(Fault::new(kind, place, violation.detail));
+            let kind =
+                if violation.kind == ViolationKind::End { ViolationKind::InvalidResponse } else { violation.kind };
+            return Err(Violation::new(kind, place, violation.detail));
         };
         Err(self.host.exit_violation(place, status))
     }

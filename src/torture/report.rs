@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::Mode;
-use super::fault::{Fault, FaultKind};
+use super::violation::{Violation, ViolationKind};
 
 /// The maximum number of violations that a report lists individually.
 const VIOLATIONS_SHOWN_MAX: usize = 10;
@@ -45,7 +45,7 @@ pub struct Report {
     /// The number of rounds with at least one violation.
     pub bad_rounds: u64,
     /// The first violations that were found.
-    pub faults: Vec<FoundFault>,
+    pub faults: Vec<FoundViolation>,
     /// The number of violations beyond those listed in `faults`.
     pub more_faults: u64,
     /// The number of acknowledged changes that were lost, as far as they can be counted.
@@ -58,12 +58,12 @@ pub struct Report {
 
 /// A detected violation, with the information needed to reproduce it.
 #[derive(Clone, Debug, Serialize)]
-pub struct FoundFault {
+pub struct FoundViolation {
     /// The round number, starting at 1.
     pub round: u64,
     /// The violation.
     #[serde(flatten)]
-    pub fault: Fault,
+    pub fault: Violation,
     /// The seed of the data directory in which the violation was found. A run with this seed skips the earlier
     /// directories and repeats this one's random choices.
     pub seed: u64,
@@ -106,14 +106,14 @@ impl Report {
         self.refused += rejected;
     }
 
-    pub(super) fn record_violations(&mut self, violations: Vec<Fault>, seed: u64, mut kept_dir: Option<PathBuf>) {
+    pub(super) fn record_violations(&mut self, violations: Vec<Violation>, seed: u64, mut kept_dir: Option<PathBuf>) {
         self.bad_rounds += 1;
         for violation in violations {
-            if violation.kind == FaultKind::Lost {
+            if violation.kind == ViolationKind::Lost {
                 self.lost_changes += violation.changes;
             }
             if self.faults.len() < VIOLATIONS_SHOWN_MAX {
-                self.faults.push(FoundFault { round: self.rounds, fault: violation, seed, kept: kept_dir.take() });
+                self.faults.push(FoundViolation { round: self.rounds, fault: violation, seed, kept: kept_dir.take() });
             } else {
                 self.more_faults += 1;
             }

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use super::backup::Backups;
 use super::configuration::{Configuration, Names, Startup, Variation};
-use super::fault::{Fault, FaultKind};
 use super::host::{BrokerCommand, BrokerProcess, Host};
 use super::report::Report;
 use super::rng::{WorkloadRng, random_sleep};
 use super::shim::{Shim, ShimLibrary};
+use super::violation::{Violation, ViolationKind};
 use super::workload::{Workload, WorkloadControl};
-use super::{Mode, Plan, Role, RoundFailure, Scenario, TortureError};
+use super::{ClientKind, Mode, Plan, RoundFailure, TortureError};
 
 /// How long an external broker may return retriable errors after it accepts its first connection.
 const WARM_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -95,24 +95,18 @@ impl CrashPoint {
 
 impl Runner {
     /// Creates a new data directory under `dir`.
-    pub(super) fn new(
-        plan: &Plan,
-        roles: &[Role],
-        dir: &Path,
-        seed: u64,
-        library: Option<&ShimLibrary>,
-    ) -> Result<Self, TortureError> {
+    pub(super) fn new(plan: &Plan, dir: &Path, seed: u64, library: Option<&ShimLibrary>) -> Result<Self, TortureError> {
         let data = dir.join("data");
         std::fs::create_dir_all(&data).map_err(TortureError::io("create", &data))?;
         let shim = library.map(|library| Shim::new(library, &dir.join("machine"), &data)).transpose()?;
         let mut rng = WorkloadRng::new(seed);
         let (command, registry_port) = BrokerCommand::new(plan.server.as_deref())?;
         let mut variation = if command.is_own() { Variation::draw(&mut rng) } else { Variation::default() };
-        if roles.contains(&Role::Neighbors) {
+        if plan.clients.contains(&ClientKind::Neighbors) {
             variation.neighbor_names = Some(if rng.one_in(4) { Names::Maximal } else { Names::Short });
         }
         Ok(Self {
-            workload: Workload::with_roles(roles, variation, &mut rng),
+            workload: Workload::new(&plan.clients, variation, &mut rng),
             backups: Backups::new(dir, &data)?,
             round_seeds: rng.split(),
             rng,
@@ -127,7 +121,7 @@ impl Runner {
                 data,
                 log: dir.join("server.log"),
                 shim,
-                registry_port: roles.contains(&Role::Schemas).then_some(registry_port),
+                registry_port: plan.clients.contains(&ClientKind::Schemas).then_some(registry_port),
             },
         })
     }
@@ -136,7 +130,6 @@ impl Runner {
     pub(super) async fn run_rounds(
         &mut self,
         rounds: u64,
-        scenario: Scenario,
         report: &mut Report,
         progress: &impl Fn(&Report),
     ) -> Result<(), RoundFailure> {
@@ -164,10 +157,7 @@ impl Runner {
                 report.record_features(&["bad neighbors"]);
                 self.add_neighbors(&mut server).await?;
             }
-            match scenario {
-                Scenario::Backups => self.back_up(server, report).await?,
-                Scenario::Crashes => self.inject_failure(server, report).await?,
-            }
+            self.inject_failure(server, report).await?;
             running = Some(self.start(next_configuration, report).await?);
             progress(report);
         }
@@ -191,6 +181,7 @@ impl Runner {
                 self.crash(server, CrashPoint::Starting, startup_crashes, report).await?;
             }
             Mode::DiskFull => self.fill_disk(server, report).await?,
+            Mode::Backup => self.back_up(server, report).await?,
         }
         Ok(())
     }
@@ -277,7 +268,7 @@ impl Runner {
         if self.host.command.is_own()
             && let Some(panic) = self.host.find_panic(location_prefix)
         {
-            return Err(Fault::new(FaultKind::End, "a broker thread", panic).into());
+            return Err(Violation::new(ViolationKind::End, "a broker thread", panic).into());
         }
 
         let mut has_lost_power = false;
@@ -336,7 +327,9 @@ async fn kill_at(
             match server.wait_for_exit(SHUTDOWN_TIMEOUT).await {
                 Some(status) if status.success() => {}
                 Some(status) => return Err(host.exit_violation("at shutdown", status).into()),
-                None => return Err(Fault::new(FaultKind::End, "at shutdown", "the broker is still running").into()),
+                None => {
+                    return Err(Violation::new(ViolationKind::End, "at shutdown", "the broker is still running").into());
+                }
             }
         }
         CrashPoint::Failing => {

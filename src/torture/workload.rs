@@ -7,10 +7,10 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::clients::{self, ClientKind, DynWorker, Role, WorkerError};
+use super::clients::{self, ClientKind, DynWorker, WorkerError};
 use super::configuration::Variation;
-use super::fault::{Fault, FaultKind};
 use super::rng::WorkloadRng;
+use super::violation::{Violation, ViolationKind};
 use crate::client::Client;
 use crate::runtime::Clock;
 use crate::types::ErrorCode;
@@ -26,7 +26,7 @@ pub struct Workload {
 }
 
 struct WorkloadClient {
-    role: Role,
+    kind: ClientKind,
     worker: Box<dyn DynWorker>,
     /// The number of operations that succeeded.
     completed: u64,
@@ -179,25 +179,19 @@ impl WorkloadControl {
 }
 
 impl Workload {
-    /// Creates a workload with these kinds of clients.
-    #[must_use]
-    pub fn new(kinds: &[ClientKind], rng: &mut WorkloadRng) -> Self {
-        Self::with_roles(&Role::of(kinds), Variation::default(), rng)
-    }
-
     /// Creates a workload with every kind of Kafka client, including members of consumer, classic and share groups.
     #[must_use]
     pub fn of_all(rng: &mut WorkloadRng) -> Self {
-        Self::with_roles(&Role::kafka().collect::<Vec<_>>(), Variation::default(), rng)
+        Self::new(ClientKind::KAFKA, Variation::default(), rng)
     }
 
-    pub(super) fn with_roles(roles: &[Role], variation: Variation, rng: &mut WorkloadRng) -> Self {
+    pub(super) fn new(kinds: &[ClientKind], variation: Variation, rng: &mut WorkloadRng) -> Self {
         let base_timestamp = Clock::system().now();
         let mut clients = Vec::new();
-        for role in roles {
-            let workers = role.workers(variation, base_timestamp, rng).into_iter();
+        for kind in kinds {
+            let workers = kind.workers(variation, base_timestamp, rng).into_iter();
             clients.extend(workers.map(|worker| WorkloadClient {
-                role: *role,
+                kind: *kind,
                 worker,
                 completed: 0,
                 rejected: 0,
@@ -219,7 +213,7 @@ impl Workload {
     pub fn answered(&self) -> BTreeMap<&'static str, u64> {
         let mut counts = BTreeMap::new();
         for client in &self.clients {
-            *counts.entry(client.role.name()).or_default() += client.completed;
+            *counts.entry(client.kind.name()).or_default() += client.completed;
         }
         counts
     }
@@ -235,16 +229,16 @@ impl Workload {
     ///
     /// # Errors
     /// One violation for each client that found a mismatch.
-    pub async fn check(&mut self, address: &str, timeout: Duration) -> Result<(), Vec<Fault>> {
+    pub async fn check(&mut self, address: &str, timeout: Duration) -> Result<(), Vec<Violation>> {
         self.check_for(Expected::Complete, address, Instant::now() + timeout).await
     }
 
     /// Checks that a broker still has everything up to [`Workload::mark`]. The clients forget any later lost changes.
-    pub(super) async fn roll_back(&mut self, address: &str) -> Result<(), Vec<Fault>> {
+    pub(super) async fn roll_back(&mut self, address: &str) -> Result<(), Vec<Violation>> {
         self.check_for(Expected::RolledBack, address, Instant::now()).await
     }
 
-    async fn check_for(&mut self, expected: Expected, address: &str, deadline: Instant) -> Result<(), Vec<Fault>> {
+    async fn check_for(&mut self, expected: Expected, address: &str, deadline: Instant) -> Result<(), Vec<Violation>> {
         if !self.is_prepared {
             prepare(address, self.variation, deadline).await.map_err(|violation| vec![violation])?;
             self.is_prepared = true;
@@ -266,15 +260,15 @@ impl Workload {
     /// [`Workload::work`], and the broker still rejected it after `since`. A client that is merely slow is not starved.
     pub(super) fn starved_clients(&mut self, since: Instant) -> Vec<&'static str> {
         let starved = self.served_clients().filter(|client| !client.has_progressed && client.rejected_at > Some(since));
-        starved.map(|client| client.role.name()).collect()
+        starved.map(|client| client.kind.name()).collect()
     }
 
     /// Checks a broker that runs on a restored backup. The backup must have begun during the last call of
     /// [`Workload::work`].
-    pub(super) async fn check_backup(&self, address: &str) -> Result<(), Vec<Fault>> {
+    pub(super) async fn check_backup(&self, address: &str) -> Result<(), Vec<Violation>> {
         let checks = self.clients.iter().map(|client| async {
             let checked = client.check_backup(address).await;
-            checked.map_err(|violation| Fault { place: format!("backup of {}", violation.place), ..violation })
+            checked.map_err(|violation| Violation { place: format!("backup of {}", violation.place), ..violation })
         });
         fail_if_any(join_all(checks).await)
     }
@@ -283,7 +277,7 @@ impl Workload {
     ///
     /// # Errors
     /// One violation for each client that received an invalid response.
-    pub async fn work(&mut self, address: &str, control: &WorkloadControl) -> Result<(), Vec<Fault>> {
+    pub async fn work(&mut self, address: &str, control: &WorkloadControl) -> Result<(), Vec<Violation>> {
         let client_count = self.served_clients().count();
         control.progress.send_modify(|progress| progress.clients_waiting = Some(client_count));
         let work = self.served_clients().map(|client| async move {
@@ -297,12 +291,12 @@ impl Workload {
     }
 }
 
-fn fail_if_any(outcomes: Vec<Result<(), Fault>>) -> Result<(), Vec<Fault>> {
-    let violations: Vec<Fault> = outcomes.into_iter().filter_map(Result::err).collect();
+fn fail_if_any(outcomes: Vec<Result<(), Violation>>) -> Result<(), Vec<Violation>> {
+    let violations: Vec<Violation> = outcomes.into_iter().filter_map(Result::err).collect();
     if violations.is_empty() { Ok(()) } else { Err(violations) }
 }
 
-async fn prepare(address: &str, variation: Variation, deadline: Instant) -> Result<(), Fault> {
+async fn prepare(address: &str, variation: Variation, deadline: Instant) -> Result<(), Violation> {
     let mut broker = connect(address).await?;
     while let Err(error) = clients::prepare(&mut broker, variation).await {
         wait_or_fail(error, "the topics", deadline).await?;
@@ -310,13 +304,13 @@ async fn prepare(address: &str, variation: Variation, deadline: Instant) -> Resu
     Ok(())
 }
 
-pub(super) async fn connect(address: &str) -> Result<Client, Fault> {
-    Client::connect(address).await.map_err(|error| Fault::new(FaultKind::End, address, error.to_string()))
+pub(super) async fn connect(address: &str) -> Result<Client, Violation> {
+    Client::connect(address).await.map_err(|error| Violation::new(ViolationKind::End, address, error.to_string()))
 }
 
 /// Handles an error during a check. Backs off after a retriable error until the deadline, and reports anything else as
 /// a violation.
-pub(super) async fn wait_or_fail(error: WorkerError, location: &str, deadline: Instant) -> Result<(), Fault> {
+pub(super) async fn wait_or_fail(error: WorkerError, location: &str, deadline: Instant) -> Result<(), Violation> {
     match error {
         WorkerError::Retriable(_) if Instant::now() < deadline => {
             sleep(RETRY_BACKOFF).await;
@@ -324,18 +318,18 @@ pub(super) async fn wait_or_fail(error: WorkerError, location: &str, deadline: I
         }
         WorkerError::Retriable(code) => Err(rejection_violation(location, code)),
         WorkerError::Disconnected => {
-            Err(Fault::new(FaultKind::End, location, "the connection was lost during verification"))
+            Err(Violation::new(ViolationKind::End, location, "the connection was lost during verification"))
         }
         WorkerError::Violation(violation) => Err(violation),
     }
 }
 
-fn rejection_violation(location: &str, code: ErrorCode) -> Fault {
-    Fault::new(FaultKind::Refused, location, code.name())
+fn rejection_violation(location: &str, code: ErrorCode) -> Violation {
+    Violation::new(ViolationKind::Refused, location, code.name())
 }
 
 impl WorkloadClient {
-    async fn check(&mut self, expected: Expected, address: &str, deadline: Instant) -> Result<(), Fault> {
+    async fn check(&mut self, expected: Expected, address: &str, deadline: Instant) -> Result<(), Violation> {
         let mut broker = connect(address).await?;
         loop {
             let check = match expected {
@@ -346,11 +340,11 @@ impl WorkloadClient {
             let Err(error) = outcome else { break };
             self.is_in_doubt = true;
             let is_topic_gone = matches!(error, WorkerError::Retriable(ErrorCode::UnknownTopicOrPartition));
-            match wait_or_fail(error, self.role.name(), deadline).await {
+            match wait_or_fail(error, self.kind.name(), deadline).await {
                 Ok(()) => {}
                 Err(violation) if is_topic_gone => {
-                    let loss = Fault::new(FaultKind::Lost, violation.place, "the topic no longer exists");
-                    return Err(Fault { changes: self.completed, ..loss });
+                    let loss = Violation::new(ViolationKind::Lost, violation.place, "the topic no longer exists");
+                    return Err(Violation { changes: self.completed, ..loss });
                 }
                 Err(violation) => return Err(violation),
             }
@@ -359,15 +353,15 @@ impl WorkloadClient {
         Ok(())
     }
 
-    async fn check_backup(&self, address: &str) -> Result<(), Fault> {
+    async fn check_backup(&self, address: &str) -> Result<(), Violation> {
         let mut broker = connect(address).await?;
         match self.worker.check_backup(&mut broker).await {
             Ok(()) => Ok(()),
-            Err(error) => wait_or_fail(error, self.role.name(), Instant::now()).await,
+            Err(error) => wait_or_fail(error, self.kind.name(), Instant::now()).await,
         }
     }
 
-    async fn work(&mut self, address: &str, control: &WorkloadControl) -> Result<(), Fault> {
+    async fn work(&mut self, address: &str, control: &WorkloadControl) -> Result<(), Violation> {
         self.has_progressed = false;
         let Ok(mut broker) = Client::connect(address).await else {
             control.record_lost_connection();
@@ -395,7 +389,7 @@ impl WorkloadClient {
                     self.rejected_at = Some(Instant::now());
                     self.is_in_doubt = true;
                     match control.settings().on_retriable {
-                        RetryPolicy::Fail => return Err(rejection_violation(self.role.name(), code)),
+                        RetryPolicy::Fail => return Err(rejection_violation(self.kind.name(), code)),
                         RetryPolicy::Stop => return Ok(()),
                         RetryPolicy::Retry => sleep(RETRY_BACKOFF).await,
                     }

@@ -7,9 +7,20 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{ClusterId, GroupId, Lsn, PersistentMap, TopicId, TopicImage, TopicName, TopicPartition};
+use super::{ClusterId, GroupId, Lsn, PersistentMap, TopicId, TopicName, TopicPartition};
 
-/// The broker's snapshot of the cluster metadata. Unlike the public `Image`, it is cheap to clone.
+/// The metadata of one topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TopicImage {
+    pub(crate) id: TopicId,
+    pub(crate) name: TopicName,
+    /// The number of partitions, which are numbered from 0.
+    pub(crate) partition_count: i32,
+    /// The topic's config overrides, without defaults.
+    pub(crate) configs: Arc<BTreeMap<String, String>>,
+}
+
+/// A snapshot of the cluster metadata. It is cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MetadataImage {
     /// The LSN of the last change included.

@@ -17,16 +17,15 @@ pub(super) type Configs = BTreeMap<String, String>;
 const CLEANUP_POLICY: &str = "cleanup.policy";
 const SEGMENT_BYTES: &str = "segment.bytes";
 /// With these configs, the broker accepts every record, changes none and deletes none.
-const TEMPORARY: [(&str, &str); 5] = [
+const TEMPORARY: [(&str, &str); 7] = [
     (CLEANUP_POLICY, ""),
+    ("compression.type", "producer"),
+    ("max.decompressed.message.bytes", "2147483639"),
     ("max.message.bytes", "2147483647"),
     ("message.timestamp.after.max.ms", "9223372036854775807"),
     ("message.timestamp.before.max.ms", "9223372036854775807"),
     ("message.timestamp.type", "CreateTime"),
 ];
-/// Further temporary configs. A restore by version 0.3.0 did not set them.
-const ALSO_TEMPORARY: [(&str, &str); 2] =
-    [("compression.type", "producer"), ("max.decompressed.message.bytes", "2147483639")];
 /// Records that would expire this soon after the restore are held too.
 const EXPIRY_MARGIN_MS: i64 = 600_000;
 /// The wire value of the config source `DYNAMIC_TOPIC_CONFIG`.
@@ -77,8 +76,7 @@ impl ConfigPlan {
     pub(super) fn temporary(&self, survey: &Survey) -> Configs {
         let mut configs = self.stored.clone();
         let known = |key: &str| self.effective.get(key).or(self.present.get(key));
-        let further = ALSO_TEMPORARY.into_iter().filter(|(key, _)| known(key).is_some());
-        configs.extend(TEMPORARY.into_iter().chain(further).map(|(key, value)| (key.to_owned(), value.to_owned())));
+        configs.extend(TEMPORARY.map(|(key, value)| (key.to_owned(), value.to_owned())));
         // On a small volume, the default segment size would follow `max.message.bytes`.
         if let Some(bytes) = known(SEGMENT_BYTES).and_then(|text| text.trim().parse::<u64>().ok()) {
             configs.insert(SEGMENT_BYTES.to_owned(), bytes.max(survey.largest_batch_bytes).to_string());

@@ -48,7 +48,7 @@ impl MockSpec {
     }
 
     /// Always responds to requests of type `R` with `response`, in the newest version that the client supports.
-    pub fn fixed<R: Exchange<Answer: KafkaEncode>>(mut self, response: &R::Answer) -> Self {
+    pub fn fixed<R: Exchange<Response: KafkaEncode>>(mut self, response: &R::Response) -> Self {
         let version = R::VERSIONS.1;
         let mut body = BytesMut::new();
         response.encode(&mut Encoder::new(&mut body), ApiVersion::new(version)).expect("the response encodes");

@@ -16,7 +16,7 @@ def report(self, path, body):
     if path.endswith("/end"):
         with open("ends", "a") as ends:
             print(json.dumps(body), file=ends)
-    return {"id": 1, "explored": "unexplored" not in body.get("name", "")}
+    return {"id": 1}
 
 Streamkeeper._report_test = report
 
@@ -48,7 +48,6 @@ def test_compares(streamkeeper):
 def test_long(streamkeeper):
     raise ValueError("x" * 9000)
 def test_passes(streamkeeper): pass
-def test_unexplored(streamkeeper): assert False
 def test_setup(broken_setup): pass
 def test_server_stops(own): pass
 def test_fails_twice(broken_teardown):
@@ -88,7 +87,6 @@ def test_a_failure_is_reported_with_its_check(tmp_path: Path) -> None:
         "AssertionError at assert list(range(50)) == []",
         'ValueError at raise ValueError("x" * 9000)',
         {"outcome": "passed"},
-        {"outcome": "failed"},
         'StreamkeeperError at streamkeeper.records("missing")',
         'Failed at pytest.fail("lost")',
         'JSONDecodeError at parse( "" ) > json.loads(text)\nOSError at raise OSError',

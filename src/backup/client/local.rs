@@ -31,8 +31,7 @@ impl LocalAccess {
                  --http"
             ))),
             Err(_) => Err(BackupError::Rejected(format!(
-                "the broker on {dir} offers no backups: it is still loading, has no HTTP listener (http.listen) or is \
-                 of an older version"
+                "the broker on {dir} offers no backups: it is still loading, or has no HTTP listener (http.listen)"
             ))),
             Ok(access) => Ok(access),
         }

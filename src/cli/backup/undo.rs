@@ -16,8 +16,7 @@ use crate::undo::{Backup, Options};
 #[command(group = ArgGroup::new("part").multiple(true))]
 pub(crate) struct UndoArguments {
     /// Bring back this topic with its configs, its records and the offsets that groups had committed in it.
-    // `--t` is a released abbreviation, which `--timeout` would make ambiguous.
-    #[arg(short, long, alias = "t", group = "part")]
+    #[arg(short, long, group = "part")]
     topic: Option<String>,
     /// Give the topic this name, and leave the groups unchanged.
     #[arg(long = "as", value_name = "NAME", requires = "topic", conflicts_with_all = ["group", "dir"])]

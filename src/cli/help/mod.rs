@@ -28,7 +28,6 @@ pub(super) fn tree() -> Command {
         .bin_name("streamkeeper")
         .about(parser.get_about().cloned().unwrap_or_default())
         .version(env!("CARGO_PKG_VERSION"))
-        .infer_long_args(true)
         .arg_required_else_help(true)
         .subcommand_required(true)
         .max_term_width(WIDTH_MAX);

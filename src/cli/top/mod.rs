@@ -48,8 +48,7 @@ pub(super) struct TopArguments {
     #[arg(long, value_name = "DURATION", value_parser = parse_interval, default_value = "1s")]
     interval: Duration,
     /// Print once and exit. This is the default when the output is not a terminal.
-    // `--o` is a released abbreviation, which `--output` would make ambiguous.
-    #[arg(long, alias = "o")]
+    #[arg(long)]
     once: bool,
     /// The output format. JSON is printed once.
     #[arg(long, value_name = "FORMAT", default_value = "text")]

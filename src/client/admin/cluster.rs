@@ -193,7 +193,7 @@ impl Cluster {
         node_id: Option<i32>,
         max_version: i16,
         build: impl Fn(i16) -> R + Sync,
-    ) -> Result<R::Answer, AdminError> {
+    ) -> Result<R::Response, AdminError> {
         let build = |version: i16| AnyRequest::new(build(version));
         let api = Api::of::<R>(max_version);
         let response = match node_id {
@@ -348,7 +348,7 @@ impl Cluster {
         group_ids: &[&str],
         versions: Versions,
         build: impl Fn(&[StrBytes], i16) -> R + Sync,
-        read: impl Fn(&R::Answer, &Node, &[String]) -> ByGroup<T>,
+        read: impl Fn(&R::Response, &Node, &[String]) -> ByGroup<T>,
     ) -> Result<ByGroup<T>, AdminError> {
         let mut pending: BTreeSet<String> = group_ids.iter().map(|id| (*id).to_owned()).collect();
         let mut done = ByGroup::new();

@@ -50,8 +50,8 @@ impl Admin {
         &mut self,
         route: &mut CoordinatorRoute,
         (request, max_version): (&R, i16),
-        code_of: fn(&R::Answer) -> i16,
-    ) -> Result<R::Answer, AdminError> {
+        code_of: fn(&R::Response) -> i16,
+    ) -> Result<R::Response, AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
             let error = match self.send_to_coordinator_once(route, request, max_version, code_of).await {
@@ -78,8 +78,8 @@ impl Admin {
         route: &mut CoordinatorRoute,
         request: &R,
         max_version: i16,
-        code_of: fn(&R::Answer) -> i16,
-    ) -> Result<R::Answer, AdminError> {
+        code_of: fn(&R::Response) -> i16,
+    ) -> Result<R::Response, AdminError> {
         let node_id = self.resolve_coordinator(route).await?;
         let result = self.cluster.send(Some(node_id), max_version, |_| request.clone()).await;
         route.has_stray_requests |= result.is_err();

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use crate::protocol::{Exchange, WireError};
 
 /// A request whose type can be erased. All of Kafka's requests qualify.
-pub(crate) trait AdminRequest: Exchange<Answer: Send> + Send + Sync + 'static {}
+pub(crate) trait AdminRequest: Exchange<Response: Send> + Send + Sync + 'static {}
 
-impl<R: Exchange<Answer: Send> + Send + Sync + 'static> AdminRequest for R {}
+impl<R: Exchange<Response: Send> + Send + Sync + 'static> AdminRequest for R {}
 
 /// See [`Exchange::encode_as`].
 type Encode = dyn Fn(i16, i16, i32, Option<&str>) -> Result<Bytes, WireError> + Send + Sync;
-/// See [`Exchange::decode_answer`].
+/// See [`Exchange::decode_response`].
 type Decode = fn(i16, Bytes) -> Result<(i32, AnyResponse), WireError>;
 /// Builds a request in the given version.
 pub(super) type BuildRequest<'a> = &'a (dyn Fn(i16) -> AnyRequest + Sync);
@@ -31,7 +31,7 @@ impl Api {
     pub(super) fn of<R: AdminRequest>(max_version: i16) -> Self {
         let (min, max) = R::VERSIONS;
         let decode: Decode = |version, frame| {
-            let (correlation_id, response) = R::decode_answer(version, frame)?;
+            let (correlation_id, response) = R::decode_response(version, frame)?;
             Ok((correlation_id, AnyResponse(Box::new(response))))
         };
         Self { name: R::NAME, key: R::KEY, versions: (min, max.min(max_version)), decode }
@@ -57,7 +57,7 @@ impl AnyRequest {
 pub(super) struct AnyResponse(Box<dyn Any + Send>);
 
 impl AnyResponse {
-    pub(super) fn downcast<R: AdminRequest>(self) -> R::Answer {
-        *self.0.downcast::<R::Answer>().expect("the API of the request has decoded the response")
+    pub(super) fn downcast<R: AdminRequest>(self) -> R::Response {
+        *self.0.downcast::<R::Response>().expect("the API of the request has decoded the response")
     }
 }

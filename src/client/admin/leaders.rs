@@ -29,7 +29,7 @@ impl Admin {
         max_version: i16,
         until: Until,
         build: impl Fn(&BTreeMap<TopicPartition, V>, i16) -> Result<R, AdminError> + Sync,
-        read: impl Fn(R::Answer) -> Vec<(TopicPartition, Result<T, AdminError>)>,
+        read: impl Fn(R::Response) -> Vec<(TopicPartition, Result<T, AdminError>)>,
     ) -> Result<ByPartition<T>, AdminError> {
         let mut done = ByPartition::new();
         let mut retries = self.cluster.begin_call();

@@ -204,7 +204,10 @@ impl Admin {
     }
 
     /// Sends a request to any broker in the newest common version, and retries until one responds.
-    pub(crate) async fn send_to_any<R: AdminRequest + Clone>(&mut self, request: &R) -> Result<R::Answer, AdminError> {
+    pub(crate) async fn send_to_any<R: AdminRequest + Clone>(
+        &mut self,
+        request: &R,
+    ) -> Result<R::Response, AdminError> {
         self.send_to_node(None, request).await
     }
 
@@ -213,7 +216,7 @@ impl Admin {
         &mut self,
         node_id: Option<i32>,
         request: &R,
-    ) -> Result<R::Answer, AdminError> {
+    ) -> Result<R::Response, AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
             match self.cluster.send(node_id, i16::MAX, |_| request.clone()).await {

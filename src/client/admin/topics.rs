@@ -166,7 +166,7 @@ impl Admin {
     pub(super) async fn change_topics<R: AdminRequest>(
         &mut self,
         build: impl Fn(i16, i32) -> R + Sync,
-        read: impl Fn(&R::Answer) -> Vec<TopicResult>,
+        read: impl Fn(&R::Response) -> Vec<TopicResult>,
     ) -> Result<ByTopic<()>, AdminError> {
         let is_throttled = |error: &AdminError| error.code() == Some(ErrorCode::ThrottlingQuotaExceeded);
         let mut results: ByTopic<()> = ByTopic::new();
@@ -203,7 +203,7 @@ impl Admin {
     async fn change_topics_once<R: AdminRequest>(
         &mut self,
         build: impl Fn(i16, i32) -> R + Sync,
-        read: impl Fn(&R::Answer) -> Vec<TopicResult>,
+        read: impl Fn(&R::Response) -> Vec<TopicResult>,
     ) -> Result<ByTopic<()>, AdminError> {
         let timeout_ms = self.cluster.request_timeout_ms();
         let build = |version| build(version, timeout_ms);

@@ -12,7 +12,7 @@ use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
 use super::key::{Bounds, list_elements};
 use super::table::config_table;
 use super::{BALANCED, Config, ConfigError, pairs};
-use crate::types::{CollectMap, Image, MetadataImage};
+use crate::types::{CollectMap, MetadataImage};
 
 config_table! {
     /// The settings that a group may override.
@@ -161,13 +161,6 @@ fn bounded_settings<'a>(group: &'a mut GroupConfig, broker: &Config) -> [(&'stat
 }
 
 impl GroupConfig {
-    /// The effective settings of a group, given the group configs in the public `Image` type. `broker` must already
-    /// include the dynamic broker configs ([`Config::with_dynamic`]).
-    #[must_use]
-    pub fn of(broker: &Config, image: &Image, group: &str) -> Self {
-        Self::effective(broker, image.group_configs.get(group).into_iter().flat_map(|configs| pairs(configs)))
-    }
-
     /// The effective settings of a group, given the group configs in the broker's `MetadataImage`. `broker` must
     /// already include the dynamic broker configs.
     pub(crate) fn from_metadata(broker: &Config, image: &MetadataImage, group: &str) -> Self {

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::exploration::{
-    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, UnseededPlan, WHOLE_COMMAND,
-    recorded_max,
+    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max,
 };
 use super::options::{Chaos, ChaosIntensity};
 use super::plan::{ChaosFault, PlannedFault, Replay};
@@ -166,7 +165,7 @@ impl Controller {
         }
         let is_new = |run: &mut Run| context.caller.is_some() && run.active_applications.insert(context.port);
         if self.run.as_mut().is_some_and(is_new) {
-            self.record_unseeded(TestEvent::ApplicationActive);
+            self.log(TestEvent::ApplicationActive);
         }
         let api = request.api();
         let limit = recorded_max(api);
@@ -181,8 +180,8 @@ impl Controller {
     }
 
     fn unseeded_faults(&self, request: &Request, context: &Context, number: u64) -> Vec<ChaosFault> {
-        let (Some(plan), Some(run)) = (self.unseeded_plan(), &self.run) else { return Vec::new() };
-        let may_fail = plan.fails_any_producer || context.caller.is_some();
+        let (Some(exploration), Some(run)) = (&self.exploration, &self.run) else { return Vec::new() };
+        let may_fail = exploration.plan.fails_any_producer || context.caller.is_some();
         let mut faults = deployment::explored_faults(request, number, context, run.may_refuse);
         faults.retain(|fault| may_fail || *fault != ChaosFault::FinalError);
         faults
@@ -192,12 +191,12 @@ impl Controller {
     pub(super) fn record_delivery(&mut self, api: ApiKey, number: u64, faults: &[ChaosFault]) {
         if number <= recorded_max(api) {
             let faults = faults.iter().map(|&fault| PlannedFault { api, request: number, fault });
-            self.record_unseeded(TestEvent::Delivery(faults.collect()));
+            self.log_if_recording(TestEvent::Delivery(faults.collect()));
         }
     }
 
-    pub(super) fn record_unseeded(&mut self, event: TestEvent) {
-        if self.is_recording() && self.unseeded_plan().is_some() {
+    pub(super) fn log_if_recording(&mut self, event: TestEvent) {
+        if self.is_recording() {
             self.log(event);
         }
     }
@@ -208,10 +207,6 @@ impl Controller {
             let test = self.tests.values().next().map_or(WHOLE_COMMAND, String::as_str);
             exploration.log(test, event);
         }
-    }
-
-    fn unseeded_plan(&self) -> Option<UnseededPlan> {
-        self.exploration.as_ref()?.plan.unseeded
     }
 
     pub(super) fn is_recording(&self) -> bool {

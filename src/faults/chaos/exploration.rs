@@ -37,14 +37,8 @@ pub(crate) struct RunPlan {
     /// The ids of the clients whose requests are not counted, and get no faults.
     #[serde(default)]
     pub(crate) spared: Vec<NamePattern>,
-    /// `None` from an older command, which cannot read these faults.
-    pub(crate) unseeded: Option<UnseededPlan>,
-}
-
-/// How the faults in [`ChaosKind::UNSEEDED`] are recorded.
-#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(crate) struct UnseededPlan {
     /// Record `final_error` also for the clients that nothing would restart. A correct one may then fail its test.
+    #[serde(default)]
     pub(crate) fails_any_producer: bool,
 }
 

@@ -67,9 +67,6 @@ pub struct ChaosControl {
     setup_end: Mutex<Option<Instant>>,
 }
 
-// This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
-impl std::panic::RefUnwindSafe for ChaosControl {}
-
 /// The time between a crash and the restart.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Downtime {
@@ -158,7 +155,7 @@ impl ChaosControl {
 
     /// Tells `streamkeeper chaos` that the test has started an application.
     pub(crate) fn log_application(&self) {
-        self.controller.lock().record_unseeded(TestEvent::ApplicationStarted);
+        self.controller.lock().log_if_recording(TestEvent::ApplicationStarted);
     }
 
     /// Tells `streamkeeper chaos` that a fault of the test has hit a request that would otherwise be counted.

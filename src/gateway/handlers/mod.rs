@@ -127,14 +127,14 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request on the client's broker connection, so it runs with the client's permissions.
-    async fn call_broker<R: Exchange>(&mut self, request: &R, version: i16) -> Result<R::Answer, ErrorCode> {
+    async fn call_broker<R: Exchange>(&mut self, request: &R, version: i16) -> Result<R::Response, ErrorCode> {
         let on_error = |error: WireError| {
             tracing::warn!(api = R::NAME, version, %error, "cannot encode a request to a broker or decode its response");
             UNEXPECTED_REPLY
         };
         let frame = request.encode_as(R::KEY, version, self.correlation_id, Some(&self.client_id)).map_err(on_error)?;
         let response = self.broker.exchange(&frame).await.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        let (_, response) = R::decode_answer(version, response).map_err(on_error)?;
+        let (_, response) = R::decode_response(version, response).map_err(on_error)?;
         Ok(response)
     }
 

@@ -22,14 +22,14 @@ use crate::types::access::Operation;
 const ATTEMPTS_MAX: usize = 3;
 
 /// A request that commits offsets: `OffsetCommit` or `TxnOffsetCommit`.
-pub(super) trait Commit: Exchange<Answer: Into<Response>> + Sized {
+pub(super) trait Commit: Exchange<Response: Into<Response>> + Sized {
     /// The first version with a `group_instance_id` field.
     const INSTANCE_ID_SINCE: i16;
 
     fn group(&self) -> &str;
     fn attempt(&self) -> remote::CommitAttempt;
     fn as_member(&self, member: &StaticMembership) -> Self;
-    fn errors(response: &Self::Answer) -> Vec<ErrorCode>;
+    fn errors(response: &Self::Response) -> Vec<ErrorCode>;
 }
 
 macro_rules! commit {
@@ -63,7 +63,7 @@ macro_rules! commit {
                 request
             }
 
-            fn errors(response: &Self::Answer) -> Vec<ErrorCode> {
+            fn errors(response: &Self::Response) -> Vec<ErrorCode> {
                 let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
                 partitions.filter_map(|partition| check_code(partition.error_code).err()).collect()
             }

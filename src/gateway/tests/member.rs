@@ -40,7 +40,7 @@ impl CoordinatorConnection {
         }
     }
 
-    pub(super) async fn send<R: Exchange>(&mut self, request: &R, version: i16) -> Option<R::Answer> {
+    pub(super) async fn send<R: Exchange>(&mut self, request: &R, version: i16) -> Option<R::Response> {
         let mut client = match self.client.take() {
             Some(client) => client,
             None => self.find_coordinator().await?,

@@ -92,7 +92,7 @@ pub(in crate::http) async fn wait(call: &Call<'_>) -> HttpResult {
     let _permit = acquire_permit(call.context)?;
     Ok(match until_stop(call, find(call)?.exit_code(timeout)).await?.map_err(conflict)? {
         Some(code) => ok(&json!({ "exit_code": code })),
-        None => not_reached(&WaitError::TimeIsOver("the application is still running".to_owned())),
+        None => not_reached(&WaitError::TimedOut("the application is still running".to_owned())),
     })
 }
 

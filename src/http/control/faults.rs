@@ -119,7 +119,7 @@ pub(in crate::http) async fn wait(call: &Call<'_>) -> HttpResult {
     let waiting = enabled(call.context)?.faults.wait(id, required_hits, timeout);
     match call.context.stop.run_until_cancelled(waiting).await {
         Some(Ok(hits)) => Ok(ok(&HitResponse { reached: true, hits })),
-        Some(Err(FaultError::TimedOut(reason))) => Ok(not_reached(&WaitError::TimeIsOver(reason))),
+        Some(Err(FaultError::TimedOut(reason))) => Ok(not_reached(&WaitError::TimedOut(reason))),
         Some(Err(error)) => Err(error.into()),
         None => Ok(not_reached(&WaitError::Stopping)),
     }

@@ -1,8 +1,5 @@
 //! The routes under `/test/v1/shared`, for tests that share a broker. They are the test control routes that affect only
 //! the topic, group or transaction that they name.
-//!
-//! A client restricts itself to these routes with a path prefix rather than a header. An older broker rejects an
-//! unknown path, but would silently ignore an unknown header.
 
 use std::borrow::Cow;
 

@@ -83,7 +83,7 @@ enum CheckResult {
 pub enum WaitError {
     /// The wait timed out. The message explains why the condition was not met.
     #[error("{0}")]
-    TimeIsOver(String),
+    TimedOut(String),
     /// The server is stopping.
     #[error("the server is stopping")]
     Stopping,
@@ -156,7 +156,7 @@ impl Waiter {
             }
 
             if let Some(failure) = failure {
-                return Err(WaitError::TimeIsOver(format!("{failure}, and {reason}")));
+                return Err(WaitError::TimedOut(format!("{failure}, and {reason}")));
             }
             let standstill_end = self.faults.as_ref().and_then(|faults| faults.standstill_end());
             let deadline = began.max(standstill_end.unwrap_or(began)) + self.timeout;
@@ -169,7 +169,7 @@ impl Waiter {
                 } else if let Some(running) = &running {
                     reason = hints::append(&running.handle, &self.connections, condition, reason).await;
                 }
-                return Err(WaitError::TimeIsOver(reason));
+                return Err(WaitError::TimedOut(reason));
             }
 
             let min_pause = pause_after(checked_at - started);

@@ -122,7 +122,7 @@ pub(in crate::http) fn acquire_permit(context: &HttpContext) -> Result<Semaphore
 /// The response of a wait that ended before its condition was met.
 pub(in crate::http) fn not_reached(error: &WaitError) -> HttpResponse {
     let status = match error {
-        WaitError::TimeIsOver(_) => StatusCode::REQUEST_TIMEOUT,
+        WaitError::TimedOut(_) => StatusCode::REQUEST_TIMEOUT,
         WaitError::Invalid(message) => return HttpError::bad_request(message).into_response(),
         WaitError::Stopping => StatusCode::SERVICE_UNAVAILABLE,
     };

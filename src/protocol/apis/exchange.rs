@@ -12,7 +12,7 @@ use super::{ApiKey, WireError};
 /// A request type with its corresponding response type.
 pub trait Exchange: KafkaEncode {
     /// The response type.
-    type Answer: KafkaDecode;
+    type Response: KafkaDecode;
     /// Kafka's name for the API.
     const NAME: &'static str;
     /// The API key.
@@ -44,12 +44,12 @@ pub trait Exchange: KafkaEncode {
     ///
     /// # Errors
     /// [`WireError::Malformed`] if the bytes are not a valid response for this API and version.
-    fn decode_answer(version: i16, frame: Bytes) -> Result<(i32, Self::Answer), WireError> {
+    fn decode_response(version: i16, frame: Bytes) -> Result<(i32, Self::Response), WireError> {
         let mut decoder = decoder(frame)?;
         // The header of an `ApiVersions` response never has tagged fields.
         let has_tags = Self::KEY != ApiKey::ApiVersions.code() && Self::has_tags(version);
         let header = ResponseHeader::decode(&mut decoder, ApiVersion::new(i16::from(has_tags)))?;
-        let body = Self::Answer::decode(&mut decoder, ApiVersion::new(version))?;
+        let body = Self::Response::decode(&mut decoder, ApiVersion::new(version))?;
         Ok((header.correlation_id, body))
     }
 }
@@ -82,8 +82,8 @@ mod tests {
         let version = ApiVersion::new(1);
         append_frame(&header, version, &mut frame, &|encoder| response.encode(encoder, version)).unwrap();
         let frame = frame.freeze().slice(4..);
-        assert_eq!(ConsumerGroupDescribeRequest::decode_answer(1, frame.clone()).unwrap(), (7, response));
-        assert!(ConsumerGroupDescribeRequest::decode_answer(1, frame.slice(..20)).is_err());
+        assert_eq!(ConsumerGroupDescribeRequest::decode_response(1, frame.clone()).unwrap(), (7, response));
+        assert!(ConsumerGroupDescribeRequest::decode_response(1, frame.slice(..20)).is_err());
     }
 
     #[test]

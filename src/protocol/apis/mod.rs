@@ -153,7 +153,7 @@ macro_rules! apis {
 
         $(
             impl Exchange for messages::$request {
-                type Answer = messages::$response;
+                type Response = messages::$response;
                 const NAME: &'static str = stringify!($name);
                 const KEY: i16 = $key;
                 const VERSIONS: (i16, i16) = ($min, $max);

@@ -23,9 +23,6 @@ const CACHE_BYTES_MAX: usize = 8 << 20;
 #[derive(Debug, Default)]
 pub(super) struct Patterns(Mutex<Cache>);
 
-// The released API promises this marker for `Schema`. A panic can at worst leave the cache's size inaccurate.
-impl std::panic::RefUnwindSafe for Patterns {}
-
 #[derive(Debug, Default)]
 struct Cache {
     /// Each pattern's regex and the size limit that it fits in. `None` if the pattern cannot be compiled.

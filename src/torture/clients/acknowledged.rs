@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use crate::torture::{Fault, FaultKind};
+use crate::torture::{Violation, ViolationKind};
 
 /// A value that is changed by one request at a time.
 #[derive(Debug, Default)]
@@ -49,7 +49,7 @@ impl<T> Acknowledged<T> {
         location: &str,
         actual: &T,
         is_same: impl Fn(&T, &T) -> bool,
-    ) -> Result<(), Fault>
+    ) -> Result<(), Violation>
     where
         T: Debug,
     {
@@ -58,11 +58,20 @@ impl<T> Acknowledged<T> {
             return Ok(());
         }
         let oldest = self.since_mark.first().unwrap_or(&self.acked);
-        Err(Fault::new(FaultKind::Lost, location, format!("found {actual:?}; expected {oldest:?} or a later value")))
+        Err(Violation::new(
+            ViolationKind::Lost,
+            location,
+            format!("found {actual:?}; expected {oldest:?} or a later value"),
+        ))
     }
 
     /// Checks that `actual` is one of the values since the last mark, and makes it the acknowledged value.
-    pub(super) fn roll_back(&mut self, location: &str, actual: T, is_same: impl Fn(&T, &T) -> bool) -> Result<(), Fault>
+    pub(super) fn roll_back(
+        &mut self,
+        location: &str,
+        actual: T,
+        is_same: impl Fn(&T, &T) -> bool,
+    ) -> Result<(), Violation>
     where
         T: Debug,
     {
@@ -107,10 +116,10 @@ impl<K: Ord, V: PartialEq> Acknowledged<BTreeMap<K, V>> {
 
     /// Builds the violation for a failed check. If every key has either its acknowledged or its in-doubt value, then
     /// `actual` mixes the two states, so the request was partially applied.
-    pub(super) fn violation(&self, location: String, actual: &BTreeMap<K, V>, detail: String) -> Fault {
+    pub(super) fn violation(&self, location: String, actual: &BTreeMap<K, V>, detail: String) -> Violation {
         let mismatched = self.mismatched_keys(actual).len();
-        let kind = if mismatched == 0 { FaultKind::HalfThere } else { FaultKind::Lost };
-        Fault::new(kind, location, detail).of(mismatched.max(1))
+        let kind = if mismatched == 0 { ViolationKind::PartialWrite } else { ViolationKind::Lost };
+        Violation::new(kind, location, detail).of(mismatched.max(1))
     }
 }
 
@@ -157,8 +166,8 @@ mod tests {
         let mut values = with_request_in_doubt();
         let half = Values::from([('a', 2), ('b', 1)]);
         assert_eq!(values.verify(half.clone(), PartialEq::eq), Err(half.clone()));
-        assert_eq!(values.violation("here".to_owned(), &half, String::new()).kind, FaultKind::HalfThere);
+        assert_eq!(values.violation("here".to_owned(), &half, String::new()).kind, ViolationKind::PartialWrite);
         let lost = values.violation("here".to_owned(), &Values::from([('c', 7)]), String::new());
-        assert_eq!((lost.kind, lost.changes), (FaultKind::Lost, 3));
+        assert_eq!((lost.kind, lost.changes), (ViolationKind::Lost, 3));
     }
 }

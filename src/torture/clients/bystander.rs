@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::messages::ProduceRequest;
 use crate::runtime::Clock;
-use crate::torture::{Fault, FaultKind, Neighborhood, WorkloadRng};
+use crate::torture::{Neighborhood, Violation, ViolationKind, WorkloadRng};
 
 const LARGE_RECORD_BYTES: usize = 100_000;
 /// The number of large records that fill one partition of a fetch response.
@@ -53,7 +53,7 @@ pub(in crate::torture) async fn visit(broker: &mut Client, place: Neighborhood) 
         let records = read(broker, topic, partition, offset, Isolation::Uncommitted).await?.unwrap_or_default();
         if records.first().and_then(|record| record.value.as_ref()) != Some(&value) {
             let detail = format!("the record of {size} bytes at offset {offset} was not read back");
-            return Err(Fault::new(FaultKind::Lost, format!("{topic}-{partition}"), detail).into());
+            return Err(Violation::new(ViolationKind::Lost, format!("{topic}-{partition}"), detail).into());
         }
     }
     Ok(())

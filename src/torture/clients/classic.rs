@@ -17,7 +17,7 @@ use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use crate::protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest, SyncGroupResponse,
 };
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::ErrorCode;
 
 const PROTOCOL_TYPE: &str = "torture";
@@ -104,7 +104,7 @@ impl ClassicMember {
                 self.generation,
                 code.name()
             );
-            return Err(Fault::new(FaultKind::Lost, self.location(), detail).into());
+            return Err(Violation::new(ViolationKind::Lost, self.location(), detail).into());
         }
         self.generations.lock().remove(&self.index);
         self.generation = None;
@@ -184,7 +184,7 @@ impl ClassicMember {
             return Ok(());
         }
         let detail = format!("expected assignment {expected:?}, got {:?}", sync_response.assignment);
-        Err(Fault::new(FaultKind::Lost, self.location(), detail).into())
+        Err(Violation::new(ViolationKind::Lost, self.location(), detail).into())
     }
 
     async fn leave(&mut self, broker: &mut Client) -> Result<(), WorkerError> {

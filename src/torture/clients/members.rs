@@ -9,7 +9,7 @@ use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
 use crate::protocol::Exchange;
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::ErrorCode;
 
 const MEMBERS_MIN: usize = 2;
@@ -52,8 +52,8 @@ pub(super) struct HeartbeatResult {
 
 /// The requests and responses of one group type.
 pub(super) trait GroupProtocol: Send + Sync {
-    type Heartbeat: Exchange<Answer: Send> + Send + Sync;
-    type Describe: Exchange<Answer: Send> + Send + Sync;
+    type Heartbeat: Exchange<Response: Send> + Send + Sync;
+    type Describe: Exchange<Response: Send> + Send + Sync;
     type Described: Clone + Debug + PartialEq + Send + Sync;
     /// The group type's name in violation messages.
     const GROUP_TYPE: &'static str;
@@ -63,11 +63,11 @@ pub(super) trait GroupProtocol: Send + Sync {
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> Self::Heartbeat;
 
-    fn read_heartbeat(&mut self, response: <Self::Heartbeat as Exchange>::Answer) -> HeartbeatResult;
+    fn read_heartbeat(&mut self, response: <Self::Heartbeat as Exchange>::Response) -> HeartbeatResult;
 
     fn describe(&self, group: &str) -> Self::Describe;
 
-    fn described(response: <Self::Describe as Exchange>::Answer) -> Vec<Self::Described>;
+    fn described(response: <Self::Describe as Exchange>::Response) -> Vec<Self::Described>;
 
     /// The error code and the state of a described group.
     fn state(described: &Self::Described) -> (i16, &str);
@@ -157,7 +157,7 @@ impl<D: GroupProtocol> Group<D> {
                 let detail = format!(
                     "the member changed unexpectedly from {previous:?} to epoch {epoch}, partitions {partitions:?}"
                 );
-                return Err(Fault::new(FaultKind::Lost, self.location(id), detail).into());
+                return Err(Violation::new(ViolationKind::Lost, self.location(id), detail).into());
             }
             self.mark_unstable();
         }
@@ -254,7 +254,9 @@ impl<D: GroupProtocol> Worker for Group<D> {
             let actual = self.describe(broker).await?;
             if *expected != actual {
                 let detail = format!("the description is {actual:?}, expected {expected:?}");
-                return Err(Fault::new(FaultKind::Lost, format!("{} {}", D::GROUP_TYPE, self.id), detail).into());
+                return Err(
+                    Violation::new(ViolationKind::Lost, format!("{} {}", D::GROUP_TYPE, self.id), detail).into()
+                );
             }
         }
         for id in self.members.keys().cloned().collect::<Vec<_>>() {

@@ -25,8 +25,8 @@ use futures_util::future::BoxFuture;
 pub(super) use self::bystander::{fill_backlog, produce_request, visit};
 pub(super) use self::registry::Registry;
 use super::configuration::{Names, Variation};
-use super::fault::{Fault, FaultKind};
 use super::rng::WorkloadRng;
+use super::violation::{Violation, ViolationKind};
 use crate::client::{Client, ClientError};
 use crate::types::topic_names::OFFSETS_TOPIC;
 use crate::types::{ErrorCode, TimestampMs};
@@ -39,11 +39,11 @@ pub(super) enum WorkerError {
     /// The broker returned a retriable error. The request may still have been applied.
     Retriable(ErrorCode),
     /// The broker violated a guarantee.
-    Violation(Fault),
+    Violation(Violation),
 }
 
-impl From<Fault> for WorkerError {
-    fn from(violation: Fault) -> Self {
+impl From<Violation> for WorkerError {
+    fn from(violation: Violation) -> Self {
         Self::Violation(violation)
     }
 }
@@ -52,7 +52,9 @@ impl From<ClientError> for WorkerError {
     fn from(error: ClientError) -> Self {
         match error {
             ClientError::Io(_) => Self::Disconnected,
-            error => Self::Violation(Fault::new(FaultKind::Answer, "the connection", error.to_string())),
+            error => {
+                Self::Violation(Violation::new(ViolationKind::InvalidResponse, "the connection", error.to_string()))
+            }
         }
     }
 }
@@ -128,8 +130,7 @@ impl<W: Worker> DynWorker for W {
     }
 }
 
-/// The kinds of clients that can be selected through the public API. [`Workload::of_all`](super::Workload::of_all) runs
-/// additional kinds.
+/// A kind of client in the workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientKind {
     /// An admin client that commits offsets.
@@ -144,12 +145,35 @@ pub enum ClientKind {
     Topics,
     /// The members of a streams group.
     Streams,
+    /// The members of a consumer group (KIP-848).
+    Consumers,
+    /// The members of a classic group.
+    Classic,
+    /// A member of a share group.
+    Queue,
+    /// A client of the schema registry.
+    Schemas,
+    /// A transactional producer and a consumer group whose names may be maximal. Also enables the bad neighbors.
+    Neighbors,
 }
 
 impl ClientKind {
     /// All client kinds.
-    pub const ALL: [Self; 6] =
-        [Self::Offsets, Self::Producer, Self::Table, Self::Transactions, Self::Topics, Self::Streams];
+    pub const ALL: &[Self] = &[
+        Self::Offsets,
+        Self::Producer,
+        Self::Table,
+        Self::Transactions,
+        Self::Topics,
+        Self::Streams,
+        Self::Consumers,
+        Self::Classic,
+        Self::Queue,
+        Self::Schemas,
+        Self::Neighbors,
+    ];
+    /// The well-behaved clients that need only the Kafka protocol, which are all but the last two.
+    pub const KAFKA: &[Self] = Self::ALL.split_at(Self::ALL.len() - 2).0;
 
     /// The kind's name in command-line options and reports.
     #[must_use]
@@ -161,12 +185,17 @@ impl ClientKind {
             Self::Transactions => "transactions",
             Self::Topics => "topics",
             Self::Streams => "streams",
+            Self::Consumers => "consumers",
+            Self::Classic => "classic",
+            Self::Queue => "queue",
+            Self::Schemas => "schemas",
+            Self::Neighbors => "neighbors",
         }
     }
 
     /// Creates the clients of this kind. Their record timestamps start at `base_timestamp` and increase with the
     /// offset, so segments roll often, at offsets that are reproducible from the seed.
-    fn workers(
+    pub(super) fn workers(
         self,
         variation: Variation,
         base_timestamp: TimestampMs,
@@ -194,61 +223,6 @@ impl ClientKind {
             }
             Self::Topics => vec![Box::new(topics::Topics::new(rng.split()))],
             Self::Streams => vec![group("counts", streams::Streams, variation, rng)],
-        }
-    }
-}
-
-/// Every kind of client. New kinds are added here, because adding a variant to the public [`ClientKind`] would be a
-/// breaking change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
-    Kind(ClientKind),
-    /// The members of a consumer group (KIP-848).
-    Consumers,
-    /// The members of a classic group.
-    Classic,
-    /// A member of a share group.
-    Queue,
-    /// A client of the schema registry.
-    Schemas,
-    /// A transactional producer and a consumer group whose names may be maximal. Also enables the bad neighbors.
-    Neighbors,
-}
-
-impl Role {
-    pub(crate) fn all() -> impl Iterator<Item = Self> {
-        Self::kafka().chain([Self::Schemas, Self::Neighbors])
-    }
-
-    /// The well-behaved clients that need only the Kafka protocol.
-    pub(crate) fn kafka() -> impl Iterator<Item = Self> {
-        ClientKind::ALL.map(Self::Kind).into_iter().chain([Self::Consumers, Self::Classic, Self::Queue])
-    }
-
-    pub(super) fn of(kinds: &[ClientKind]) -> Vec<Self> {
-        kinds.iter().copied().map(Self::Kind).collect()
-    }
-
-    /// The role's name in command-line options and reports.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Kind(kind) => kind.name(),
-            Self::Consumers => "consumers",
-            Self::Classic => "classic",
-            Self::Queue => "queue",
-            Self::Schemas => "schemas",
-            Self::Neighbors => "neighbors",
-        }
-    }
-
-    pub(super) fn workers(
-        self,
-        variation: Variation,
-        base_timestamp: TimestampMs,
-        rng: &mut WorkloadRng,
-    ) -> Vec<Box<dyn DynWorker>> {
-        match self {
-            Self::Kind(kind) => kind.workers(variation, base_timestamp, rng),
             Self::Consumers => vec![group("readers", consumer::Consumers::default(), variation, rng)],
             Self::Classic => {
                 let halves = [0..ORDERS_PARTITIONS / 2, ORDERS_PARTITIONS / 2..ORDERS_PARTITIONS];
@@ -287,7 +261,7 @@ fn group<D: members::GroupProtocol + 'static>(
 const ORDERS: &str = "orders";
 const ORDERS_PARTITIONS: i32 = 8;
 
-/// The topic of the transactional producer in [`Role::Neighbors`].
+/// The topic of the transactional producer in [`ClientKind::Neighbors`].
 const NEIGHBOR_TOPIC: &str = "neighbor-topic";
 const NEIGHBOR_PARTITIONS: i32 = 2;
 
@@ -336,8 +310,8 @@ fn check_error(location: &str, code: i16) -> Result<(), WorkerError> {
     match ErrorCode::from_code(code) {
         Some(ErrorCode::None) => Ok(()),
         Some(code) if is_retriable(code) => Err(WorkerError::Retriable(code)),
-        Some(code) => Err(Fault::new(FaultKind::Answer, location, code.name()).into()),
-        None => Err(Fault::new(FaultKind::Answer, location, format!("error code {code}")).into()),
+        Some(code) => Err(Violation::new(ViolationKind::InvalidResponse, location, code.name()).into()),
+        None => Err(Violation::new(ViolationKind::InvalidResponse, location, format!("error code {code}")).into()),
     }
 }
 
@@ -368,6 +342,7 @@ fn single<T>(location: &str, mut list: Vec<T>) -> Result<T, WorkerError> {
     let count = list.len();
     match list.pop() {
         Some(only) if count == 1 => Ok(only),
-        _ => Err(Fault::new(FaultKind::Answer, location, format!("expected one result, got {count}")).into()),
+        _ => Err(Violation::new(ViolationKind::InvalidResponse, location, format!("expected one result, got {count}"))
+            .into()),
     }
 }

@@ -7,7 +7,7 @@ use super::offsets::{Committed, Committer, Offsets};
 use super::reader::{Isolation, read};
 use super::{ORDERS, ORDERS_PARTITIONS, Worker, WorkerError};
 use crate::client::Client;
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::topic_names::OFFSETS_TOPIC;
 
 const GROUP: &str = "monitored";
@@ -37,7 +37,7 @@ impl Monitor {
         let fetched = read(broker, OFFSETS_TOPIC, 0, self.position, Isolation::Uncommitted).await?;
         let Some(records) = fetched else {
             let detail = format!("offset {} is out of range, although it was read", self.position);
-            return Err(Fault::new(FaultKind::Lost, OFFSETS_TOPIC, detail).into());
+            return Err(Violation::new(ViolationKind::Lost, OFFSETS_TOPIC, detail).into());
         };
         let key_prefix = key_prefix();
         for record in records {
@@ -46,7 +46,7 @@ impl Monitor {
             let commit = record.value.as_deref().and_then(parse);
             let (Ok(partition), Some(commit)) = (rest_of_key.try_get_i32(), commit) else {
                 let detail = format!("the record at offset {} is not a commit", record.offset);
-                return Err(Fault::new(FaultKind::Strange, OFFSETS_TOPIC, detail).into());
+                return Err(Violation::new(ViolationKind::UnexpectedData, OFFSETS_TOPIC, detail).into());
             };
             self.published.insert(partition, commit);
         }

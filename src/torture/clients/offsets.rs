@@ -10,7 +10,7 @@ use crate::protocol::message;
 use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use crate::protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
-use crate::torture::{Fault, WorkloadRng};
+use crate::torture::{Violation, WorkloadRng};
 
 /// The committed offset and metadata string of each partition.
 pub(super) type Committed = BTreeMap<i32, (i64, String)>;
@@ -84,14 +84,14 @@ impl Offsets {
     }
 
     /// Checks a copy of the offsets, which was found in `source`, against the acknowledged commits.
-    pub(super) fn check_copy(&self, source: &str, copy: &Committed) -> Result<(), Fault> {
+    pub(super) fn check_copy(&self, source: &str, copy: &Committed) -> Result<(), Violation> {
         if copy == self.committed.acked() || copy == self.committed.if_applied() {
             return Ok(());
         }
         Err(self.violation(format!("{} in {source}", self.location()), copy))
     }
 
-    fn violation(&self, location: String, found: &Committed) -> Fault {
+    fn violation(&self, location: String, found: &Committed) -> Violation {
         let [actual, acked, if_applied] =
             [found, self.committed.acked(), self.committed.if_applied()].map(format_offsets);
         let detail = format!("found {actual}; expected {acked}, or {if_applied} if the last commit was applied");

@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::message;
 use crate::protocol::messages::InitProducerIdRequest;
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The minimum number of most recent records that are read back after each restart.
@@ -111,7 +111,7 @@ impl Producer {
         check_error("producer ids", response.error_code)?;
         if response.producer_id <= self.last_id {
             let detail = format!("producer id {} was allocated after {}", response.producer_id, self.last_id);
-            return Err(Fault::new(FaultKind::Lost, "producer ids", detail).into());
+            return Err(Violation::new(ViolationKind::Lost, "producer ids", detail).into());
         }
         self.last_id = response.producer_id;
         self.was_rejected = false;
@@ -126,13 +126,13 @@ impl Producer {
 }
 
 impl Partition {
-    fn loss_violation(&self, location: &str, end: i64) -> Fault {
+    fn loss_violation(&self, location: &str, end: i64) -> Violation {
         let detail = format!("offsets up to {} were acknowledged, but the partition ends at {end}", self.end());
-        Fault::new(FaultKind::Lost, location, detail).of(usize::try_from(self.end() - end).unwrap_or(1))
+        Violation::new(ViolationKind::Lost, location, detail).of(usize::try_from(self.end() - end).unwrap_or(1))
     }
 
     /// Compares the values read from `start_offset` onwards with the expected ones.
-    fn find_violation(&self, location: &str, values: &[Vec<u8>]) -> Option<Fault> {
+    fn find_violation(&self, location: &str, values: &[Vec<u8>]) -> Option<Violation> {
         let Some((expected_part, extra)) = values.split_at_checked(self.acknowledged.len()) else {
             return Some(self.loss_violation(location, self.start_offset + i64::try_from(values.len()).unwrap_or(0)));
         };
@@ -143,13 +143,13 @@ impl Partition {
                 "{mismatch_count} records at or after offset {} differ from those acknowledged",
                 self.start_offset
             );
-            return Some(Fault::new(FaultKind::Strange, location, detail).of(mismatch_count));
+            return Some(Violation::new(ViolationKind::UnexpectedData, location, detail).of(mismatch_count));
         }
         if extra.is_empty() || extra == self.in_doubt {
             return None;
         }
         let detail = format!("found {} records of a batch of {}", extra.len(), self.in_doubt.len());
-        Some(Fault::new(FaultKind::HalfThere, location, detail))
+        Some(Violation::new(ViolationKind::PartialWrite, location, detail))
     }
 }
 
@@ -189,7 +189,12 @@ impl Worker for Producer {
         for partition_response in topic_response.partition_responses {
             let location = format!("{}-{}", self.topic, partition_response.index);
             let Some(partition) = self.partitions.get_mut(&partition_response.index) else {
-                return Err(Fault::new(FaultKind::Answer, location, "the partition was not in the request").into());
+                return Err(Violation::new(
+                    ViolationKind::InvalidResponse,
+                    location,
+                    "the partition was not in the request",
+                )
+                .into());
             };
             if partition.has_sequence_gap && SEQUENCE_ERRORS.contains(&partition_response.error_code) {
                 partition.in_doubt.clear();
@@ -207,7 +212,7 @@ impl Worker for Producer {
                     partition_response.base_offset,
                     partition.end()
                 );
-                return Err(Fault::new(FaultKind::Strange, location, detail).into());
+                return Err(Violation::new(ViolationKind::UnexpectedData, location, detail).into());
             }
             partition.acknowledge();
         }
@@ -215,7 +220,7 @@ impl Worker for Producer {
     }
 
     async fn check(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let mut first_violation: Option<Fault> = None;
+        let mut first_violation: Option<Violation> = None;
         let mut changes = 0;
         for (index, partition) in &self.partitions {
             let records = read(broker, &self.topic, *index, partition.start_offset, Isolation::Uncommitted).await?;
@@ -233,7 +238,7 @@ impl Worker for Producer {
             }
         }
         match first_violation {
-            Some(violation) => Err(Fault { changes, ..violation }.into()),
+            Some(violation) => Err(Violation { changes, ..violation }.into()),
             None => Ok(()),
         }
     }
@@ -254,7 +259,7 @@ impl Worker for Producer {
                     "offsets up to {} were acknowledged, but the partition ends at {end}",
                     partition.marked_end
                 );
-                return Err(Fault::new(FaultKind::Lost, location, detail).into());
+                return Err(Violation::new(ViolationKind::Lost, location, detail).into());
             }
             let from = (end - i64::try_from(READ_BACK_RECORDS).unwrap_or(0)).max(0);
             let records = read(broker, &self.topic, *index, from, Isolation::Uncommitted).await?.unwrap_or_default();
@@ -265,7 +270,7 @@ impl Worker for Producer {
             let intact = records.iter().filter(is_intact).count();
             if i64::try_from(intact) != Ok(end - from) {
                 let detail = format!("found {intact} intact records between offsets {from} and {end}");
-                return Err(Fault::new(FaultKind::Strange, location, detail).into());
+                return Err(Violation::new(ViolationKind::UnexpectedData, location, detail).into());
             }
         }
         Ok(())

@@ -15,7 +15,7 @@ use crate::protocol::messages::{
     DescribeShareGroupOffsetsRequest, IncrementalAlterConfigsRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
 };
 use crate::protocol::{message, topic_id, wire_uuid};
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::{CollectMap, ErrorCode, TimestampMs, TopicId};
 
 const TOPIC: &str = "jobs";
@@ -61,8 +61,8 @@ pub(super) struct Queue {
     rng: WorkloadRng,
 }
 
-fn violation(kind: FaultKind, detail: String) -> Result<(), WorkerError> {
-    Err(Fault::new(kind, LOCATION, detail).into())
+fn violation(kind: ViolationKind, detail: String) -> Result<(), WorkerError> {
+    Err(Violation::new(kind, LOCATION, detail).into())
 }
 
 impl Queue {
@@ -116,7 +116,7 @@ impl Queue {
         let has_changed = assigned != self.topic_id || response.member_epoch != self.member_epoch;
         if self.topic_id.is_some() && has_changed {
             return violation(
-                FaultKind::Lost,
+                ViolationKind::Lost,
                 format!("the member changed to epoch {} and assignment {assigned:?}", response.member_epoch),
             );
         }
@@ -222,12 +222,15 @@ impl Queue {
     fn on_acquired(&mut self, offset: i64, delivery_count: i16) -> Result<(), WorkerError> {
         self.in_doubt.remove(&offset);
         if self.done.contains_key(&offset) {
-            return violation(FaultKind::Lost, format!("offset {offset} was redelivered after it was acknowledged"));
+            return violation(
+                ViolationKind::Lost,
+                format!("offset {offset} was redelivered after it was acknowledged"),
+            );
         }
         let was_acquired = self.acquired.insert(offset, delivery_count).is_some();
         if was_acquired {
             let detail = format!("offset {offset} was redelivered while it was still acquired");
-            return violation(FaultKind::Strange, detail);
+            return violation(ViolationKind::UnexpectedData, detail);
         }
         Ok(())
     }
@@ -239,9 +242,10 @@ impl Queue {
         self.record_done(resolved);
         let is_skipped = |offset: &i64| !self.done.contains_key(offset) && !self.acquired.contains_key(offset);
         match (0..last_delivered).find(is_skipped) {
-            Some(offset) => {
-                violation(FaultKind::Lost, format!("offset {offset} was skipped although it was never acknowledged"))
-            }
+            Some(offset) => violation(
+                ViolationKind::Lost,
+                format!("offset {offset} was skipped although it was never acknowledged"),
+            ),
             None => Ok(()),
         }
     }
@@ -257,7 +261,7 @@ impl Queue {
         let end = end_offset(broker, TOPIC, 0).await?;
         if end < produced_end {
             violation(
-                FaultKind::Lost,
+                ViolationKind::Lost,
                 format!("jobs up to offset {produced_end} were produced, but the partition ends at {end}"),
             )?;
         }
@@ -279,7 +283,7 @@ impl Queue {
         let done = end - lag;
         let is_in_range = usize::try_from(done).is_ok_and(|count| (done_min..=done_max).contains(&count));
         if !is_in_range {
-            violation(FaultKind::Lost, format!("{done} jobs are done, expected {done_min} to {done_max}"))?;
+            violation(ViolationKind::Lost, format!("{done} jobs are done, expected {done_min} to {done_max}"))?;
         }
         Ok(start_offset)
     }
@@ -297,14 +301,14 @@ impl Queue {
             let is_expected = rejected.remove(&offset);
             if !is_expected {
                 return violation(
-                    FaultKind::Strange,
+                    ViolationKind::UnexpectedData,
                     format!("unexpected or duplicate dead-letter record for offset {offset}"),
                 );
             }
         }
         match rejected.first().filter(|offset| **offset < start_offset) {
             Some(offset) => {
-                violation(FaultKind::HalfThere, format!("offset {offset} is done but has no dead-letter record"))
+                violation(ViolationKind::PartialWrite, format!("offset {offset} is done but has no dead-letter record"))
             }
             None => Ok(()),
         }

@@ -9,7 +9,7 @@ use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use crate::protocol::messages::fetch_response::PartitionData;
 use crate::protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use crate::protocol::messages::{FetchRequest, ListOffsetsRequest};
-use crate::torture::{Fault, FaultKind};
+use crate::torture::{Violation, ViolationKind};
 use crate::types::ErrorCode;
 
 const FETCH_BYTES_MAX: i32 = 1 << 20;
@@ -71,8 +71,9 @@ pub(super) async fn read(
             return Ok(None);
         }
         check_error(&location, data.error_code)?;
-        let to_violation =
-            |error: BatchError| Fault::new(FaultKind::Strange, &location, format!("offset {next}: {error}"));
+        let to_violation = |error: BatchError| {
+            Violation::new(ViolationKind::UnexpectedData, &location, format!("offset {next}: {error}"))
+        };
         let end = collect_records(&data, next, &mut fetched).map_err(to_violation)?;
         let has_no_more_records = end == next;
         // A busy broker may respond without the records if the fetch does not let it wait.
@@ -88,7 +89,7 @@ pub(super) async fn read(
                     "records end before offset {next}, but the high watermark is {high_watermark} and the last \
                      stable offset is {stable}"
                 );
-                return Err(Fault::new(FaultKind::Strange, location, detail).into());
+                return Err(Violation::new(ViolationKind::UnexpectedData, location, detail).into());
             }
             return Ok(Some(fetched));
         }

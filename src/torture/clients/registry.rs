@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::WorkerError;
 use crate::client::http::Connection;
 use crate::client::registry::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
-use crate::torture::{Fault, FaultKind};
+use crate::torture::{Violation, ViolationKind};
 use crate::types::ErrorCode;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,7 +41,7 @@ impl Registry {
         body: Option<&Value>,
     ) -> Result<T, WorkerError> {
         let response = self.call(method, path, body).await?;
-        response.ok_or_else(|| Fault::new(FaultKind::Lost, format!("{method} {path}"), "not found").into())
+        response.ok_or_else(|| Violation::new(ViolationKind::Lost, format!("{method} {path}"), "not found").into())
     }
 
     async fn call<T: DeserializeOwned>(
@@ -50,8 +50,9 @@ impl Registry {
         path: &str,
         body: Option<&Value>,
     ) -> Result<Option<T>, WorkerError> {
-        let invalid =
-            |detail: String| WorkerError::from(Fault::new(FaultKind::Answer, format!("{method} {path}"), detail));
+        let invalid = |detail: String| {
+            WorkerError::from(Violation::new(ViolationKind::InvalidResponse, format!("{method} {path}"), detail))
+        };
         let request = Request::builder().method(method).uri(path).header(CONTENT_TYPE, MEDIA_TYPE);
         let request = request.body(body.map_or_else(Bytes::new, |body| body.to_string().into()));
         let request = request.map_err(|error| invalid(error.to_string()))?;

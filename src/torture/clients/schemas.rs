@@ -11,7 +11,7 @@ use super::acknowledged::Acknowledged;
 use super::registry::Registry;
 use super::{Worker, WorkerError};
 use crate::client::Client;
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 
 const SUBJECTS: [&str; 3] = ["orders-value", "orders-key", "payments-value"];
 /// The subject that has a compatibility level of its own. Its first version is never deleted, because registries differ
@@ -88,13 +88,13 @@ pub(super) struct Schemas {
 struct Ids(BTreeMap<i32, u64>);
 
 impl Ids {
-    fn observe(&mut self, id: i32, serial: u64) -> Result<(), Fault> {
+    fn observe(&mut self, id: i32, serial: u64) -> Result<(), Violation> {
         let first = *self.0.entry(id).or_insert(serial);
         if first == serial {
             return Ok(());
         }
         let detail = format!("it named the schema with field f{first}, and now names the one with field f{serial}");
-        Err(Fault::new(FaultKind::Strange, format!("schema id {id}"), detail))
+        Err(Violation::new(ViolationKind::UnexpectedData, format!("schema id {id}"), detail))
     }
 }
 
@@ -125,16 +125,20 @@ fn rule_set(serial: u64) -> Value {
 }
 
 /// Identifies the schema in a response, and checks that it still has its contract.
-fn serial_of(path: &str, response: &SchemaResponse, has_contract: bool) -> Result<u64, Fault> {
+fn serial_of(path: &str, response: &SchemaResponse, has_contract: bool) -> Result<u64, Violation> {
     let schema: Value = serde_json::from_str(&response.schema).unwrap_or_default();
     let field_name = schema.pointer("/fields/0/name").and_then(Value::as_str).unwrap_or_default();
     let serial = field_name.strip_prefix('f').and_then(|digits| digits.parse().ok());
     let Some(serial) = serial else {
-        return Err(Fault::new(FaultKind::Strange, path, format!("nobody registered {}", response.schema)));
+        return Err(Violation::new(
+            ViolationKind::UnexpectedData,
+            path,
+            format!("nobody registered {}", response.schema),
+        ));
     };
     if has_contract && (response.metadata != metadata(serial) || response.rule_set != rule_set(serial)) {
         let detail = format!("field f{serial} has the metadata {} and rules {}", response.metadata, response.rule_set);
-        return Err(Fault::new(FaultKind::Lost, path, detail));
+        return Err(Violation::new(ViolationKind::Lost, path, detail));
     }
     Ok(serial)
 }
@@ -165,7 +169,12 @@ async fn read_state(registry: &mut Registry, has_contracts: bool) -> Result<Stat
             let by_id = format!("/schemas/ids/{}", id.unwrap_or(-1));
             let response_by_id = registry.send(&Method::GET, &by_id, None).await?;
             if serial_of(&by_id, &response_by_id, has_contracts)? != serial {
-                return Err(Fault::new(FaultKind::Strange, by_id, format!("the schema differs from {path}")).into());
+                return Err(Violation::new(
+                    ViolationKind::UnexpectedData,
+                    by_id,
+                    format!("the schema differs from {path}"),
+                )
+                .into());
             }
             versions.push(Version { number: Some(number), id, serial, is_soft_deleted: !live.contains(&number) });
         }
@@ -297,7 +306,7 @@ impl Worker for Schemas {
                 Some((subject, (found, acked))) => format!("{subject} has {found:?}; acknowledged {acked:?}"),
                 None => format!("the compatibility levels are {}; acknowledged {}", levels(&actual), levels(acked)),
             };
-            Fault::new(FaultKind::Lost, "schemas", detail).into()
+            Violation::new(ViolationKind::Lost, "schemas", detail).into()
         })
     }
 

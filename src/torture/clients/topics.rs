@@ -9,7 +9,7 @@ use crate::protocol::messages::create_topics_request::{CreatableTopic, Creatable
 use crate::protocol::messages::delete_topics_request::DeleteTopicState;
 use crate::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest};
 use crate::protocol::{message, topic_id};
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::{CollectMap, TopicId};
 
 /// The name prefix of this client's topics.
@@ -138,9 +138,9 @@ impl Worker for Topics {
         let acked = self.expected.acked();
         let if_applied = self.expected.if_applied();
         let lost = acked.keys().filter(|name| !actual.contains_key(*name)).count();
-        let kind = if lost > 0 { FaultKind::Lost } else { FaultKind::Strange };
+        let kind = if lost > 0 { ViolationKind::Lost } else { ViolationKind::UnexpectedData };
         let detail = format!("found {actual:?}; expected {acked:?}, or {if_applied:?} if the last request was applied");
-        Err(Fault::new(kind, "topics", detail).of(lost.max(1)).into())
+        Err(Violation::new(kind, "topics", detail).of(lost.max(1)).into())
     }
 
     fn mark(&mut self) {

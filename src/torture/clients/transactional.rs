@@ -6,7 +6,7 @@ use super::{WorkerError, check_error};
 use crate::client::Client;
 use crate::protocol::message;
 use crate::protocol::messages::{EndTxnRequest, EndTxnResponse, InitProducerIdRequest};
-use crate::torture::{Fault, FaultKind};
+use crate::torture::{Violation, ViolationKind};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
 
 /// A producer id with its epoch.
@@ -49,7 +49,7 @@ impl TransactionalProducer {
         let is_new = self.issued.insert(identity);
         if !is_new {
             let detail = format!("id {} with epoch {} was issued twice", response.producer_id, response.producer_epoch);
-            return Err(Fault::new(FaultKind::Lost, self.location(), detail).into());
+            return Err(Violation::new(ViolationKind::Lost, self.location(), detail).into());
         }
         self.identity = Some(identity);
         Ok(identity)
@@ -75,7 +75,7 @@ impl TransactionalProducer {
             return Ok(());
         }
         let detail = format!("the producer was not fenced after a power loss: its commit got error code {code}");
-        Err(Fault::new(FaultKind::Answer, self.location(), detail).into())
+        Err(Violation::new(ViolationKind::InvalidResponse, self.location(), detail).into())
     }
 
     async fn send_end(

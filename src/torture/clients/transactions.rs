@@ -14,7 +14,7 @@ use crate::protocol::messages::TxnOffsetCommitRequest;
 use crate::protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use crate::torture::{Fault, FaultKind, WorkloadRng};
+use crate::torture::{Violation, ViolationKind, WorkloadRng};
 use crate::types::{CollectMap, TimestampMs};
 
 /// The minimum number of most recent records that are read back after each restart.
@@ -169,15 +169,15 @@ impl Partition {
 
     /// Checks the records that were read against the committed transactions. Forgets the oldest ones once there are
     /// many, so that later checks read less.
-    fn check_records(&mut self, location: &str, records: &[FetchedRecord]) -> Result<(), Fault> {
+    fn check_records(&mut self, location: &str, records: &[FetchedRecord]) -> Result<(), Violation> {
         let numbers: Vec<i64> = records.iter().map(transaction_number).collect();
         if numbers != self.committed {
             let read_from = self.read_from;
             let committed = &self.committed;
             let missing = committed.len().saturating_sub(numbers.len());
-            let kind = if missing > 0 { FaultKind::Lost } else { FaultKind::Strange };
+            let kind = if missing > 0 { ViolationKind::Lost } else { ViolationKind::UnexpectedData };
             let detail = format!("found transactions {numbers:?} from offset {read_from}, expected {committed:?}");
-            return Err(Fault::new(kind, location, detail).of(missing.max(1)));
+            return Err(Violation::new(kind, location, detail).of(missing.max(1)));
         }
         let excess = records.len().saturating_sub(READ_BACK_RECORDS);
         if excess > READ_BACK_RECORDS
@@ -231,7 +231,7 @@ impl Worker for Transactions {
             let is_committed = open.records.keys().any(|index| offsets.get(index) == Some(&open.number));
             if is_committed && !open.commit_sent {
                 let detail = format!("transaction {} is visible although it was never committed", open.number);
-                return Err(Fault::new(FaultKind::Strange, self.location(), detail).into());
+                return Err(Violation::new(ViolationKind::UnexpectedData, self.location(), detail).into());
             }
             if is_committed {
                 self.record_commit(&open);
@@ -243,7 +243,7 @@ impl Worker for Transactions {
         if offsets != expected {
             let lost = expected.iter().filter(|(index, offset)| offsets.get(index) != Some(offset)).count();
             let detail = format!("found offsets {offsets:?}, expected {expected:?}");
-            return Err(Fault::new(FaultKind::Lost, self.location(), detail).of(lost).into());
+            return Err(Violation::new(ViolationKind::Lost, self.location(), detail).of(lost).into());
         }
         for (index, partition) in &mut self.partitions {
             let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
@@ -276,7 +276,7 @@ impl Worker for Transactions {
             let offset = expected.committed_offset();
             if offsets.get(index) != Some(&offset) {
                 let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
-                return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
+                return Err(Violation::new(ViolationKind::PartialWrite, location, detail).into());
             }
             let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
             expected.check_records(&location, &records.unwrap_or_default())?;

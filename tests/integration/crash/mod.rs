@@ -177,7 +177,7 @@ fn torture_detects_a_server_that_lets_bad_neighbors_shut_out_a_healthy_client() 
     let (code, report, stderr) =
         torture(dir.path(), 100, &["--server", &server, "--clients", "neighbors", "--seed", "1"]);
     assert_eq!(code, Some(1), "{stderr}{report:#}");
-    assert_eq!(report["faults"][0]["kind"], "answer", "{report:#}");
+    assert_eq!(report["faults"][0]["kind"], "invalid-response", "{report:#}");
     let place = report["faults"][0]["place"].as_str().expect("a violation has a place");
     assert!(place.starts_with("a healthy client among "), "{report:#}");
 }

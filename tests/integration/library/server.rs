@@ -69,13 +69,13 @@ async fn faults_waits_disconnect_and_reset_are_available_in_rust() {
     let timeout = Duration::from_millis(20);
     assert_eq!(server.wait_for_records("orders", 2, timeout).await, Ok(()));
     let timed_out = server.wait_for_group("counting", GroupGoal::Stable, timeout).await;
-    assert_eq!(timed_out, Err(WaitError::TimeIsOver("group counting does not exist".to_owned())));
+    assert_eq!(timed_out, Err(WaitError::TimedOut("group counting does not exist".to_owned())));
     assert_eq!((server.disconnect(Some("shipping")), server.disconnect(Some("billing"))), (0, 1));
     assert!(client.read_frame().await.is_err(), "the connection is closed");
 
     server.reset().await.expect("the server restarts");
     let empty = server.wait_for_records("orders", 1, timeout).await;
-    assert_eq!(empty, Err(WaitError::TimeIsOver("topic orders has 0 of 1 records".to_owned())));
+    assert_eq!(empty, Err(WaitError::TimedOut("topic orders has 0 of 1 records".to_owned())));
     assert_eq!(produce(&mut connect(server.bootstrap()).await, "orders", 0, 1).await, (0, 0));
     server.stop().await.expect("a clean shutdown");
 }

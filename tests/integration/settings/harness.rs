@@ -86,7 +86,7 @@ impl Broker {
         Self { server, client, _data_dir: data_dir }
     }
 
-    pub async fn call<R: Exchange>(&mut self, request: R, version: i16) -> R::Answer {
+    pub async fn call<R: Exchange>(&mut self, request: R, version: i16) -> R::Response {
         self.client.call(&request, version).await.expect("a response")
     }
 

@@ -47,8 +47,8 @@ impl GroupClient {
         &mut self,
         request: R,
         version: i16,
-        code: fn(&R::Answer) -> i16,
-    ) -> (ErrorCode, R::Answer) {
+        code: fn(&R::Response) -> i16,
+    ) -> (ErrorCode, R::Response) {
         eventually(R::NAME, async || {
             let response = self.0.call(&request, version).await.expect(R::NAME);
             let error_code = ErrorCode::from_code(code(&response)).expect("a known error code");

@@ -461,7 +461,7 @@ class Streamkeeper:
             raise StreamkeeperError(
                 f"cannot attach to {self._url}: {error}. "
                 "The URL must be the broker's HTTP address, not its Kafka port. "
-                "The broker needs test control enabled and the /test/v1/shared routes, which older builds lack. "
+                "The broker needs test control enabled. "
                 "If it has an http.token, set STREAMKEEPER_HTTP_TOKEN"
             ) from error
         self.bootstrap = os.environ.get("STREAMKEEPER_BOOTSTRAP") or broker["bootstrap"]
@@ -482,8 +482,8 @@ class Streamkeeper:
             )
 
     def _report_test(self, path: str, body: Mapping[str, object]) -> Mapping[str, Any]:
-        """Send a request about the current test. An attached broker gets none, and an older one lacks the route."""
-        return {} if self._url else self._request("POST", path, body, is_optional=True)
+        """Send a request about the current test. An attached broker gets none."""
+        return {} if self._url else self._request("POST", path, body)
 
     def _create(self, body: Mapping[str, object]) -> str:
         name: str = self._request("POST", "/test/v1/topics", body)["name"]
@@ -498,9 +498,7 @@ class Streamkeeper:
         self._used_groups.add(group)
         return f"/groups/{quote(group, '')}"
 
-    def _request(
-        self, method: str, path: str, body: Mapping[str, object] | None = None, *, is_optional: bool = False
-    ) -> dict[str, Any]:
+    def _request(self, method: str, path: str, body: Mapping[str, object] | None = None) -> dict[str, Any]:
         if not self._is_started:
             raise StreamkeeperError("the server has not been started")
         if self.is_shared and path.startswith(CONTROL):
@@ -522,8 +520,6 @@ class Streamkeeper:
                 text = response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
             raise StreamkeeperError(f"the server at {self.http} did not respond: {error!r}") from error
-        if is_optional and response.status == http.client.NOT_FOUND:
-            return {}
         if response.getheader("Content-Type") != "application/json":
             raise StreamkeeperError(f"status {response.status}: {text.strip()[:200]}")
         result: dict[str, Any] = json.loads(text)

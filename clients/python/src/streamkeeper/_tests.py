@@ -51,7 +51,6 @@ class TestReporter:
         self._id: int | None = None
         self._outcome: Outcome = "skipped"
         self._failures: list[Failure] = []
-        self._is_explored = False
         self.before_stop: Callable[[], None] | None = None
         """The current test's last chance to record a failure."""
 
@@ -65,8 +64,7 @@ class TestReporter:
         with self._lock:
             if self._running == 0:
                 self._outcome, self._failures = "skipped", []
-                response = self._post("/test/v1/tests", {"name": name, "language": "python"})
-                self._id, self._is_explored = response.get("id"), response.get("explored", False)
+                self._id = self._post("/test/v1/tests", {"name": name, "language": "python"}).get("id")
             self._running += 1
 
     def record(self, outcome: Outcome, failure: Failure | None = None) -> None:
@@ -98,8 +96,7 @@ class TestReporter:
         test, self._id = self._id, None
         if test is None:
             return
-        # An older broker rejects these fields.
-        fields = failure_fields(self._failures) if self._is_explored and self._failures else {}
+        fields = failure_fields(self._failures) if self._failures else {}
         # A broker that is gone has already failed the test, or will fail the next one.
         with suppress(StreamkeeperError):
             self._post(f"/test/v1/tests/{test}/end", {"outcome": self._outcome, **fields})

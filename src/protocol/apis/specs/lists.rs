@@ -234,8 +234,8 @@ impl Name for Option<StrBytes> {
     }
 }
 
-pub(super) fn empty_response<R: Exchange<Answer: Default>>(_: &R) -> R::Answer {
-    R::Answer::default()
+pub(super) fn empty_response<R: Exchange<Response: Default>>(_: &R) -> R::Response {
+    R::Response::default()
 }
 
 /// The size of one item. The iterator only supplies the item type.

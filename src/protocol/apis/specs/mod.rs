@@ -41,7 +41,7 @@ pub(in crate::protocol) trait Specified: Exchange + Sized {
 /// The behavior of the request type `R` that depends on its item lists. An `i16` argument is the API version.
 pub(in crate::protocol) struct Spec<R: Exchange> {
     /// Builds the response that rejects the whole request. Kafka's counterpart is `AbstractRequest.getErrorResponse`.
-    pub(super) error_response: fn(&R, i16, ErrorCode) -> R::Answer,
+    pub(super) error_response: fn(&R, i16, ErrorCode) -> R::Response,
     /// The minimum memory of the response: the size of one entry per item, excluding its strings and lists.
     pub(super) entry_bytes: fn(&R) -> usize,
     /// Removes duplicate items and limits overlong topic names (see [`crate::protocol::normalize`]).
@@ -52,7 +52,7 @@ pub(in crate::protocol) struct Spec<R: Exchange> {
 }
 
 impl<R: Exchange> Spec<R> {
-    pub(in crate::protocol) fn error_response(&self, request: &R, version: i16, error: ErrorCode) -> R::Answer {
+    pub(in crate::protocol) fn error_response(&self, request: &R, version: i16, error: ErrorCode) -> R::Response {
         (self.error_response)(request, version, error)
     }
 }
@@ -71,7 +71,7 @@ pub(super) enum Selection<R: Exchange> {
         /// Removes the items that the callback rejects.
         retain: fn(&mut R, i16, &mut Keep<'_>),
         /// Adds the entries of the second response to the first. The second response is that of the failed items.
-        merge: fn(&mut R::Answer, R::Answer),
+        merge: fn(&mut R::Response, R::Response),
     },
 }
 
@@ -95,7 +95,7 @@ impl<R: Exchange> Selection<R> {
         keep(only_item);
     }
 
-    pub(super) fn merge(&self, response: &mut R::Answer, failed: R::Answer) {
+    pub(super) fn merge(&self, response: &mut R::Response, failed: R::Response) {
         match self {
             Self::Items { merge, .. } => merge(response, failed),
             // These requests are never split.

@@ -14,15 +14,6 @@ final class Connection {
     private static final String CONTROL = "/test/v1";
     private static final int BODY_BYTES_MAX = 4 * 1024 * 1024;
 
-    /** The broker has no such route or object. */
-    static final class NotFoundException extends IllegalStateException {
-        private static final long serialVersionUID = 1;
-
-        NotFoundException(String message) {
-            super(message);
-        }
-    }
-
     /** The scheme, host and port. */
     final String url;
 
@@ -81,7 +72,6 @@ final class Connection {
         if (status == HttpURLConnection.HTTP_CLIENT_TIMEOUT) {
             return new IllegalStateException("timed out: " + message);
         }
-        boolean isNotFound = status == HttpURLConnection.HTTP_NOT_FOUND;
-        return isNotFound ? new NotFoundException(message) : new IllegalStateException(message);
+        return new IllegalStateException(message);
     }
 }

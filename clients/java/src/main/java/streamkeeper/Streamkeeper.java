@@ -670,8 +670,8 @@ public class Streamkeeper implements AutoCloseable {
             throw new IllegalStateException(
                     "cannot attach to " + url + ": " + error.getMessage() + ". "
                             + "The URL must be the broker's HTTP address, not its Kafka port. "
-                            + "The broker needs test control enabled and the /test/v1/shared routes, "
-                            + "which older builds lack. If it has an http.token, set STREAMKEEPER_HTTP_TOKEN",
+                            + "The broker needs test control enabled. "
+                            + "If it has an http.token, set STREAMKEEPER_HTTP_TOKEN",
                     error);
         }
         bootstrap = Objects.requireNonNullElse(variable("STREAMKEEPER_BOOTSTRAP"), bootstrap);

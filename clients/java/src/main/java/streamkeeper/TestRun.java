@@ -127,15 +127,11 @@ public final class TestRun {
         if (kafka.isAttached()) {
             return;
         }
-        try {
-            var response = kafka.request("POST", "/test/v1/tests", Map.of("name", test.name, "language", "java"));
-            id = (Long) response.get("id");
-            isExplored = Boolean.TRUE.equals(response.get("explored"));
-            if (isExplored) {
-                kafka.exploredRuns.add(this);
-            }
-        } catch (Connection.NotFoundException olderBroker) {
-            // Only `streamkeeper chaos` needs the route, and a binary that lacks it also lacks that command.
+        var response = kafka.request("POST", "/test/v1/tests", Map.of("name", test.name, "language", "java"));
+        id = (Long) response.get("id");
+        isExplored = Boolean.TRUE.equals(response.get("explored"));
+        if (isExplored) {
+            kafka.exploredRuns.add(this);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Violations of the broker's guarantees that the test has detected. The public API calls a violation a `Fault`.
+//! Violations of the broker's guarantees that the test has detected.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -13,15 +13,15 @@ const PLACE_CHARS_MAX: usize = 300;
 /// The kind of guarantee that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum FaultKind {
+pub enum ViolationKind {
     /// An acknowledged write is missing.
     Lost,
     /// An atomic write was only partially applied.
-    HalfThere,
+    PartialWrite,
     /// The broker has data that no client wrote, or has data at the wrong position.
-    Strange,
+    UnexpectedData,
     /// A response was invalid for its request, or did not arrive in time.
-    Answer,
+    InvalidResponse,
     /// The broker returned a retriable error when it should have been healthy.
     Refused,
     /// The broker failed to start on its own data directory.
@@ -30,13 +30,13 @@ pub enum FaultKind {
     End,
 }
 
-impl FaultKind {
+impl ViolationKind {
     const fn description(self) -> &'static str {
         match self {
             Self::Lost => "acknowledged write lost",
-            Self::HalfThere => "write partially applied",
-            Self::Strange => "unexpected data",
-            Self::Answer => "invalid response",
+            Self::PartialWrite => "write partially applied",
+            Self::UnexpectedData => "unexpected data",
+            Self::InvalidResponse => "invalid response",
             Self::Refused => "request rejected unexpectedly",
             Self::Start => "the broker failed to restart",
             Self::End => "the broker exited",
@@ -44,11 +44,11 @@ impl FaultKind {
     }
 }
 
-/// A detected violation of one of the broker's guarantees. Despite the name, this is not an injected fault.
+/// A detected violation of one of the broker's guarantees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Fault {
+pub struct Violation {
     /// The kind of violation.
-    pub kind: FaultKind,
+    pub kind: ViolationKind,
     /// The affected resource, such as a partition or a group.
     pub place: String,
     /// The number of acknowledged changes affected, as far as they can be counted.
@@ -57,9 +57,9 @@ pub struct Fault {
     pub detail: String,
 }
 
-impl Fault {
+impl Violation {
     /// Creates a violation that affects one change. A long `place` or `detail` is truncated.
-    pub fn new(kind: FaultKind, place: impl Into<String>, detail: impl Into<String>) -> Self {
+    pub fn new(kind: ViolationKind, place: impl Into<String>, detail: impl Into<String>) -> Self {
         let place = truncate(place.into(), PLACE_CHARS_MAX);
         Self { kind, place, changes: 1, detail: truncate(detail.into(), DETAIL_CHARS_MAX) }
     }
@@ -79,7 +79,7 @@ fn truncate(mut text: String, chars_max: usize) -> String {
     text
 }
 
-impl Display for Fault {
+impl Display for Violation {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         write!(out, "{}: {}: {}", self.place, self.kind.description(), self.detail)
     }
