@@ -23,13 +23,11 @@ pub(crate) struct Listing {
     pub(super) origin: Origin,
     /// The size of file 0, the exported KV store.
     pub(super) state_bytes: u64,
-    /// The checksum of file 0 before the broker wrote it. `None` before version 0.4.0.
-    #[serde(default)]
-    pub(super) state_crc32c: Option<u32>,
+    /// The checksum of file 0 before the broker wrote it.
+    pub(super) state_crc32c: u32,
     /// The paths and sizes of the segment files, which are numbered from 1.
     pub(super) segments: Vec<(String, u64)>,
-    /// The ids of all topics. A topic whose records have expired has no segments. Empty before version 0.4.0.
-    #[serde(default)]
+    /// The ids of all topics. A topic whose records have expired has no segments.
     pub(super) topic_ids: Vec<String>,
     /// When the broker's last complete backup began. For a restored broker, the restored backup counts too. The time is
     /// 0 if there has been no backup, and `None` if the broker is too old to report it.
@@ -43,7 +41,7 @@ impl Listing {
             session: session.to_string(),
             origin: Origin::of(view),
             state_bytes: view.state.bytes,
-            state_crc32c: Some(view.state.crc32c),
+            state_crc32c: view.state.crc32c,
             segments: view.segments.iter().map(|(file, bytes)| (file.relative_path(), *bytes)).collect(),
             topic_ids: view.topic_ids.iter().map(ToString::to_string).collect(),
             last_backup_ms: Some(view.previous_backup().unwrap_or_default()),

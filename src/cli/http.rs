@@ -206,8 +206,26 @@ impl Connection {
         path: &str,
         timeout: Duration,
     ) -> Result<(StatusCode, Bytes), RequestFailed> {
+        self.send(Request::builder().method(method).uri(path), timeout)
+    }
+
+    /// Like [`Connection::request`], but a successful response must have the right checksum.
+    pub(super) fn request_checked(
+        &mut self,
+        method: &Method,
+        path: &str,
+        timeout: Duration,
+    ) -> Result<(StatusCode, Bytes), RequestFailed> {
+        self.send(Request::builder().method(method).uri(path).extension(http::ChecksumRequired), timeout)
+    }
+
+    fn send(
+        &mut self,
+        request: hyper::http::request::Builder,
+        timeout: Duration,
+    ) -> Result<(StatusCode, Bytes), RequestFailed> {
         let Self { runtime, address, token, is_tls, inner } = self;
-        let mut request = Request::builder().method(method).uri(path).header(TOOL_HEADER, "1");
+        let mut request = request.header(TOOL_HEADER, "1");
         if let Some(token) = token {
             request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
         }
@@ -225,7 +243,7 @@ impl Connection {
             )),
             Ok((StatusCode::FORBIDDEN, body)) => failed(String::from_utf8_lossy(&body).trim().to_owned()),
             Ok(response) => Ok(response),
-            Err(error) if error.is::<http::ChecksumMismatch>() => failed(error.to_string()),
+            Err(error) if error.is::<http::ChecksumError>() => failed(error.to_string()),
             Err(error) if http::is_not_http(&error) => failed(
                 "the response is not HTTP; if the server uses TLS, use an https:// URL or set http.ssl.enable=true \
                  in --command-config"

@@ -18,10 +18,21 @@ pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 pub(crate) const CHECKSUM_HEADER: HeaderName = HeaderName::from_static("streamkeeper-crc32c");
 
-/// A response does not match its [`CHECKSUM_HEADER`].
+/// Marks a request whose successful response must have a matching [`CHECKSUM_HEADER`].
+#[derive(Clone, Copy)]
+pub(crate) struct ChecksumRequired;
+
+/// A response failed the check of its [`CHECKSUM_HEADER`].
 #[derive(Debug, thiserror::Error)]
-#[error("the request or its response was changed in transit; check the network and any proxy, and try again")]
-pub(crate) struct ChecksumMismatch;
+pub(crate) enum ChecksumError {
+    #[error(
+        "the response has no Streamkeeper-Crc32c header, so it cannot be checked; make any proxy forward that header, \
+         and check that the server is Streamkeeper 0.4.0 or later"
+    )]
+    Missing,
+    #[error("the request or its response was changed in transit; check the network and any proxy, and try again")]
+    Mismatch,
+}
 
 /// The value of [`CHECKSUM_HEADER`]. It covers the path and query, so that the response to a changed request is rejected.
 pub(crate) fn checksum_header(uri: &Uri, body: &[u8]) -> HeaderValue {
@@ -106,7 +117,7 @@ impl Connection {
     }
 }
 
-/// Sends a request on an open connection and reads the whole response. Checks its CRC-32C if it has one.
+/// Sends a request on an open connection and reads the whole response.
 async fn round_trip(
     sender: &mut SendRequest<Full<Bytes>>,
     request: Request<Bytes>,
@@ -114,10 +125,14 @@ async fn round_trip(
 ) -> Result<(StatusCode, Bytes), AnyError> {
     sender.ready().await?;
     let uri = request.uri().clone();
+    let is_checked = request.extensions().get::<ChecksumRequired>().is_some();
     let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
     let body = Limited::new(body, bytes_max).collect().await?.to_bytes();
-    if head.headers.get(CHECKSUM_HEADER).is_some_and(|value| value != checksum_header(&uri, &body)) {
-        return Err(ChecksumMismatch.into());
+    if is_checked && head.status.is_success() {
+        let checksum = head.headers.get(CHECKSUM_HEADER).ok_or(ChecksumError::Missing)?;
+        if checksum != checksum_header(&uri, &body) {
+            return Err(ChecksumError::Mismatch.into());
+        }
     }
     Ok((head.status, body))
 }

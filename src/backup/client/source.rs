@@ -67,7 +67,7 @@ pub(super) fn manifest_of(
         let listed = listing.segments.iter().map(|(name, bytes)| (SegmentFile::parse(name), *bytes));
         assert!(stored.eq(listed), "each segment is complete, and its path identifies it");
     }
-    if listing.state_crc32c.is_some_and(|crc| crc != manifest.state().crc32c) {
+    if listing.state_crc32c != manifest.state().crc32c {
         let reason = "the broker's temporary copy of its KV store is corrupt; check the broker's disk, and try again";
         return Err(BackupError::Rejected(reason.to_owned()));
     }

@@ -61,8 +61,9 @@ impl BackupSession {
             |credentials| Connection::new(&endpoint, credentials, RESPONSE_BYTES_MAX).map_err(|error| rejected(&error));
         let mut renewer = open(credentials.clone())?;
         let mut connection = open(credentials)?;
-        let response =
-            connection.request(&Method::POST, ROUTE, BEGIN_TIMEOUT).map_err(|error| failure(&error, is_remote))?;
+        let response = connection
+            .request_checked(&Method::POST, ROUTE, BEGIN_TIMEOUT)
+            .map_err(|error| failure(&error, is_remote))?;
         let listing: Listing = parse(&body_of(response)?)?;
         let path = format!("{ROUTE}/{}", listing.session);
 
@@ -80,7 +81,8 @@ impl BackupSession {
     /// Reports to the broker that the backup has succeeded.
     pub(super) fn complete(mut self, corrupt_files: usize) -> Result<(), BackupError> {
         self.is_complete = true;
-        self.reader.request(&Method::POST, &format!("complete?corruptFiles={corrupt_files}"))?;
+        let path = format!("{}/complete?corruptFiles={corrupt_files}", self.reader.path);
+        self.reader.with_retries(|connection| connection.request(&Method::POST, &path, TIMEOUT))?;
         Ok(())
     }
 }
@@ -109,27 +111,34 @@ impl Drop for BackupSession {
 }
 
 impl Reader {
-    #[allow(clippy::disallowed_methods, reason = "a back-off has no condition to wait for")]
-    fn request(&mut self, method: &Method, route: &str) -> Result<Bytes, BackupError> {
+    fn get(&mut self, route: &str) -> Result<Bytes, BackupError> {
         let path = format!("{}/{route}", self.path);
+        self.with_retries(|connection| connection.request_checked(&Method::GET, &path, TIMEOUT))
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "a back-off has no condition to wait for")]
+    fn with_retries(
+        &mut self,
+        send: impl Fn(&mut Connection) -> Result<(StatusCode, Bytes), RequestFailed>,
+    ) -> Result<Bytes, BackupError> {
         for pause in if self.is_remote { &RETRY_PAUSES[..] } else { &[] } {
-            match self.connection.request(method, &path, TIMEOUT) {
+            match send(&mut self.connection) {
                 Ok(response) => return body_of(response),
                 Err(_) => std::thread::sleep(*pause),
             }
         }
-        let last_attempt = self.connection.request(method, &path, TIMEOUT);
+        let last_attempt = send(&mut self.connection);
         body_of(last_attempt.map_err(|error| failure(&error, self.is_remote))?)
     }
 }
 
 impl Source for Reader {
     fn read(&mut self, file: usize, Range { start, end }: Range<u64>) -> Result<Bytes, BackupError> {
-        self.request(&Method::GET, &format!("files/{file}?start={start}&end={end}"))
+        self.get(&format!("files/{file}?start={start}&end={end}"))
     }
 
     fn checksum(&mut self, file: usize, Range { start, end }: Range<u64>) -> Result<u32, BackupError> {
-        parse(&self.request(&Method::GET, &format!("checksums/{file}?start={start}&end={end}"))?)
+        parse(&self.get(&format!("checksums/{file}?start={start}&end={end}"))?)
     }
 }
 
@@ -152,7 +161,7 @@ fn body_of((status, body): (StatusCode, Bytes)) -> Result<Bytes, BackupError> {
     let reason = match serde_json::from_slice(&body) {
         Ok(Failure { error }) => format!("the backup failed: {error}"),
         Err(_) => {
-            format!("the server responded with {status}; check that it is a broker of a version that offers backups")
+            format!("the server responded with {status}; check that it is a Streamkeeper broker")
         }
     };
     Err(rejected(&reason))

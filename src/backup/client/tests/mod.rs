@@ -89,7 +89,7 @@ impl Broker {
                 oldest_reader: 2,
             },
             state_bytes: STATE.len() as u64,
-            state_crc32c: Some(crc32c::crc32c(if self.damages_state { b"stale" } else { STATE })),
+            state_crc32c: crc32c::crc32c(if self.damages_state { b"stale" } else { STATE }),
             topic_ids: self.topic_ids.clone(),
             last_backup_ms: self.last_backup_ms.map(TimestampMs),
             segments: self.segments.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.len() as u64)).collect(),
