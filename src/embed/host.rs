@@ -35,8 +35,6 @@ use crate::types::{Authorizer, MetadataImage, ProducerId, TopicId, TopicName};
 
 /// The maximum number of old runtimes that may still be shutting down in the background.
 const STOPPING_MAX: usize = 4;
-/// An upper bound on the number of producer ids that one runtime allocates.
-const PRODUCER_IDS_MAX: i64 = 1 << 40;
 /// The maximum number of remembered topic ids. Above this limit, a reset first forgets all ids from earlier resets.
 const TOPIC_IDS_MAX: usize = 10_000;
 
@@ -289,7 +287,7 @@ impl Host {
         // full. A persistent directory is replaced in place, which has to wait until after the shutdown.
         let new_temporary_dir = if is_temporary { Some(blocking(recreate.clone()).await?) } else { None };
         self.replace_runtime(Shutdown::Crash, async |instance, _, stopping| {
-            let state = self.predecessor_state(instance.runtime.handle()).await;
+            let state = Self::predecessor_state(instance.runtime.handle()).await;
             let image = instance.runtime.handle().image();
             let topic_ids = if is_reset { self.remember_topic_ids(&image).await } else { TopicIds::new() };
             let shutdown = instance.shut_down(Shutdown::Crash);
@@ -330,21 +328,11 @@ impl Host {
     }
 
     /// Captures the leader epoch, producer ids and schemas that clients may have seen from the outgoing runtime.
-    async fn predecessor_state(&self, handle: &Handle) -> PredecessorState {
-        // Allocate a producer id to learn the first unused one.
-        let next_id = allocate_producer_id(handle).await;
-        // A failed runtime does not reply, so fall back to an id that is higher than any allocated so far.
-        let start_count = i64::try_from(self.start_count.load(Ordering::Relaxed)).unwrap_or(0);
-        let fallback = start_count.saturating_mul(PRODUCER_IDS_MAX);
-        let producer_ids_below = ProducerId(next_id.unwrap_or(fallback));
-        // Report a leader epoch of at least 1, because a successor without data starts a new epoch only if the previous
-        // epoch is above 0. Topic ids survive a reset, so only a new epoch shows consumers that their positions are
-        // invalid.
-        PredecessorState {
-            leader_epoch: handle.image().leader_epoch.max(1),
-            producer_ids_below,
-            registry: handle.registry(),
-        }
+    async fn predecessor_state(handle: &Handle) -> PredecessorState {
+        // Allocate a producer id to learn the first unused one. A failed runtime does not reply, and the successor then
+        // relies on the clock, as every startup does.
+        let producer_ids_below = ProducerId(allocate_producer_id(handle).await.unwrap_or(0));
+        PredecessorState { leader_epoch: handle.image().leader_epoch, producer_ids_below, registry: handle.registry() }
     }
 
     /// Replaces the runtime with a successor.

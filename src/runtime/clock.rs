@@ -3,20 +3,63 @@
 //! A clock has two readings. [`Clock::now`] is monotonic and drives timers, regardless of changes to the system time.
 //! [`Clock::wall`] is wall-clock time, used for timestamps that are stored or compared with external ones, such as
 //! record timestamps. Wall-clock time is occasionally adjusted and may go backwards.
+//!
+//! A wrong clock must not delete data. Deletion by age therefore uses [`Clock::expiry_time`], which ignores a jump of
+//! the wall-clock time until it has lasted for a day.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::types::TimestampMs;
+
+/// The largest adjustment of the wall-clock time that does not count as a jump.
+const JUMP_MIN_MS: u64 = 60_000;
+/// How long a jump must last before it is accepted.
+const JUMP_WAIT_HOURS: i64 = 24;
 
 /// A clock. Clones share the same time, so advancing one advances all of them.
 #[derive(Clone, Debug)]
 pub struct Clock {
     source: Source,
     adjustment: Arc<Adjustment>,
+    jumps: Arc<Mutex<Jumps>>,
+}
+
+/// Tracks how far the wall-clock time is ahead of the monotonic time.
+#[derive(Debug, Default)]
+struct Jumps {
+    accepted_ms: i64,
+    /// The lowest reading since a jump, and the monotonic time of that jump.
+    pending: Option<(i64, TimestampMs)>,
+}
+
+impl Jumps {
+    /// Takes a reading, and returns the part of it that is not accepted yet.
+    fn observe(&mut self, now: TimestampMs, ahead_ms: i64) -> i64 {
+        if ahead_ms.abs_diff(self.accepted_ms) <= JUMP_MIN_MS {
+            *self = Self { accepted_ms: ahead_ms, pending: None };
+            return 0;
+        }
+        let (lowest_ms, since) = self.pending.unwrap_or_else(|| {
+            tracing::warn!(
+                jump_seconds = ahead_ms.saturating_sub(self.accepted_ms) / 1000,
+                "the system clock has jumped, or the host was suspended; for {JUMP_WAIT_HOURS} hours, the skipped time \
+                 does not count towards retention"
+            );
+            (ahead_ms, now)
+        });
+        let lowest_ms = lowest_ms.min(ahead_ms);
+        if now >= since.plus_ms(JUMP_WAIT_HOURS * 3_600_000) {
+            *self = Self { accepted_ms: lowest_ms, pending: None };
+        } else {
+            self.pending = Some((lowest_ms, since));
+        }
+        ahead_ms.saturating_sub(self.accepted_ms).max(0)
+    }
 }
 
 /// The underlying time, before manual adjustments.
@@ -75,7 +118,7 @@ impl Clock {
     }
 
     fn of(source: Source) -> Self {
-        Self { source, adjustment: Arc::default() }
+        Self { source, adjustment: Arc::default(), jumps: Arc::default() }
     }
 
     /// Monotonic time, for timers. It starts at the system time and is unaffected by later changes to it, so only
@@ -110,6 +153,18 @@ impl Clock {
         self.wall().0.saturating_sub(now.0)
     }
 
+    /// The part of [`Clock::wall_ahead_ms`] that comes from a recent jump.
+    pub(crate) fn recent_jump_ms(&self, now: TimestampMs, wall_ahead_ms: i64) -> i64 {
+        self.jumps.lock().observe(now, wall_ahead_ms)
+    }
+
+    /// Wall-clock time without a recent forward jump. Use it to decide whether data is old enough to be deleted.
+    pub(crate) fn expiry_time(&self) -> TimestampMs {
+        let now = self.now();
+        let ahead_ms = self.wall_ahead_ms(now);
+        now.plus_ms(ahead_ms.saturating_sub(self.recent_jump_ms(now, ahead_ms)))
+    }
+
     /// Advances both monotonic and wall-clock time. A system clock keeps running from the new time, and a manual clock
     /// stays there.
     pub fn advance(&self, by: Duration) {
@@ -117,7 +172,8 @@ impl Clock {
         self.adjustment.wake.notify_waiters();
     }
 
-    /// Adjusts wall-clock time forwards or backwards, as NTP would. Timers are not affected.
+    /// Adjusts wall-clock time forwards or backwards, as NTP would. Timers are not affected. Deletion
+    /// by age ignores a jump of more than a minute for a day.
     pub fn correct_wall(&self, by_ms: i64) {
         add(&self.adjustment.wall_ms, by_ms);
     }
@@ -214,5 +270,24 @@ mod tests {
         assert_eq!((clock.now(), clock.wall()), (TimestampMs(10_000), TimestampMs(3_000)));
         clock.advance(Duration::from_secs(1));
         assert_eq!((clock.now(), clock.wall()), (TimestampMs(11_000), TimestampMs(4_000)));
+    }
+
+    #[test]
+    fn expiry_time_follows_a_forward_jump_only_after_a_day() {
+        const HOUR_MS: i64 = 3_600_000;
+        let clock = Clock::manual(TimestampMs(0));
+        let hour_after = |jump_hours: i64, wait_hours| {
+            clock.correct_wall(jump_hours * HOUR_MS);
+            clock.expiry_time();
+            clock.advance(Duration::from_hours(wait_hours));
+            clock.expiry_time().0 / HOUR_MS
+        };
+        assert_eq!(hour_after(700, 1), 1);
+        assert_eq!(hour_after(-700, 30), 31, "the jump was corrected");
+        assert_eq!(hour_after(-20, 1), 12, "a backward jump counts at once");
+        assert_eq!(hour_after(20, 1), 33, "its correction is no forward jump");
+        assert_eq!(hour_after(100, 23), 56);
+        assert_eq!(hour_after(1000, 1), 157, "a later jump neither delays the first one nor counts with it");
+        assert_eq!(hour_after(0, 24), 1181);
     }
 }

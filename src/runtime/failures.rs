@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::disk_space::LowDiskSpace;
 use crate::storage::disk::shell_path;
-use crate::storage::journal::{JournalError, MARKER_ADVICE};
+use crate::storage::journal::JournalError;
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
 use crate::types::{ErrorCode, Lsn, TopicName};
@@ -139,7 +139,7 @@ pub(super) enum OpenFailure {
     #[error(
         "the dump {} has LSN {dumped}, but the KV store and the journal end at LSN {last}. Put the newer directories \
          `journal` and `state` back, or restore the data directory from a backup. Alternatively, to discard all \
-         later changes and records, {MARKER_ADVICE}",
+         later changes and records, move that dump out of the data directory",
         dump.display()
     )]
     NewerDump { dump: PathBuf, dumped: Lsn, last: Lsn },

@@ -184,6 +184,11 @@ impl Handle {
         self.shared.clock.wall()
     }
 
+    /// See [`Clock::expiry_time`].
+    pub(crate) fn expiry_time(&self) -> TimestampMs {
+        self.shared.clock.expiry_time()
+    }
+
     /// Waits until [`Handle::now`] reaches `deadline`.
     pub(crate) async fn sleep_until(&self, deadline: TimestampMs) {
         self.shared.clock.sleep_until(deadline).await;

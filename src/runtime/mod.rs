@@ -100,6 +100,7 @@ use crate::config::Config;
 use crate::runtime::blocking::run_blocking;
 use crate::storage::disk::{Disk, Volume};
 use crate::storage::log::BackgroundWrite;
+use crate::storage::store::origin;
 use crate::types::{Lsn, TopicId, TopicName};
 
 /// A started runtime: its tasks and threads, and a handle to them.
@@ -147,7 +148,9 @@ impl Runtime {
     /// [`OpenError`] if the directory is in use, corrupt, in a newer format or not writable. Corrupt data is left in
     /// place.
     pub(crate) fn load(options: &Options) -> Result<LoadedRuntime, OpenError> {
-        LoadedRuntime::load(options, Arc::new(options.durability.disk()))
+        let loaded = LoadedRuntime::load(options, Arc::new(options.durability.disk()))?;
+        origin::renew(&*loaded.disk, &options.data_dir)?;
+        Ok(loaded)
     }
 }
 
@@ -160,6 +163,7 @@ impl LoadedRuntime {
         }
 
         let mut opened = recovery::loader::load(&options, Arc::clone(&disk))?;
+        opened.recovered.check_for_copy(&options)?;
         opened.recovered.prepare_to_serve(&mut options)?;
         opened.recovered.engine.env.retention_hold_end = backup::resume_retention_hold(&options);
         Ok(Self { opened, options, disk })

@@ -8,7 +8,6 @@
 use super::recovery::loader::Recovered;
 use super::{Input, OpenError, Options};
 use crate::state::{metadata, partitions, registry};
-use crate::types::Lsn;
 
 impl Recovered {
     /// Starts a new leader epoch and guards against lost writes. In a successor, also clears the producer state and takes
@@ -30,19 +29,10 @@ impl Recovered {
             self.step(Input::Registry(registry::Input::Inherit(predecessor.registry)))?;
         }
 
-        self.begin_leader_epoch(previous_epoch)?;
+        self.step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: previous_epoch }))?;
         if self.engine.env.config.schema_registry_listen.is_some() {
             self.step(Input::Registry(registry::Input::Enable))?;
         }
         Ok(self.journal.sync()?)
-    }
-
-    /// Starts a leader epoch higher than any that clients have seen, which makes consumers check their positions for
-    /// log truncation. A new data directory without a predecessor cannot have lost records and needs no new epoch.
-    fn begin_leader_epoch(&mut self, previous_epoch: i32) -> Result<(), OpenError> {
-        if self.engine.last_lsn() > Lsn(0) || previous_epoch > 0 {
-            self.step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: previous_epoch }))?;
-        }
-        Ok(())
     }
 }

@@ -98,6 +98,8 @@ pub struct Env {
     pub now: TimestampMs,
     /// The offset of the system clock from `now`. It is 0 until the system clock is adjusted.
     pub wall_ahead_ms: i64,
+    /// The part of `wall_ahead_ms` that comes from a recent jump, which may be an error.
+    pub(crate) recent_jump_ms: i64,
     /// After a restore, committed offsets are kept at least until this time. It is a monotonic time, like `now`.
     pub(crate) retention_hold_end: Option<TimestampMs>,
     /// A seeded random number generator.
@@ -113,7 +115,7 @@ impl Env {
     /// An environment without topics, whose monotonic time equals the wall-clock time.
     pub(crate) fn new(config: Arc<Config>, rng: Rng, now: TimestampMs) -> Self {
         let (image, limits) = Default::default();
-        Self { now, wall_ahead_ms: 0, retention_hold_end: None, rng, image, config, limits }
+        Self { now, wall_ahead_ms: 0, recent_jump_ms: 0, retention_hold_end: None, rng, image, config, limits }
     }
 
     /// The share of `memory.state.bytes` for a kind of state that takes `used_bytes` now.
@@ -126,6 +128,11 @@ impl Env {
     #[must_use]
     pub fn wall(&self) -> TimestampMs {
         self.now.plus_ms(self.wall_ahead_ms)
+    }
+
+    /// The wall-clock time without a recent jump. Use it to decide whether data is old enough to be deleted.
+    pub(crate) fn expiry_time(&self) -> TimestampMs {
+        self.wall().plus_ms(self.recent_jump_ms.saturating_neg())
     }
 
     /// Converts a wall-clock time to the monotonic time used by timers.

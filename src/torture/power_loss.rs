@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use super::WorkloadRng;
+use crate::storage::store::origin;
 
 const DISK_PAGE_BYTES: usize = 4096;
 
@@ -39,6 +40,11 @@ pub(super) fn lose_power(data: &Path, synced: &Path, survival_percent: u64, rng:
     let mut power_loss = PowerLoss { synced, paths, survival_percent, rng };
     let new = data.with_extension("new");
     power_loss.rebuild(&root, &new)?;
+    // The rebuilt directory stands for the original, so the broker must not recognize it as a copy.
+    let origin_file = new.join(origin::FILE_NAME);
+    if origin_file.exists() {
+        fs::remove_file(origin_file)?;
+    }
     fs::remove_dir_all(data)?;
     fs::rename(&new, data)?;
     fs::remove_dir_all(synced)?;

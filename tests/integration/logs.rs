@@ -198,6 +198,18 @@ async fn records_are_accepted_and_retained_when_the_system_clock_jumps() {
 }
 
 #[tokio::test]
+async fn a_jump_of_the_system_clock_deletes_records_only_once_it_has_lasted_a_day() {
+    let mut broker = Broker::start(&[]).await;
+    broker.produce(&[("a", Some("1"))]).await;
+    broker.server.clock().correct_wall(30 * 86_400_000);
+    broker.server.advance(Duration::from_hours(1)).await.expect("the server is running");
+    broker.server.advance(Duration::from_hours(22)).await.expect("the server is running");
+    assert_eq!(broker.read_all().await.len(), 1);
+    broker.server.advance(Duration::from_hours(3)).await.expect("the server is running");
+    assert_eq!(broker.fetch(0).await, Err(OFFSET_OUT_OF_RANGE));
+}
+
+#[tokio::test]
 async fn records_without_a_timestamp_expire_by_file_modification_time() {
     let configs = [
         ("cleanup.policy", "compact,delete"),

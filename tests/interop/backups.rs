@@ -2,25 +2,11 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
 use std::process::Stdio;
 
-use crate::support::Launcher;
 use crate::support::kafka::{connect, create_topic};
+use crate::support::{Launcher, copy_dir};
 use crate::toolchains::python;
-
-fn copy_dir(from: &Path, to: &Path) {
-    fs::create_dir_all(to).expect("the directory is created");
-    for entry in fs::read_dir(from).expect("the directory is readable") {
-        let from = entry.expect("a directory entry").path();
-        let to = to.join(from.file_name().expect("a name"));
-        if from.is_dir() {
-            copy_dir(&from, &to);
-        } else {
-            fs::copy(&from, &to).expect("the file is copied");
-        }
-    }
-}
 
 #[tokio::test]
 async fn librdkafka_skips_no_records_after_a_restore_from_an_older_backup() {

@@ -280,3 +280,17 @@ pub fn expect_failure(command: &mut Command) -> String {
     assert!(!line.contains('\n'), "{stderr}");
     line.to_owned()
 }
+
+/// Copies a directory tree. Existing files are overwritten in place.
+pub fn copy_dir(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).expect("the directory is created");
+    for entry in std::fs::read_dir(from).expect("the directory is readable") {
+        let from = entry.expect("a directory entry").path();
+        let to = to.join(from.file_name().expect("a name"));
+        if from.is_dir() {
+            copy_dir(&from, &to);
+        } else {
+            std::fs::copy(&from, &to).expect("the file is copied");
+        }
+    }
+}

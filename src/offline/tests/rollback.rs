@@ -44,12 +44,22 @@ fn startup_discards_nothing_that_verify_reports_as_missing() {
 }
 
 #[test]
-fn newer_dump_fails_the_startup_until_the_rollback_is_marked() {
+fn newer_dump_fails_the_startup_until_it_is_moved_away() {
     let (older, newer) = older_and_newer();
     let dir = mix(&older, &newer, &["state", "journal", "logs"]);
     let error = observe(dir.path()).unwrap_err();
-    assert!(error.contains("but the KV store and the journal end at") && error.contains("LOSS_MARKER"), "{error}");
+    assert!(error.contains("but the KV store and the journal end at") && error.contains("move that dump"), "{error}");
 
+    fs::remove_dir_all(dir.path().join("dumps")).unwrap();
+    assert_eq!(run_verify(dir.path()).0, 0);
+    let expected = observe(mix(&older, &older, &[]).path()).unwrap();
+    assert_eq!(observe(dir.path()).unwrap(), expected);
+}
+
+#[test]
+fn newer_dump_is_set_aside_if_the_rollback_is_marked() {
+    let (older, newer) = older_and_newer();
+    let dir = mix(&older, &newer, &["state", "journal", "logs"]);
     fs::write(dir.path().join("LOSS_MARKER"), "").unwrap();
     assert_eq!(run_verify(dir.path()).0, 0);
     let expected = observe(mix(&older, &older, &[]).path()).unwrap();

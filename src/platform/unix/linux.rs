@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use rustls::pki_types::CertificateDer;
@@ -57,6 +58,19 @@ pub(crate) fn is_nfs(dir: &Path) -> bool {
 /// A text that is different after every boot of the host, or `None` if that cannot be determined.
 pub(crate) fn boot_id() -> Option<String> {
     word_after("/proc/sys/kernel/random/boot_id", "")
+}
+
+/// A value that stays the same when a file is written or renamed, and differs for a copy.
+///
+/// This is the birth time, because ext4 reuses inode numbers at once. Without one, it is the inode number.
+pub(crate) fn file_identity(path: &Path) -> io::Result<String> {
+    // The standard library has no birth time on musl.
+    match statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME) {
+        Ok(status) if status.stx_mask & StatxFlags::BTIME.bits() != 0 => {
+            Ok(format!("{}.{:09}", status.stx_btime.tv_sec, status.stx_btime.tv_nsec))
+        }
+        _ => Ok(fs::metadata(path)?.ino().to_string()),
+    }
 }
 
 /// Allocates disk space for the holes of `file` and for `bytes` more after its end, without changing its length.

@@ -1,5 +1,8 @@
 //! The macOS counterparts of `linux.rs`. None of them uses a framework, so the binary links without Apple's SDK.
 
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -49,6 +52,11 @@ pub(super) fn is_hangup_ignored() -> Option<bool> {
 pub(crate) fn trusted_certificates() -> Vec<CertificateDer<'static>> {
     let path = std::env::var_os("SSL_CERT_FILE").unwrap_or_else(|| CERTIFICATES_FILE.into());
     CertificateDer::pem_file_iter(path).into_iter().flatten().map_while(Result::ok).collect()
+}
+
+/// The inode number, which APFS never reuses. A copy can keep the birth time.
+pub(crate) fn file_identity(path: &Path) -> io::Result<String> {
+    Ok(std::fs::metadata(path)?.ino().to_string())
 }
 
 pub(crate) fn usage() -> Usage {

@@ -1,5 +1,7 @@
 //! The Windows counterparts of `unix/linux.rs`.
 
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use rustls::pki_types::CertificateDer;
@@ -45,4 +47,9 @@ pub(crate) fn usage() -> Usage {
         threads: own_entry(|entry| entry.cntThreads).map(u64::from),
         start_time: times.and_then(|(created, ..)| duration(created).checked_sub(UNIX_EPOCH)),
     }
+}
+
+/// The file index. A file that is renamed over another one inherits that file's creation time.
+pub(crate) fn file_identity(path: &Path) -> io::Result<String> {
+    Ok(winapi_util::file::information(std::fs::File::open(path)?)?.file_index().to_string())
 }

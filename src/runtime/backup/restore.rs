@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::runtime::engine::Identity;
 use crate::runtime::lost_writes::DataOrigin;
 use crate::runtime::recovery::loader::{RecoverySource, recover};
-use crate::runtime::{OpenError, Options, journal_options};
+use crate::runtime::{Input, OpenError, Options, journal_options};
+use crate::state::transactions;
 use crate::storage::disk::{DescriptorBudget, Disk, RealDisk};
 use crate::storage::journal::Journal;
 use crate::storage::store::{DataDir, SledStore, retention_hold};
@@ -32,6 +33,7 @@ pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, O
 
     // The checkpoint writes the manifest of the logs, so that the first startup reads no segments.
     recovered.log_writer.begin_checkpoint(recovered.checkpoint_lsn).run()?;
+    recovered.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
     let aborted = recovered.guard_against_lost_writes(DataOrigin::Restored)?;
     recovered.journal.sync()?;
     Ok(aborted)

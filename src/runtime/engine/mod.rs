@@ -177,6 +177,7 @@ impl Engine {
     pub(crate) fn read_clock(&mut self, clock: &Clock) {
         self.env.now = clock.now();
         self.env.wall_ahead_ms = clock.wall_ahead_ms(self.env.now);
+        self.env.recent_jump_ms = clock.recent_jump_ms(self.env.now, self.env.wall_ahead_ms);
     }
 
     /// The monotonic time of the current commit batch.

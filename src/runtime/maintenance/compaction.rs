@@ -202,7 +202,7 @@ impl Scheduler<'_> {
     }
 
     fn needs_checkpoint(&self) -> bool {
-        let wall = self.handle.wall();
+        let wall = self.handle.expiry_time();
         self.topics.topics.iter().any(|(topic, settings)| {
             self.handle.logs_of(topic.id).iter().any(|log| log.needs_checkpoint_to_compact(settings, wall))
         })
@@ -211,7 +211,7 @@ impl Scheduler<'_> {
     /// The logs to compact now, dirtiest first.
     fn due_logs(&self) -> Vec<Arc<PartitionLog>> {
         let now = self.handle.now();
-        let wall = self.handle.wall();
+        let wall = self.handle.expiry_time();
         let is_below_floor = self.space.is_below_floor();
         let ratio_max = if is_below_floor {
             0.0
@@ -256,7 +256,7 @@ impl Scheduler<'_> {
         let mut plans = Vec::new();
         for log in logs {
             let Some(settings) = current_settings(handle, log.partition()) else { continue };
-            let plan = log.plan_compaction(&adjust(settings), handle.wall());
+            let plan = log.plan_compaction(&adjust(settings), handle.expiry_time());
             plans.push((log, settings, plan));
         }
 

@@ -161,7 +161,7 @@ impl RetentionTask {
     /// Takes one trimming step in each candidate, and submits the changes that those steps need.
     async fn trim(&mut self, handle: &Handle, candidates: Vec<TrimCandidate>) -> Result<(), Unavailable> {
         let trimmer = self.trimmer.clone();
-        let wall = handle.wall();
+        let wall = handle.expiry_time();
         let trimming = tokio::task::spawn_blocking(move || trimmer.run(candidates, wall));
         // The task is stored so that `finish` can wait for it if this pass is cancelled.
         let outcome = self.trimming.insert(trimming).await;
@@ -201,7 +201,7 @@ impl RetentionTask {
         let retention = if overrides_hold { limits_of(&config) } else { retention };
         let space = &self.trimmer.space;
         let now = handle.now();
-        let wall = handle.wall();
+        let wall = handle.expiry_time();
         let compacts_early = space.is_near_floor() && config.is_compact() && handle.config().log_cleaner_enable;
 
         for index in 0..topic.partition_count {
@@ -241,7 +241,7 @@ impl RetentionTask {
     /// The topic's limits, without those that a hold suspends.
     fn retention_of(&self, handle: &Handle, topic: &TopicImage, config: &TopicConfig) -> Retention {
         let held_until = topic.configs.get(RETENTION_HOLD.name).and_then(|text| text.trim().parse().ok());
-        if held_until > Some(handle.wall().0) {
+        if held_until > Some(handle.expiry_time().0) {
             return Retention::default();
         }
         let mut retention = limits_of(config);

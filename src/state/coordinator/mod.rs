@@ -624,7 +624,7 @@ impl Coordinator {
         match key {
             TimerKey::Session(group, member) => match kind {
                 Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
-                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, stored, key),
+                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, env, stored, key),
                 Some(GroupKind::Classic(_)) => classic::timers::expired(self, soft, env, group, key),
                 Some(GroupKind::Share(share_group)) => {
                     share::leave::session_expired(share_group, soft, env, (group, member))
@@ -633,7 +633,7 @@ impl Coordinator {
             },
             TimerKey::Rebalance(..) => match kind {
                 Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
-                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, stored, key),
+                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, env, stored, key),
                 Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Share(_)) | None => Decision::empty(),
             },
             TimerKey::StreamsInitialRebalance(group) => streams::timers::initial_delay_expired(self, soft, env, group),

@@ -1,11 +1,12 @@
-//! The leader epoch, shared by all partitions. It increases at every startup with existing data.
+//! The leader epoch, shared by all partitions. It increases at every startup.
 //!
 //! Clients use the epoch to detect log truncation (KIP-320). A broker that does not fsync every write can lose the
 //! newest records when its host crashes, and a restored backup lacks everything written after it was taken. New records
 //! then reuse offsets that consumers have already read. The partition state tracks each epoch's start offset.
 //!
 //! Incrementing the stored epoch is not enough: after a backup is restored, the stored epoch can be several startups
-//! behind the epochs that clients have seen. The epoch is therefore derived from the startup time.
+//! behind the epochs that clients have seen, and an emptied directory has none. The epoch is therefore derived from the
+//! startup time.
 
 use super::{ClusterMetadata, ClusterValue, Record};
 use crate::state::{Decision, Env};

@@ -132,8 +132,7 @@ impl TransactionCoordinator {
     pub(super) fn fence_producers(&self, env: &Env, after: Option<&TransactionalId>) -> Decision<Self> {
         let mut allowance = env.limits.step();
         let mut decision = Decision::empty();
-        for (id, txn) in self.ids_after(after).filter(|(_, txn)| !is_fenced(txn)) {
-            assert!(txn.state != State::Ongoing, "open transactions are aborted first");
+        for (id, txn) in self.ids_after(after).filter(|(_, txn)| needs_fencing(txn)) {
             let producer = Producer { epoch: FENCING_EPOCH, ..txn.producer };
             let value = TransactionalIdValue { producer, previous: None, ..*txn };
             let record = Record::TransactionalId { id: id.clone(), value: Some(value) };
@@ -146,9 +145,9 @@ impl TransactionCoordinator {
         decision
     }
 
-    /// The end of the run of fenced ids that follows `after`. The next step of fencing starts there.
+    /// The end of the run of ids after `after` that need no fencing. The next step of fencing starts there.
     pub(crate) fn last_fenced(&self, after: Option<&TransactionalId>) -> Option<&TransactionalId> {
-        self.ids_after(after).take_while(|(_, txn)| is_fenced(txn)).last().map(|(id, _)| id)
+        self.ids_after(after).take_while(|(_, txn)| !needs_fencing(txn)).last().map(|(id, _)| id)
     }
 
     pub(super) fn ids_after(
@@ -178,8 +177,9 @@ impl TransactionCoordinator {
     }
 }
 
-fn is_fenced(txn: &TransactionalIdValue) -> bool {
-    txn.producer.epoch == FENCING_EPOCH && txn.previous.is_none()
+fn needs_fencing(txn: &TransactionalIdValue) -> bool {
+    let is_fenced = txn.producer.epoch == FENCING_EPOCH && txn.previous.is_none();
+    !is_fenced && txn.state != State::Ongoing
 }
 
 /// Whether the request retries an epoch bump whose response was lost. If a transaction is open, the producer has

@@ -76,10 +76,10 @@ pub(crate) enum Input {
     EndTxn(RequestContext<EndTxnRequest>),
     DescribeTransactions(RequestContext<DescribeTransactionsRequest>),
     ListTransactions(RequestContext<ListTransactionsRequest>),
-    /// Skips the producer ids that lost changes may have allocated.
+    /// Skips the producer ids that an earlier run may have allocated.
     SkipProducerIds,
     /// Fences all producers of the transactional ids after `after`, including producers whose initialization was lost.
-    /// Stops when a step is full, and skips ids that are fenced already. No transaction may be open.
+    /// Stops when a step is full, and skips ids that are fenced already or have an open transaction.
     FenceProducers {
         after: Option<TransactionalId>,
     },
@@ -147,7 +147,7 @@ impl StateMachine for TransactionCoordinator {
             Input::DescribeTransactions(context) => self.describe(env, &context),
             Input::ListTransactions(context) => self.list(env, &context),
             Input::SkipProducerIds => {
-                let record = self.producer_ids.skip(&mut soft.next_producer_id, env.wall());
+                let record = self.producer_ids.skip(&mut soft.next_producer_id, env.wall(), &mut env.rng);
                 Decision { records: vec![record], ..Decision::empty() }
             }
             Input::FenceProducers { after } => self.fence_producers(env, after.as_ref()),

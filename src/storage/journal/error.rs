@@ -8,9 +8,6 @@ use crate::storage::disk::hint;
 use crate::storage::disk::shell_path;
 use crate::types::Lsn;
 
-/// A crash with relaxed durability leaves a marker with contents, which does not signal a rollback.
-pub(crate) const MARKER_ADVICE: &str = "create or empty the file `LOSS_MARKER` in the data directory";
-
 /// An error from opening or writing the journal. The messages tell the operator what to do.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum JournalError {
@@ -21,8 +18,7 @@ pub(crate) enum JournalError {
     #[error(
         "the journal is corrupt in {} at byte {offset}: {problem}; LSN {lsn} was durable and cannot be read. \
          No data has been changed. Restore the data directory from a backup. Alternatively, to discard this \
-         entry and all later ones, {}every later journal file and the file `synced` out of the directory, \
-         {MARKER_ADVICE}, and restart",
+         entry and all later ones, {}every later journal file and the file `synced` out of the directory, and restart",
         file.display(),
         discard_advice(file, *offset)
     )]
@@ -32,7 +28,7 @@ pub(crate) enum JournalError {
         "{} contains no journal file, but everything up to LSN {durable} was durable. No data has been \
          changed. Put the directory back, or restore the data directory from a backup. Alternatively, to \
          continue from the KV store's checkpoint and discard all later changes, re-create the directory with \
-         only an empty file named {empty_file} in it, and {MARKER_ADVICE}",
+         only an empty file named {empty_file} in it",
         dir.display()
     )]
     Missing { dir: PathBuf, durable: Lsn, empty_file: String },

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub(crate) use error::{JournalError, MARKER_ADVICE};
+pub(crate) use error::JournalError;
 pub(crate) use file::{ExcessSpares, remove_spares};
 pub(crate) use multi_put::MultiPut;
 pub(crate) use recovery::{MISSING_BATCH, Recovered, TornTail};

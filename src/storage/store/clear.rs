@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use super::{StoreError, loss_marker, retention_hold};
+use super::{StoreError, loss_marker, origin, retention_hold};
 use crate::platform;
 
 /// The file that exists while a replacement is in progress.
@@ -25,7 +25,7 @@ pub(super) fn remove_data(path: &Path) -> Result<(), StoreError> {
     for dir in DATA_SUBDIRS.map(|name| path.join(name)) {
         ignore_not_found(platform::fs::remove_dir_all(&dir), &dir)?;
     }
-    for file in [loss_marker::FILE_NAME, retention_hold::FILE_NAME].map(|name| path.join(name)) {
+    for file in [loss_marker::FILE_NAME, origin::FILE_NAME, retention_hold::FILE_NAME].map(|name| path.join(name)) {
         ignore_not_found(platform::fs::remove_file(&file), &file)?;
     }
     Ok(())

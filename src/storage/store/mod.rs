@@ -18,6 +18,7 @@ mod loss_marker;
 #[cfg(test)]
 pub(crate) mod mem;
 pub(crate) mod migrate;
+pub(crate) mod origin;
 #[cfg(test)]
 pub(crate) mod power_loss;
 mod replace;

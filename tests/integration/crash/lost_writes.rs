@@ -1,16 +1,18 @@
 //! A producer that outlives the broker can finish its transaction, unless the data directory may have lost writes.
-//! No new producer gets its id.
+//! No new producer gets its id, and no leader epoch or schema id is issued twice.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
+use serde_json::json;
 use streamkeeper::protocol::message;
-use streamkeeper::protocol::messages::InitProducerIdRequest;
+use streamkeeper::protocol::messages::{InitProducerIdRequest, MetadataRequest};
 use streamkeeper::types::ErrorCode;
 
-use crate::support::Launcher;
 use crate::support::kafka::{TxnProducer, call, connect, create_topic};
+use crate::support::{Launcher, copy_dir, http};
 
 /// Opens a transaction, kills the broker and calls `change` on its data directory. Returns the commit's error code.
 async fn commit_after(durability: &str, change: impl FnOnce(&Path)) -> i16 {
@@ -68,4 +70,74 @@ async fn an_outdated_dump_reuses_no_producer_id() {
     let used_after_the_dump = first_producer_id(&data).await;
     run("restore", &[&dump, &restored]);
     assert!(first_producer_id(&restored).await > used_after_the_dump);
+}
+
+#[tokio::test]
+async fn a_start_from_a_copy_fences_producers() {
+    let replace_by_copy = |data: &Path| {
+        let original = data.with_extension("original");
+        fs::rename(data, &original).expect("the directory can be renamed");
+        copy_dir(&original, data);
+    };
+    assert_eq!(commit_after("synced", replace_by_copy).await, ErrorCode::ProducerFenced.code());
+}
+
+#[tokio::test]
+async fn discarding_journal_entries_fences_producers() {
+    let remove = |data: &Path| fs::remove_file(data.join("journal/synced")).expect("the sync marker exists");
+    assert_eq!(commit_after("synced", remove).await, ErrorCode::ProducerFenced.code());
+}
+
+#[tokio::test]
+async fn offline_compaction_is_no_rollback() {
+    assert_eq!(commit_after("synced", |data| drop(run("compact", &[data]))).await, 0);
+}
+
+/// Starts a broker, and returns its first producer id, its leader epoch, and the id of a new schema with this field.
+async fn ids_of_a_run(data: &Path, field: &str) -> (i64, i32, i64) {
+    let launcher = Launcher::on(data).quiet().argument("--schema-registry=127.0.0.1:0").argument("--topic=orders");
+    let server = launcher.start();
+    let mut client = connect(server.bootstrap()).await;
+    let request = message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 60_000 });
+    let producer_id = call!(client, InitProducerId 4, request).producer_id;
+    let metadata = call!(client, Metadata 12, message!(MetadataRequest { topics: None }));
+    let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+    let leader_epoch = partitions.map(|partition| partition.leader_epoch).max().expect("a partition");
+    let schema = json!({"type": "record", "name": "Row", "fields": [{"name": field, "type": "int"}]});
+    let path = format!("/subjects/{field}/versions");
+    let (_, registered) = http::post(server.schema_registry(), &path, &json!({"schema": schema.to_string()}));
+    server.kill();
+    // Leader epochs count seconds.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    (producer_id, leader_epoch, registered["id"].as_i64().expect("the schema is registered"))
+}
+
+#[tokio::test]
+async fn an_emptied_directory_reuses_no_producer_id_or_leader_epoch() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let data = dir.path().join("data");
+    let before = ids_of_a_run(&data, "celsius").await;
+    fs::remove_dir_all(&data).expect("the directory can be removed");
+    let after = ids_of_a_run(&data, "cents").await;
+    assert!(after.0 > before.0 && after.1 > before.1, "{before:?} {after:?}");
+}
+
+#[tokio::test]
+async fn a_rollback_to_a_copy_reuses_no_id_and_holds_retention() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let [data, copy, renamed] = ["data", "copy", "renamed"].map(|name| dir.path().join(name));
+    assert_eq!(ids_of_a_run(&data, "first").await.2, 1);
+    copy_dir(&data, &copy);
+    fs::rename(&data, &renamed).expect("the directory can be renamed");
+    let lost = ids_of_a_run(&renamed, "celsius").await;
+    assert_eq!(lost.2, 2, "a restart in a renamed directory is no rollback");
+    assert!(!renamed.join("RETENTION_HOLD").exists());
+
+    // The top-level files and the journal are overwritten in place, as rsync can do.
+    fs::remove_dir_all(renamed.join("state")).expect("the directory can be removed");
+    copy_dir(&copy, &renamed);
+    let after = ids_of_a_run(&renamed, "cents").await;
+    assert!(after.0 > lost.0 && after.1 > lost.1 && after.2 > lost.2, "{lost:?} {after:?}");
+    assert!(renamed.join("RETENTION_HOLD").exists());
+    assert_eq!(ids_of_a_run(&renamed, "next").await.2, after.2 + 1, "the copy has become the original");
 }

@@ -14,6 +14,7 @@ use super::records::{
 };
 use super::{Partitions, assignor};
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
+use crate::state::coordinator::members::schedule;
 use crate::state::coordinator::members::static_members::StaticMembers;
 use crate::state::coordinator::members::{Counts, Holders};
 use crate::types::{MemberId, TimestampMs, TopicId, TopicName};
@@ -128,7 +129,12 @@ impl ConsumerGroup {
     /// The time the target assignment was computed, or 0 if none has been computed since the group was last empty or
     /// was upgraded from a classic group.
     pub(super) fn assignment_timestamp(&self) -> TimestampMs {
-        self.target.as_ref().map_or(TimestampMs(0), |target| target.assignment_timestamp)
+        self.target.as_ref().map_or(TimestampMs(0), |target| schedule::assigned_at(target.assignment_timestamp))
+    }
+
+    /// When the last member left, or 0 if the group has had an assignment since.
+    pub(in crate::state::coordinator) fn emptied_at(&self) -> TimestampMs {
+        self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
     }
 
     /// The member's target assignment, if one has been computed.

@@ -44,9 +44,9 @@ fn history_entry(
                 temporary_leave = Some(Cause::LeftTemporarily(truncated_id(member)));
             }
             Record::ConsumerGroupMetadata { value: Some(value), .. } => group_metadata = Some(value),
-            // A zero timestamp means that the group became empty or was upgraded, and no assignment was computed.
+            // Without a positive timestamp, the group became empty or was upgraded, and no assignment was computed.
             Record::ConsumerGroupTargetAssignmentMetadata { value: Some(value), .. } => {
-                is_assigned = value.assignment_timestamp != TimestampMs(0);
+                is_assigned = value.assignment_timestamp > TimestampMs(0);
             }
             _ => {}
         }

@@ -14,10 +14,10 @@ use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::message;
 use crate::protocol::messages::ConsumerGroupHeartbeatResponse;
 use crate::state::coordinator::members::epochs::unknown_member;
-use crate::state::coordinator::members::{static_members, timers};
+use crate::state::coordinator::members::{schedule, static_members, timers};
 use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
 use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId, TimestampMs};
+use crate::types::{GroupId, MemberId};
 
 /// Handles a heartbeat with a leave epoch (-1 or -2).
 pub(super) fn handle(
@@ -79,13 +79,13 @@ pub(super) fn fence_member(
         value: Some(ConsumerGroupMetadataValue { epoch, metadata_hash }),
     });
     if is_last {
-        // Keep an empty group's assignment epoch equal to its group epoch. With a zero timestamp, the next member to
-        // join does not have to wait for the assignment interval.
+        // Keep an empty group's assignment epoch equal to its group epoch. The next member to join does not have to
+        // wait for the assignment interval.
         records.push(Record::ConsumerGroupTargetAssignmentMetadata {
             group: group_id.clone(),
             value: Some(ConsumerGroupTargetAssignmentMetadataValue {
                 assignment_epoch: epoch,
-                assignment_timestamp: TimestampMs(0),
+                assignment_timestamp: schedule::emptied_timestamp(env.wall()),
             }),
         });
     }

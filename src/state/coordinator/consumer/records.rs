@@ -57,8 +57,8 @@ pub(crate) struct ClassicMemberMetadata {
 pub(crate) struct ConsumerGroupTargetAssignmentMetadataValue {
     /// The group epoch that the target assignment was computed for.
     pub(crate) assignment_epoch: i32,
-    /// The time the target assignment was computed, or 0 if none has been computed since the group was last empty or
-    /// was upgraded from a classic group.
+    /// The time the target assignment was computed, the negated time at which the group became empty, or 0 if it was
+    /// upgraded from a classic group.
     pub(crate) assignment_timestamp: TimestampMs,
 }
 

@@ -110,7 +110,7 @@ impl<'a> Sweep<'a> {
     fn new(env: &'a Env) -> Self {
         let retention_ms = i64::from(env.config.offsets_retention_minutes) * MS_PER_MINUTE;
         let is_held = env.retention_hold_end.is_some_and(|end| env.now < end);
-        Self { image: &env.image, wall: env.wall(), retention_ms, is_held }
+        Self { image: &env.image, wall: env.expiry_time(), retention_ms, is_held }
     }
 
     /// Expires one group's offsets, and deletes the group if it ends up empty. Returns the position to resume from if

@@ -73,7 +73,9 @@ pub(super) fn retention_start(group: &Group, live: Option<&LiveGroup>) -> Option
     match &group.kind {
         GroupKind::Classic(stored) => offset_rules::retention_start(stored, live),
         GroupKind::Share(_) => None,
-        GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Streams(_) => Some(TimestampMs(0)),
+        GroupKind::Simple => Some(TimestampMs(0)),
+        GroupKind::Consumer(consumers) => Some(consumers.emptied_at()),
+        GroupKind::Streams(streams) => Some(streams.emptied_at()),
     }
 }
 

@@ -16,6 +16,7 @@ use super::state::StreamsGroupState;
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
 use crate::state::coordinator::members::Counts;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
+use crate::state::coordinator::members::schedule;
 use crate::state::coordinator::members::static_members::StaticMembers;
 use crate::types::{MemberId, TimestampMs, TopicName};
 
@@ -110,7 +111,12 @@ impl StreamsGroup {
     /// When the target assignment was computed. 0 if there has been none since the group was created or last became
     /// empty.
     pub(super) fn assignment_timestamp(&self) -> TimestampMs {
-        self.target.as_ref().map_or(TimestampMs(0), |target| target.assignment_timestamp)
+        self.target.as_ref().map_or(TimestampMs(0), |target| schedule::assigned_at(target.assignment_timestamp))
+    }
+
+    /// When the last member left, or 0 if the group has had an assignment since.
+    pub(in crate::state::coordinator) fn emptied_at(&self) -> TimestampMs {
+        self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
     }
 
     /// Returns a member's target assignment, if it has one.

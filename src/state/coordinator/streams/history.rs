@@ -57,7 +57,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
             Record::StreamsGroupMetadata { value: Some(value), .. } => metadata = Some(value),
             // A zero timestamp marks the group as empty and is not a new assignment.
             Record::StreamsGroupTargetAssignmentMetadata { value: Some(value), .. } => {
-                is_assigned = value.assignment_timestamp != TimestampMs(0);
+                is_assigned = value.assignment_timestamp > TimestampMs(0);
             }
             _ => {}
         }

@@ -13,16 +13,17 @@ use super::{StreamsGroup, group};
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::message;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::Decision;
 use crate::state::coordinator::members::epochs::unknown_member;
-use crate::state::coordinator::members::{static_members, timers};
+use crate::state::coordinator::members::{schedule, static_members, timers};
 use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
-use crate::types::{GroupId, MemberId, TimestampMs};
+use crate::state::{Decision, Env};
+use crate::types::{GroupId, MemberId};
 
 /// Handles a heartbeat with member epoch -1 (leave) or -2 (temporary leave of a static member).
 pub(super) fn handle(
     group: &StreamsGroup,
     soft: &mut Soft,
+    env: &Env,
     request: &StreamsGroupHeartbeatRequest,
 ) -> Result<(StreamsGroupHeartbeatResponse, Decision<Coordinator>), GroupError> {
     let group_id = GroupId::from(&*request.group_id);
@@ -38,7 +39,7 @@ pub(super) fn handle(
         soft.timers.cancel(&timers::rebalance(&group_id, member_id));
         leave_temporarily(group, &group_id, member_id)
     } else {
-        fence_member(group, soft, &group_id, member_id)
+        fence_member(group, soft, env, &group_id, member_id)
     };
     let response = message!(StreamsGroupHeartbeatResponse {
         member_id: member_id.as_str().into(),
@@ -65,6 +66,7 @@ fn resolve_member<'a>(
 pub(super) fn fence_member(
     group: &StreamsGroup,
     soft: &mut Soft,
+    env: &Env,
     group_id: &GroupId,
     member_id: &MemberId,
 ) -> Vec<Record> {
@@ -94,13 +96,13 @@ pub(super) fn fence_member(
         value: Some(StreamsGroupMetadataValue { epoch, ..metadata }),
     });
     if is_last {
-        // Advance the assignment epoch of the empty group and clear its timestamp, so that the next member to join does
-        // not wait for the assignment interval (KAFKA-20442).
+        // Advance the assignment epoch of the empty group. The next member to join does not wait for the assignment
+        // interval (KAFKA-20442).
         records.push(Record::StreamsGroupTargetAssignmentMetadata {
             group: group_id.clone(),
             value: Some(StreamsGroupTargetAssignmentMetadataValue {
                 assignment_epoch: epoch,
-                assignment_timestamp: TimestampMs(0),
+                assignment_timestamp: schedule::emptied_timestamp(env.wall()),
             }),
         });
     }

@@ -70,8 +70,7 @@ pub(crate) struct Endpoint {
 pub(crate) struct StreamsGroupTargetAssignmentMetadataValue {
     /// The group epoch that the target assignment was computed for.
     pub(crate) assignment_epoch: i32,
-    /// When the target assignment was computed. 0 if there has been none since the group was created or last became
-    /// empty.
+    /// When the target assignment was computed. If there is none, the negated time at which the group became empty, or 0.
     pub(crate) assignment_timestamp: TimestampMs,
 }
 

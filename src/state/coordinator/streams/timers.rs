@@ -42,6 +42,7 @@ pub(in crate::state::coordinator) fn clear_group(soft: &mut Soft, group_id: &Gro
 /// timeout is ignored if the member's epoch has changed since the timer was armed.
 pub(in crate::state::coordinator) fn fence_on_timeout(
     soft: &mut Soft,
+    env: &Env,
     group: &StreamsGroup,
     key: &TimerKey,
 ) -> Decision<Coordinator> {
@@ -60,7 +61,7 @@ pub(in crate::state::coordinator) fn fence_on_timeout(
             return Decision::empty();
         }
     }
-    Decision { records: leave::fence_member(group, soft, group_id, member_id), ..Decision::empty() }
+    Decision { records: leave::fence_member(group, soft, env, group_id, member_id), ..Decision::empty() }
 }
 
 /// Computes the first assignment when the initial rebalance delay ends. Members receive it with their next heartbeats.

@@ -61,9 +61,11 @@ fn offsets_of_subscribed_topics_cannot_be_deleted_and_do_not_expire() {
         heartbeat(&mut fixture, epoch);
     }
     assert_eq!(fixture.fetch_all("g"), "in 0 = 1 @ -1 \"\"\n");
-    // The member leaves. Its offset is already past retention, so the next check deletes the offset and the group.
+    // The member leaves. Retention counts from then on.
     heartbeat(&mut fixture, -1);
     assert_eq!(show_delete(&fixture.delete(delete_request("g", &[("once", 0)]))), "once 0 NONE\n");
+    fixture.advance(7 * DAY - 1);
+    assert_eq!(fixture.fetch_all("g"), "in 0 = 1 @ -1 \"\"\n");
     fixture.advance(10 * MINUTE);
     assert!(!fixture.has_group("g"));
     fixture.harness.check();

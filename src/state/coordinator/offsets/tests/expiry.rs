@@ -46,9 +46,13 @@ fn expiration_follows_wall_clock_adjustments() {
     fixture.harness.env.wall_ahead_ms = 0;
     fixture.advance(RETENTION + CHECK_INTERVAL);
     assert!(fixture.has_group("g"), "an offset with a future timestamp must not expire");
-    // The clock jumps forward. The next check runs on schedule and expires the offset.
+    // The clock jumps forward. The offset expires at the first check after the jump is accepted.
     fixture.commit_ok("g", &[("in", 0, 2)]);
     fixture.harness.env.wall_ahead_ms = RETENTION;
+    fixture.harness.env.recent_jump_ms = RETENTION;
+    fixture.advance(CHECK_INTERVAL);
+    assert!(fixture.has_group("g"));
+    fixture.harness.env.recent_jump_ms = 0;
     fixture.advance(CHECK_INTERVAL);
     assert!(!fixture.has_group("g"));
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use expect_test::expect;
 
-use crate::protocol::messages::OffsetCommitRequest;
+use crate::protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatRequest};
+use crate::protocol::{Response, message};
 use crate::state::coordinator::offsets::testing::{
     DAY, Fixture, MINUTE, RequestedPartitions, commit_request, delete_request, fetch_request, show_commit, show_delete,
     show_fetch, single_group_fetch,
@@ -14,8 +15,7 @@ use crate::state::coordinator::streams::records::{
     StreamsGroupTopologyValue, Subtopology, TopicInfo,
 };
 use crate::state::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet};
-use crate::state::coordinator::{GroupKind, Record};
-use crate::types::GroupId;
+use crate::state::coordinator::{GroupKind, Input, Record};
 
 const CHECK_INTERVAL: i64 = 10 * MINUTE;
 
@@ -83,14 +83,12 @@ fn join(fixture: &mut Fixture) {
 }
 
 fn leave(fixture: &mut Fixture) {
-    let group = GroupId::from("app");
-    let member = "m1";
-    fixture.harness.write(&Record::StreamsGroupCurrentMemberAssignment {
-        group: group.clone(),
-        member: member.into(),
-        value: None,
-    });
-    fixture.harness.write(&Record::StreamsGroupMemberMetadata { group, member: member.into(), value: None });
+    let request =
+        message!(StreamsGroupHeartbeatRequest { group_id: "app".into(), member_id: "m1".into(), member_epoch: -1 });
+    let Response::StreamsGroupHeartbeat(response) = fixture.call(0, request, Input::StreamsGroupHeartbeat) else {
+        panic!("unexpected response type")
+    };
+    assert_eq!(response.error_code, 0, "{:?}", response.error_message);
 }
 
 fn member_commit_request(member: &str, epoch: i32, offsets: &[(&str, i32, i64)]) -> OffsetCommitRequest {
@@ -217,9 +215,10 @@ fn offsets_of_source_topics_do_not_expire_while_group_has_members() {
     fixture.advance(8 * DAY);
     assert_eq!(fixture.fetch_all("app"), "app-repartition 0 = 1 @ -1 \"\"\nin 0 = 1 @ -1 \"\"\n");
 
-    // The application stops after eight idle days. Retention counts from the commit, so the offsets expire at the next
-    // check.
+    // The application stops after eight idle days. Retention counts from then on.
     leave(&mut fixture);
+    fixture.advance(7 * DAY - 1);
+    assert_eq!(fixture.coordinator().offset_count(), 2);
     fixture.advance(CHECK_INTERVAL);
     assert!(!fixture.has_group("app"));
     assert_eq!(fixture.coordinator().offset_count(), 0);

@@ -147,7 +147,7 @@ fn update_member(
     if request.member_epoch < JOIN_EPOCH
         && let Some(group) = existing
     {
-        return leave::handle(group, soft, request);
+        return leave::handle(group, soft, env, request);
     }
 
     let empty_group = StreamsGroup::default();

@@ -111,7 +111,7 @@ pub(super) fn record(record: &Record) -> String {
             format!("19({member}) process {}{instance}", value.process_id)
         }
         Record::StreamsGroupTargetAssignmentMetadata { value: Some(value), .. } => {
-            let timestamp_suffix = if value.assignment_timestamp.0 == 0 { " at 0" } else { "" };
+            let timestamp_suffix = if value.assignment_timestamp.0 <= 0 { " at 0" } else { "" };
             format!("20 e{}{timestamp_suffix}", value.assignment_epoch)
         }
         Record::StreamsGroupTargetAssignmentMember { member, value: Some(value), .. } => {

@@ -1,0 +1,55 @@
+//! The origin file, by which a startup recognizes a copy of a data directory.
+//!
+//! The file holds its own [identity](platform::system::file_identity) and that of the journal's sync marker. A copy of
+//! a file has another identity. Every startup replaces the file, so an older one that is written over it in place does
+//! not match either.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use super::StoreError;
+use crate::platform;
+use crate::storage::disk::{Disk, OpenMode};
+
+pub(crate) const FILE_NAME: &str = "ORIGIN";
+/// An operator who discards a corrupt journal's entries also removes this file.
+const SYNC_MARKER: &str = "journal/synced";
+
+/// Whether the data directory, or its journal, has been copied or replaced since the last startup.
+pub(crate) fn is_copy(data_dir: &Path) -> Result<bool, StoreError> {
+    let path = data_dir.join(FILE_NAME);
+    let stored = match fs::read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        stored => stored.map_err(StoreError::io("read", &path))?,
+    };
+    match identities(&path, data_dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
+        current => Ok(current.map_err(StoreError::io("read", &path))?.as_bytes() != stored),
+    }
+}
+
+/// Marks the data directory as the original, durably. The journal must have been synced.
+pub(crate) fn renew(disk: &dyn Disk, data_dir: &Path) -> Result<(), StoreError> {
+    let path = data_dir.join(FILE_NAME);
+    let new_path = path.with_extension("new");
+    let write = || {
+        // A sync marker that a power loss removes would look like a rollback.
+        disk.sync_dir(&data_dir.join("journal"))?;
+        if disk.exists(&new_path)? {
+            disk.remove_file(&new_path)?;
+        }
+        let file = disk.open(&new_path, OpenMode::CreateNew)?;
+        file.write_all_at(identities(&new_path, data_dir)?.as_bytes(), 0)?;
+        file.sync_data()?;
+        disk.rename(&new_path, &path)?;
+        disk.sync_dir(data_dir)
+    };
+    write().map_err(StoreError::io("write", &path))
+}
+
+fn identities(file: &Path, data_dir: &Path) -> io::Result<String> {
+    let own = platform::system::file_identity(file)?;
+    let sync_marker = platform::system::file_identity(&data_dir.join(SYNC_MARKER))?;
+    Ok(format!("{own} {sync_marker}\n"))
+}
