@@ -414,7 +414,7 @@ config_table! {
         /// Java classes cannot be loaded.
         group_streams_topology_description_plugin_class: Option<ClassName> = "group.streams.topology.description.plugin.class", unset, Bounds::OneOf(&["embedded"]), fixed;
         /// Whether streams groups accept a changed topology. With `reject` they never do, as in Kafka. With
-        /// `when-empty` a group does while it has no live members, unless it detects an unsafe change.
+        /// `when-empty` a group does while it has no live members, if the change provably keeps its state.
         group_streams_topology_updates: String = "group.streams.topology.updates", "reject", Bounds::OneOf(super::TopologyUpdates::VALUES), dynamic, internal;
         /// Interval at which a streams group member reports its task offsets, in milliseconds.
         group_streams_task_offset_interval_ms: i32 = "group.streams.task.offset.interval.ms", "60000", Bounds::AtLeast(1), fixed, internal;

@@ -9,7 +9,7 @@ use crate::state::coordinator::streams::TopicOffsets;
 use crate::types::{CollectMap, ErrorCode, TopicName};
 
 impl ActiveGateway {
-    /// Sends no request to the upstream cluster unless the join changes the topology. An error is retriable.
+    /// Sends no request to the upstream cluster unless the join brings a new topology. An error is retriable.
     pub(super) async fn topic_offsets(&self, join: &StreamsGroupHeartbeatRequest) -> Result<TopicOffsets, ErrorCode> {
         let (group_lsn, topics) = self.coordinator.topics_to_inspect(join.clone()).await?;
         let mut offsets = TopicOffsets::default();

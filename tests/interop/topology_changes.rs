@@ -1,7 +1,8 @@
 //! Unmodified Streams applications change their topology without a reset.
 //!
-//! One gains a store and a source topic while the server is killed. Others are generated from seeds, and their output
-//! must agree with what the server said about the change. `STREAMKEEPER_TOPOLOGY_SEEDS` sets a count or a range.
+//! One gains a store and a source topic while the server is killed. Others are generated from seeds: the server must
+//! accept every harmless edit, and no edit that it can see and that gives wrong output. `STREAMKEEPER_TOPOLOGY_SEEDS`
+//! sets a count or a range.
 
 use std::process::Command;
 
@@ -18,7 +19,7 @@ const SEEDS: [(&str, &str); 5] = [
     ("4", "rejected (old names)"),
     ("27", "rejected (drain"),
     ("36", "overridden and wrong"),
-    ("52", "warned and wrong"),
+    ("52", "last resort"),
 ];
 
 /// Runs both releases of the application against `server`, which `restart` starts again on the same port.
@@ -59,7 +60,7 @@ pub fn deploy_generated_changes(server: &Process) {
 }
 
 #[test]
-fn generated_changes_are_exact_or_rejected_or_warned_about() {
+fn generated_changes_are_exact_or_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     deploy_generated_changes(&Launcher::ephemeral(dir.path()).argument("--dev").start());
 }

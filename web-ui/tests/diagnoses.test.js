@@ -14,7 +14,7 @@ const { page, url, wire, browserErrors, stop } = await start({
 after(stop);
 afterEach(() => assert.deepEqual(browserErrors.splice(0), []));
 
-test('a topology change is shown with its differences, its effect on state and its commands', async () => {
+test('a topology change is shown with its differences and its commands', async () => {
   const tags = { zone: 'east' };
   const changelogs = ['shop-totals-changelog', 'shop-seen-changelog'];
   await wire.heartbeat('shop', 'old', { topology: [{ sources: ['orders'], changelogs }], tags });
@@ -28,7 +28,7 @@ test('a topology change is shown with its differences, its effect on state and i
   const renamed = ['shop-totals-changelog', 'shop-visits-changelog'];
   await wire.heartbeat('shop', 'new', { topology: [{ sources: ['orders'], changelogs: renamed }], tags });
   await page.getByText('Topology change accepted').click();
-  await expectText(page, '.diagnosis[open]', /Risk: Changelog shop-seen-changelog is no longer used/);
+  await expectText(page, '.diagnosis[open]', /Changelog shop-seen-changelog is removed from subtopology 0/);
   assert.equal(await page.locator('.command').count(), 0);
   await checkAppearance(page, 'topology-accepted');
 });

@@ -15,7 +15,7 @@ pub(super) const TOPOLOGY_UPDATES: Key = Key {
     is_internal: true,
     synonym: Some("group.streams.topology.updates"),
     doc: "Whether the group accepts a changed topology. With `reject` it never does, as \
-          in Kafka. With `when-empty` it does while it has no live members, unless it detects an unsafe change.",
+          in Kafka. With `when-empty` it does while it has no live members, if the change provably keeps its state.",
 };
 
 pub(super) const TOPOLOGY_OVERRIDE: Key = Key {
@@ -23,8 +23,8 @@ pub(super) const TOPOLOGY_OVERRIDE: Key = Key {
     default: None,
     bounds: Bounds::Any,
     synonym: None,
-    doc: "Lets `when-empty` accept one topology change that may lose or mix data. The value is the code from the \
-          rejection, which matches only that change at those offsets.",
+    doc: "Lets the group accept one topology that may lose or mix data. The value is the code from the \
+          rejection, which matches only that topology at those offsets.",
     ..TOPOLOGY_UPDATES
 };
 

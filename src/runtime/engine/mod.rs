@@ -486,7 +486,11 @@ impl Engine {
         self.finish(items, decision.required_lsn, decision.replies, Reply::response, step);
     }
 
-    fn step_metadata(&mut self, input: metadata::Input, caller: Option<ReplyTo>, step: &mut Step) {
+    fn step_metadata(&mut self, mut input: metadata::Input, caller: Option<ReplyTo>, step: &mut Step) {
+        if let metadata::Input::AutoCreateTopics { topics, .. } = &mut input {
+            // With the broker's defaults, a deleted changelog would come back uncompacted and with the wrong count.
+            topics.retain(|topic| !self.coordinator.hard.creates_topic(topic));
+        }
         // Automatic creation limits its topics itself, and its callers expect no error.
         let is_automatic = matches!(input, metadata::Input::AutoCreateTopics { .. });
         let rejection = Rejection::of(caller, (!is_automatic).then_some(ErrorCode::PolicyViolation));

@@ -6,7 +6,7 @@ use tracing::{info, warn};
 
 use super::truncated;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
-use crate::state::coordinator::streams::explain::{Severity, TopologyChange};
+use crate::state::coordinator::streams::explain::TopologyChange;
 use crate::state::coordinator::{Coordinator, Effect, GroupType, Input, Record, TimerKey};
 
 /// The properties of an input that are needed to log its decision after the input has been consumed.
@@ -66,22 +66,17 @@ pub(in crate::runtime) fn log_type_change(group_id: &str, before: Option<GroupTy
     }
 }
 
-/// Logs the differences and the effects of an accepted topology change.
+/// Logs the differences of an accepted topology change, and the hazards that its override accepted.
 pub(in crate::runtime) fn log_topology_change(group_id: &str, change: &TopologyChange) {
     let group_id = truncated(group_id);
     let diff = &change.diff;
     for difference in &diff.differences.first {
         info!(group_id, difference = difference.to_string(), "topology change accepted");
     }
-    for finding in &diff.findings.first {
-        let effect = finding.to_string();
-        match finding.severity() {
-            Severity::Unsafe => warn!(group_id, effect, "unsafe topology change accepted by override"),
-            Severity::Unusable | Severity::Risk => warn!(group_id, effect, "topology change accepted with a risk"),
-            Severity::Note => info!(group_id, effect, "topology change accepted"),
-        }
+    for hazard in &diff.hazards.first {
+        warn!(group_id, effect = hazard.to_string(), "unsafe topology change accepted by override");
     }
-    let omitted = diff.differences.omitted_count + diff.findings.omitted_count;
+    let omitted = diff.differences.omitted_count + diff.hazards.omitted_count;
     if omitted > 0 {
         warn!(group_id, omitted, "topology change has more differences and effects than are logged");
     }

@@ -77,7 +77,7 @@ impl Coordinator {
             }
             GatewayQuery::Inventory => (GatewayReply::Inventory(self.inventory()), Lsn(0)),
             GatewayQuery::TopicsToInspect(join) => {
-                let topics = self.topics_to_inspect(join, env.limits).unwrap_or_default();
+                let topics = self.topics_to_inspect(env, join).unwrap_or_default();
                 (GatewayReply::TopicsToInspect(self.lsn_of(&join.group_id), topics), Lsn(0))
             }
             GatewayQuery::ValidateCommit(commit) => {

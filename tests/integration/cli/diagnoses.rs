@@ -8,10 +8,12 @@ use expect_test::expect;
 use regex::Regex;
 use streamkeeper::client::admin::{Admin, AdminOptions};
 use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use streamkeeper::protocol::messages::streams_group_heartbeat_request::{KeyValue, Subtopology, TopicInfo, Topology};
 use streamkeeper::protocol::messages::{
-    OffsetFetchRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
+    DeleteTopicsRequest, MetadataRequest, OffsetFetchRequest, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse,
 };
 use streamkeeper::types::ErrorCode;
 
@@ -152,18 +154,16 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
             Changelog shop-seen-changelog is removed from subtopology 0.
             Changelog shop-visits-changelog is added to subtopology 0.
           Effect on state, once accepted:
-            Unsafe: Changelog shop-seen-changelog is no longer used, and another one is added. If its store was renamed, the state does not carry over.
-            Unsafe: Repartition topic shop-keys-repartition is no longer used, but had a lag of 16. Any unread records may not be processed.
-            Risk: Changelog shop-visits-changelog starts without records, and input before the group's offsets is not read again. If an instance has local state for its store, that state is not in the changelog.
+            Unsafe: Topic shop-seen-changelog is no longer a changelog, so its store's state is lost.
+            Unsafe: Repartition topic shop-keys-repartition had a lag of 16, and the same operators may no longer read those records.
           What to do:
-            1. Give every store and repartition topic the name that it has now, unless this is a rollback. Topology.describe of the old version shows the names. Set them with Materialized.as or Grouped.as, and name new stores too. Where that does not work, as for suppress, most joins and merged repartition topics, keep the earlier operators and topology.optimization unchanged. A generated name is harmless if it stays with the same store.
+            1. Give every store and repartition topic the name that it has now, which Topology.describe of the old version shows. Use Materialized.as and Grouped.as, name new stores too, and keep topology.optimization as it is. Before suppress and most joins, keep the earlier operators instead. It is harmless to drop a store that is no longer needed, and to keep a generated name for the same store.
             2. Drain the repartition topics: pause the producers of the source topics, run the old version until it has caught up, and stop it. A lag of only transaction markers and aborted records can remain, and is harmless.
-            3. Check each risk against the application's code, which the broker cannot see. Continue only if none does harm.
-            4. Let the group accept a changed topology while it has no live members.
+            3. Let the group accept a changed topology while it has no live members.
                streamkeeper configs set -b BOOTSTRAP group shop streams.topology.updates=when-empty
-            5. Start the application with the changed topology.
-            6. If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override from that rejection and start it once more.
-            7. If the change cannot be made safe, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&without_caveat);
+            4. Start the application with the changed topology.
+            5. If it is rejected again, and every remaining unsafe effect is harmless or intended, set the override from that rejection and start it once more.
+            6. If the change cannot be made safe, use a new application.id, which leaves this group's state as it is. The new application can rebuild its state only from the input that is still retained, and writes its output again."]].assert_eq(&without_caveat);
     assert_eq!(run_commands(&explain(server, "shop")), 1);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
     assert_eq!(run_commands(&explain(server, "shop")), 0);
@@ -190,9 +190,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
             Changelog shop-seen-changelog is removed from subtopology 0.
             Changelog shop-visits-changelog is added to subtopology 0.
           Effect on state:
-            Unsafe: Changelog shop-seen-changelog is no longer used, and another one is added. If its store was renamed, the state does not carry over.
-            Risk: Changelog shop-visits-changelog starts without records, and input before the group's offsets is not read again. If an instance has local state for its store, that state is not in the changelog.
-            Repartition topic shop-keys-repartition is no longer used. It had no lag."]].assert_eq(&first_section(server, "shop"));
+            Unsafe: Topic shop-seen-changelog is no longer a changelog, so its store's state is lost."]].assert_eq(&first_section(server, "shop"));
     assert_eq!(topic_names(cluster).await, [keys, seen, visits]);
 }
 
@@ -207,6 +205,60 @@ async fn printed_commands_deploy_a_changed_topology() {
     for parts in [["WARN", "by override", "shop-seen-changelog"], ["INFO", "accepted", "Subtopology 1 is removed."]] {
         assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{log}");
     }
+}
+
+/// Starts a new group on a changelog that has records. `server` is `cluster` itself or a gateway in front of it.
+async fn start_on_leftover_state(server: &Process, cluster: &Process) {
+    let changelog = "shop-totals-changelog";
+    create_topics(cluster, &[("orders", 1), (changelog, 1)]).await;
+    let mut client = connect(cluster.bootstrap()).await;
+    for topic in ["orders", changelog] {
+        assert_eq!(produce(&mut client, topic, 0, 10).await.0, 0);
+    }
+    let request = join_request("shop", "first", &[("orders", changelog)]);
+    let rejection = send(server, &request).await;
+    assert_eq!(rejection.error_code, ErrorCode::StreamsInvalidTopology.code());
+    assert!(rejection.error_message.is_some_and(|text| text.contains(changelog)));
+    commit_offsets(&mut client, "shop", "orders", &[10]).await;
+    assert_eq!(run_instance(server, request).await, 0);
+}
+
+#[tokio::test]
+async fn leftover_state_needs_offsets() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    start_on_leftover_state(&server, &server).await;
+}
+
+#[tokio::test]
+async fn leftover_state_needs_offsets_through_the_gateway() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let cluster = gateway::cluster(dir.path()).start();
+    let gateway = gateway::active(&mut gateway::command("g", cluster.bootstrap(), 0));
+    start_on_leftover_state(&gateway, &cluster).await;
+}
+
+#[tokio::test]
+async fn producer_does_not_auto_create_a_deleted_changelog() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    let changelog = "shop-eu-totals-changelog";
+    create_topics(&server, &[("orders", 3), (changelog, 3)]).await;
+    let request = join_request("shop-eu", "first", &[("orders", changelog)]);
+    assert_eq!(run_instance(&server, request.clone()).await, 0);
+    let mut client = connect(server.bootstrap()).await;
+    let deletion = message!(DeleteTopicsRequest { topic_names: vec![changelog.into()], timeout_ms: 30_000 });
+    client.call(&deletion, 5).await.expect("a response");
+
+    let topics = [changelog, "shop-eu-output"].map(|name| message!(MetadataRequestTopic { name: Some(name.into()) }));
+    let lookup = message!(MetadataRequest { topics: Some(topics.into()), allow_auto_topic_creation: true });
+    client.call(&lookup, 12).await.expect("a response");
+    assert_eq!(topic_names(&server).await, ["shop-eu-output"]);
+
+    assert_eq!(run_instance(&server, request).await, 0);
+    let response = client.call(&lookup, 12).await.expect("a response");
+    let recreated = response.topics.iter().find(|topic| topic.name.as_deref() == Some(changelog));
+    assert_eq!(recreated.expect("the changelog").partitions.len(), 3);
 }
 
 #[tokio::test]

@@ -165,6 +165,7 @@ async fn streams_application_needs_its_whole_changelog() {
         let changelog = format!("{group}-counts-changelog");
         clusters.append(source, &changelog, "xy");
         clusters.append(target, &changelog, "x");
+        clusters.commit(group, "lines", &[1]).await;
         if group == "streams" {
             let mut join = Member::join_request(group, "m1", "lines");
             let subtopology = &mut join.topology.as_mut().expect("a join has a topology").subtopologies[0];
@@ -173,7 +174,6 @@ async fn streams_application_needs_its_whole_changelog() {
             assert_eq!(member.heartbeat().await.error_code, 0);
             member.leave().await;
         }
-        clusters.commit(group, "lines", &[1]).await;
         let from = format!("--from {group}");
         clusters.assert_rejected(&from, &format!("partition {changelog}-0: the mirror has not caught up"));
         assert!(clusters.copy(&format!("{from} --topic lines --dry-run")).ends_with("exact\nexit code 0"));

@@ -23,7 +23,7 @@ pub(crate) struct Diagnosis {
     summary: String,
     /// How the offered topology differs from the stored one, or the topics from what the topology needs.
     differences: Vec<String>,
-    /// What the change means for stores, internal topics and offsets.
+    /// The data that the change may lose or mix.
     state_changes: Vec<String>,
     steps: Vec<Step>,
 }

@@ -8,7 +8,7 @@ use crate::http::explain::commands::Commands;
 use crate::http::explain::format_span;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::streams::explain::{
-    Bounded, ExplainedGroup, Finding, Kind, Outcome, Severity, TopologyChange,
+    Bounded, Difference, ExplainedGroup, HazardKind, Outcome, TopologyChange,
 };
 use crate::types::TimestampMs;
 
@@ -31,14 +31,14 @@ pub(super) fn diagnosis(
         Outcome::Accepted => ("accepted", Vec::new()),
         Outcome::Waiting => {
             let text = "If the new instances are still running, stop any old ones. The new ones retry their join.";
-            ("waiting", remedies(change, group).chain(risk_step(change)).chain([Step::new(text, None)]).collect())
+            ("waiting", remedies(change, group).chain([Step::new(text, None)]).collect())
         }
         Outcome::Disabled | Outcome::Unusable | Outcome::Unsafe | Outcome::StillRunning => {
             ("rejected", deployment_steps(change, group, commands))
         }
     };
     let mut summary = summary(change, group, now);
-    if commands.is_gateway && change.outcome != Outcome::Accepted && has(change, Severity::Unsafe) {
+    if commands.is_gateway && change.outcome != Outcome::Accepted && is_unsafe(change) {
         summary = format!("{summary} {CLASSIC_DEPLOYMENT}");
     }
     Diagnosis {
@@ -46,26 +46,26 @@ pub(super) fn diagnosis(
         title: format!("Topology change {verdict}"),
         summary,
         differences: sentences(&change.diff.differences, ToString::to_string),
-        state_changes: sentences(&change.diff.findings, labeled),
+        state_changes: sentences(&change.diff.hazards, |hazard| format!("Unsafe: {hazard}")),
         steps,
     }
 }
 
 /// Explains internal topics that no longer match the group's own topology.
 pub(super) fn partition_mismatch(
-    topics: &Bounded<Finding>,
+    topics: &Bounded<Difference>,
     group: &ExplainedGroup,
     commands: &Commands<'_>,
 ) -> Diagnosis {
     let summary = "The group gets no tasks, because its internal topics do not match its source topics. Follow the \
                    steps only if a source topic's partition count has changed. Otherwise an internal topic was \
-                   altered or created with the wrong count, for example by a running producer after its deletion: keep \
-                   each state.dir, and see \"A deleted internal topic\" in docs/topology-changes.md. Do not add \
-                   partitions to a changelog: the state would stay in the old partitions while keys move to others.";
+                   altered or created with the wrong count: keep each state.dir, and see \"A deleted internal topic\" \
+                   in docs/topology-changes.md. Do not add partitions to a changelog: the state would stay in the old \
+                   partitions while keys move to others.";
     let keep_state = "To keep the state, deploy a topology change that repartitions the input to the old count with \
-                      Repartitioned.numberOfPartitions. Keep the names of all stores and repartition topics. The \
-                      partitioner must put each key where it was before. The default partitioners of Java and \
-                      librdkafka differ.";
+                      Repartitioned.numberOfPartitions, and set the override from its rejection. Keep the names of all \
+                      stores and repartition topics. The partitioner must put each key where it was before. The \
+                      default partitioners of Java and librdkafka differ.";
     let start_over = format!(
         "{START_OVER} It must repartition its input, because a key's old and new records can be in different \
          partitions."
@@ -87,17 +87,14 @@ fn has_live_members(group: &ExplainedGroup) -> bool {
     group.members.iter().any(|member| member.epoch != LEAVE_STATIC_EPOCH)
 }
 
-fn has(change: &TopologyChange, severity: Severity) -> bool {
-    change.diff.findings_of(severity).next().is_some()
+fn is_unsafe(change: &TopologyChange) -> bool {
+    !change.diff.hazards.first.is_empty()
 }
 
 fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) -> String {
     let outcome = match change.outcome {
-        Outcome::Accepted if has(change, Severity::Unsafe) => {
+        Outcome::Accepted if is_unsafe(change) => {
             "The group accepted it by override and kept its offsets. It may lose or mix data."
-        }
-        Outcome::Accepted if has(change, Severity::Risk) => {
-            "The group accepted it and kept its offsets. It has risks that the broker cannot check."
         }
         Outcome::Accepted => "The group accepted it and kept its offsets.",
         Outcome::Waiting => "The group decides at the first retry after all live members have left or timed out.",
@@ -108,10 +105,7 @@ fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) ->
     };
     let summary = format!("A member offered a changed topology {} ago. {outcome}", format_span(change.at, now));
     let summary = match (&change.problem, change.override_hint()) {
-        // Wrong partition counts are listed among the effects on state.
-        (Some(problem), _) if !has(change, Severity::Unusable) => {
-            format!("{summary} {}.", problem.trim_end_matches('.'))
-        }
+        (Some(problem), _) => format!("{summary} {}.", problem.trim_end_matches('.')),
         (None, Some(hint)) if change.outcome == Outcome::Unsafe => format!("{summary} {hint}"),
         _ => summary,
     };
@@ -124,17 +118,16 @@ fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) ->
 /// Returns the steps that deploy a rejected topology safely.
 fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
     let mut steps: Vec<Step> = remedies(change, group).collect();
-    let needs_remedy = !steps.is_empty();
-    if change.problem.is_some() && !has(change, Severity::Unusable) {
+    let needs_remedy = !steps.is_empty() || change.problem.is_some();
+    if change.problem.is_some() {
         steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
     }
-    steps.extend(risk_step(change));
     steps.extend(allow_updates_step(group, commands));
     if has_live_members(group) {
         steps.push(stop_all_instances(group, commands));
     }
     steps.push(Step::new("Start the application with the changed topology.", None));
-    if has(change, Severity::Unsafe) {
+    if is_unsafe(change) {
         let text = "If it is rejected again, and every remaining unsafe effect is harmless or intended, set the \
                     override from that rejection and start it once more.";
         steps.push(Step::new(text, None));
@@ -148,17 +141,10 @@ fn allow_updates_step(group: &ExplainedGroup, commands: &Commands<'_>) -> Option
     (group.topology_updates == TopologyUpdates::Reject).then(|| Step::new(text, commands.allow_topology_updates()))
 }
 
-fn risk_step(change: &TopologyChange) -> Option<Step> {
-    let text =
-        "Check each risk against the application's code, which the broker cannot see. Continue only if none does harm.";
-    has(change, Severity::Risk).then(|| Step::new(text, None))
-}
-
-/// Returns one step for each kind of finding that blocks the change.
+/// Returns one step for each way to remove a hazard.
 fn remedies(change: &TopologyChange, group: &ExplainedGroup) -> impl Iterator<Item = Step> {
-    let blocking = change.diff.findings.first.iter().filter(|finding| finding.severity() <= Severity::Unsafe);
     let mut texts = Vec::new();
-    for text in blocking.filter_map(|finding| remedy(finding.kind, group.can_run)) {
+    for text in change.diff.hazards.first.iter().map(|hazard| remedy(hazard.kind, group.can_run)) {
         if !texts.contains(&text) {
             texts.push(text);
         }
@@ -166,56 +152,35 @@ fn remedies(change: &TopologyChange, group: &ExplainedGroup) -> impl Iterator<It
     texts.into_iter().map(|text| Step::new(text, None))
 }
 
-/// Each text also says when the finding is harmless, which only the user can know.
-const fn remedy(kind: Kind, can_old_version_run: bool) -> Option<&'static str> {
-    Some(match kind {
-        Kind::WrongPartitionCount { .. } => "Change the topology so that it needs the existing partition counts.",
-        Kind::RepartitionUnused { .. } | Kind::RepartitionUnread { .. } if can_old_version_run => {
+/// Each text also says when the hazard is harmless, which only the user can know.
+const fn remedy(kind: HazardKind, can_old_version_run: bool) -> &'static str {
+    match kind {
+        HazardKind::Dropped | HazardKind::Renumbered => {
+            "Give every store and repartition topic the name that it has now, which Topology.describe of the old \
+             version shows. Use Materialized.as and Grouped.as, name new stores too, and keep topology.optimization as \
+             it is. Before suppress and most joins, keep the earlier operators instead. It is harmless to drop a store \
+             that is no longer needed, and to keep a generated name for the same store."
+        }
+        HazardKind::Rerouted => {
+            "Keep the source and repartition topics that feed each store. Other topics are harmless only if they put \
+             every key in the same partition as before. The default partitioners of Java and librdkafka differ."
+        }
+        HazardKind::Reconfigured => {
+            "Give a store whose type or window size changes a new name. It does not get the old state. If only the \
+             retention or the cleanup.policy changes, that is harmless once you have set it on the topic."
+        }
+        HazardKind::Unread { .. } if can_old_version_run => {
             "Drain the repartition topics: pause the producers of the source topics, run the old version until it has \
              caught up, and stop it. A lag of only transaction markers and aborted records can remain, and is harmless."
         }
-        Kind::RepartitionUnused { .. } | Kind::RepartitionUnread { .. } => {
+        HazardKind::Unread { .. } => {
             "Keep each repartition topic that has lag, with Repartitioned.as and its current partition count. The lag \
              is harmless if the same operators read it. The old version cannot run to drain it."
         }
-        Kind::GeneratedNameKept | Kind::ChangelogReplaced => {
-            "Give every store and repartition topic the name that it has now, unless this is a rollback. \
-             Topology.describe of the old version shows the names. Set them with Materialized.as or Grouped.as, and \
-             name new stores too. Where that does not work, as for suppress, most joins and merged repartition \
-             topics, keep the earlier operators and topology.optimization unchanged. A generated name is harmless if \
-             it stays with the same store."
+        HazardKind::Leftover => {
+            "Give each new store and repartition topic a name that no earlier version has used. A rollback to the \
+             version that wrote the records is harmless if the group has consumed none of their input since."
         }
-        Kind::PolicyChanged => {
-            "Give a store whose type changes a new name, and keep the old store until a later deployment. The new one \
-             does not get the old state. The old name is harmless only if the topic already has the requested \
-             cleanup.policy, and all its records were written by a store of the new type. If only the policy changes, \
-             set it on the topic."
-        }
-        Kind::LeftoverRecords => {
-            "Give each new store and repartition topic a name that no earlier version has used, unless this is a \
-             rollback to the version that wrote the records. After a rollback, a store lacks any of its input that the \
-             group has consumed since that version ran."
-        }
-        Kind::SourceNoLongerChangelog | Kind::SourceBecomesChangelog => {
-            "Keep topology.optimization and the source tables as they are in the old version."
-        }
-        Kind::RetentionChanged
-        | Kind::InputsChanged
-        | Kind::StoreMoved
-        | Kind::SourceTableMoved
-        | Kind::ChangelogUnused
-        | Kind::ChangelogEmpty
-        | Kind::ChangelogReused
-        | Kind::SourceAdded
-        | Kind::SourceRemoved => return None,
-    })
-}
-
-fn labeled(finding: &Finding) -> String {
-    match finding.severity() {
-        Severity::Unsafe => format!("Unsafe: {finding}"),
-        Severity::Risk => format!("Risk: {finding}"),
-        Severity::Unusable | Severity::Note => finding.to_string(),
     }
 }
 

@@ -14,9 +14,9 @@ use super::soft::configured;
 pub(crate) use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
 use super::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
-pub(crate) use super::topology::diff::Bounded;
 use super::topology::diff::mismatched_topics;
-pub(crate) use super::topology::finding::{Finding, Kind, Severity};
+pub(crate) use super::topology::diff::{Bounded, Difference};
+pub(crate) use super::topology::hazards::HazardKind;
 use super::{StreamsGroup, StreamsGroupState, config};
 use crate::config::{GroupConfig, TopologyUpdates};
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
@@ -48,7 +48,7 @@ pub(crate) struct ExplainedGroup {
     /// Whether the existing topics allow the stored topology to run.
     pub(crate) can_run: bool,
     /// The internal topics whose partition counts no longer match those of the source topics.
-    pub(crate) mismatched_topics: Option<Bounded<Finding>>,
+    pub(crate) mismatched_topics: Option<Bounded<Difference>>,
     pub(crate) topology_updates: TopologyUpdates,
     pub(crate) session_timeout_ms: i32,
 }

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use super::config;
 use crate::protocol::shortened;
 use crate::state::Env;
-use crate::state::coordinator::{Effect, InternalTopic, Soft};
+use crate::state::coordinator::{Coordinator, Effect, InternalTopic, Soft};
 use crate::types::{Authorizer, GroupId, TimestampMs, TopicName};
 
 /// The maximum number of failed topics listed in a status detail.
@@ -98,6 +98,19 @@ impl TopicCreations {
         if let Some(failure) = failure {
             self.failed.insert(topic, failure);
         }
+    }
+}
+
+impl Coordinator {
+    /// Whether a streams group creates this topic when it is missing, with the partition count and configs it needs.
+    ///
+    /// Kafka Streams starts each such name with the group id and a hyphen, so no other group has to be searched.
+    pub(crate) fn creates_topic(&self, name: &TopicName) -> bool {
+        let group_ids = name.as_str().match_indices('-').filter_map(|(end, _)| name.as_str().get(..end));
+        let topologies = group_ids.filter_map(|group_id| self.streams_group(group_id)?.topology.as_ref());
+        topologies.flat_map(|topology| &topology.subtopologies).any(|subtopology| {
+            subtopology.internal_topics().any(|topic| topic.name == *name) && !subtopology.source_topics.contains(name)
+        })
     }
 }
 

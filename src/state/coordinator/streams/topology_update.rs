@@ -8,7 +8,8 @@
 //! The stored topology epoch is the one that the client sent, which is always 0 in Kafka 4.4. A changed topology
 //! therefore need not have a new epoch, and everything that is keyed by that epoch is reset here.
 //!
-//! A change that may lose or mix data is rejected, unless the group's override names exactly that change.
+//! A change must provably keep its state ([`topology::hazards`]), unless the group's override names exactly that change.
+//! A group without offsets gets the same check for its first topology, as a change from an empty one.
 //!
 //! A member is live unless it is a static member that has left temporarily. The members of a killed application are
 //! live until their sessions expire, so a join that finds live members gets a retriable error for one session timeout.
@@ -25,8 +26,8 @@ use super::records::{
 use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
 use super::topology::diff::TopologyDiff;
-use super::topology::finding::Severity;
-use super::{StreamsGroup, config, topology};
+use super::topology::hazards::{Hazard, HazardKind};
+use super::{StreamsGroup, TopicOffsets, config, topology};
 use crate::config::{TopicConfig, TopologyUpdates};
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
@@ -89,11 +90,15 @@ pub(super) fn prepare(
     offered: &OfferedTopology,
     authorizer: &Authorizer,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
-    let OfferedTopology::Changed(offered) = offered else { return Ok(None) };
+    let offsets = std::mem::take(&mut soft.topic_offsets);
+    let offered = match offered {
+        OfferedTopology::Changed(offered) => offered,
+        OfferedTopology::First(offered) => return check_first(offered, env, group_id, &offsets).map(|()| None),
+        OfferedTopology::NothingNew | OfferedTopology::Malformed(_) => return Ok(None),
+    };
     let Some(group) = coordinator.streams_group(group_id) else { return Ok(None) };
     let Some(stored) = &group.topology else { return Ok(None) };
     let updates = TopologyUpdates::of(&env.config, &env.image, group_id);
-    let offsets = std::mem::take(&mut soft.topic_offsets);
     if updates == TopologyUpdates::WhenEmpty && offsets.group_lsn.is_some_and(|lsn| lsn != coordinator.lsn_of(group_id))
     {
         let text = "The group changed while its offsets were read.";
@@ -115,11 +120,11 @@ pub(super) fn prepare(
     // Each removal of a member bumps the epoch, so this is the epoch that the group will have when it is empty.
     let final_epoch = i64::from(group.epoch()).saturating_add_unsigned(group.members.len() as u64);
     let diff = TopologyDiff::new(stored, offered, &env.image, &offsets, final_epoch);
-    let override_code = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY);
-    let override_matches = override_code.map(|code| diff.override_code.as_deref() == Some(code.trim()));
+    let override_matches = override_matches(&diff, env, group_id);
     // Live members may still catch up.
-    let hazard = diff.findings_of(Severity::Unsafe).find(|finding| !(had_live_members && finding.kind.is_lag()));
-    let hazard = hazard.filter(|_| override_matches != Some(true)).map(ToString::to_string);
+    let is_final = |hazard: &&Hazard| !(had_live_members && matches!(hazard.kind, HazardKind::Unread { .. }));
+    let hazard = diff.hazards.first.iter().find(is_final).filter(|_| override_matches != Some(true));
+    let hazard = hazard.map(ToString::to_string);
 
     // Check the topics first, so that the user learns of a problem before stopping the running application.
     // A gateway reads the offsets outside the sequencer. It cannot know which topics its cluster would create.
@@ -141,7 +146,41 @@ pub(super) fn prepare(
     check_outcome(&change, hazard).map(|()| None)
 }
 
-/// Returns the error for a join whose change must wait or is rejected. `hazard` describes an unsafe effect.
+/// Rejects a first topology that would process its input again on top of the state of a deleted or expired group.
+///
+/// A group with offsets comes from the classic protocol, and continues where its state ends.
+fn check_first(
+    offered: &StreamsGroupTopologyValue,
+    env: &Env,
+    group_id: &GroupId,
+    offsets: &TopicOffsets,
+) -> Result<(), GroupError> {
+    if !offsets.starts_over(offered.subtopologies.iter().flat_map(Subtopology::sources)) {
+        return Ok(());
+    }
+    let diff = TopologyDiff::new(&StreamsGroupTopologyValue::default(), offered, &env.image, offsets, 0);
+    let (Some(Hazard { topic, .. }), Some(code)) = (diff.hazards.first.first(), &diff.override_code) else {
+        return Ok(());
+    };
+    if override_matches(&diff, env, group_id) == Some(true) {
+        return Ok(());
+    }
+    let text = format!(
+        "The group has no committed offsets, but its internal topic {topic} has records, so the input may be counted \
+         twice. To start over, delete the application's internal topics and its directory in state.dir. To keep the \
+         state, set the group's offsets, or set {}={code} on the group.",
+        TopologyUpdates::OVERRIDE_KEY
+    );
+    Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
+}
+
+/// Whether the group's override is the code of this change. `None` if the group has no override.
+fn override_matches(diff: &TopologyDiff, env: &Env, group_id: &GroupId) -> Option<bool> {
+    let code = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY)?;
+    Some(diff.override_code.as_deref() == Some(code.trim()))
+}
+
+/// Returns the error for a join whose change must wait or is rejected. `hazard` describes the first hazard.
 fn check_outcome(change: &TopologyChange, hazard: Option<String>) -> Result<(), GroupError> {
     match change.outcome {
         Outcome::Accepted | Outcome::Disabled => Ok(()),

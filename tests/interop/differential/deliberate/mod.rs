@@ -56,6 +56,8 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("A bound such as", NotGenerated),
     ("The `sticky` assignor uses id order", Diverges(ties::sticky_targets_differ)),
     ("With `streams.topology.updates=when-empty`", NotGenerated),
+    ("A new group without offsets", NotGenerated),
+    ("A Metadata request does not auto-create", NotGenerated),
     ("Topology descriptions", NotGenerated),
     ("With an initial rebalance delay", NotGenerated),
     ("A member whose heartbeat response was lost", Masked(members::mask_resent_tasks)),

@@ -110,7 +110,7 @@ fn outcomes(script: &Script) -> Vec<Outcome> {
     explain(script).topology_changes.iter().map(|change| change.outcome).collect()
 }
 
-/// Offers `new` to a group that has the topology `old`, and returns the differences and the effects on state.
+/// Offers `new` to a group that has the topology `old`, and returns the differences.
 fn diff(topics: &str, old: &str, new: &str) -> String {
     let mut script = Script::new();
     run(&mut script, &format!("{topics}\ntopology {old}\nJ A pA\ncreate-topics\ntopology {new}\nJ B pB"));
@@ -119,9 +119,6 @@ fn diff(topics: &str, old: &str, new: &str) -> String {
     let mut out = String::new();
     for difference in &diff.differences.first {
         writeln!(out, "{difference:?}").unwrap();
-    }
-    for finding in &diff.findings.first {
-        writeln!(out, "-> {:?} {}", finding.kind, finding.topic).unwrap();
     }
     out
 }
@@ -162,10 +159,6 @@ fn inserted_operator_shifts_a_subtopology_and_renumbers_its_store() {
         TopicRemoved { role: Changelog, topic: "g-STORE-01-changelog", subtopology: "0" }
         TopicAdded { role: Changelog, topic: "g-STORE-03-changelog", subtopology: "1" }
         TopicMoved { role: Changelog, topic: "g-named-changelog", from: "0", to: "1" }
-        -> InputsChanged g-named-changelog
-        -> ChangelogReplaced g-STORE-01-changelog
-        -> ChangelogEmpty g-STORE-03-changelog
-        -> StoreMoved g-named-changelog
     "#]]
     .assert_eq(&diff("topic in 2", old, new));
 }
@@ -175,10 +168,10 @@ fn wrong_partition_counts_are_found_after_a_repartition_topic_too() {
     let old = "0: source=in sink=g-r 1: repartition=g-r changelog=g-c";
     let new = "0: source=in sink=g-r 1: repartition=g-r/3 changelog=g-c";
     expect![[r#"
+        PartitionCount { topic: "g-c", existing: 2, needed: 3 }
+        PartitionCount { topic: "g-r", existing: 2, needed: 3 }
         TaskCount { subtopology: "1", from: 2, to: 3 }
         TopicSetting { topic: "g-r", name: "partition count", from: None, to: Some("3") }
-        -> WrongPartitionCount { existing: 2, needed: 3 } g-c
-        -> WrongPartitionCount { existing: 2, needed: 3 } g-r
     "#]]
     .assert_eq(&diff("topic in 2", old, new));
 }
@@ -190,8 +183,6 @@ fn source_topic_that_served_as_a_changelog_is_not_orphaned() {
         Copartitioning { subtopology: "0" }
         TopicRemoved { role: Source, topic: "g-table", subtopology: "0" }
         TopicRemoved { role: Changelog, topic: "g-table", subtopology: "0" }
-        -> SourceNoLongerChangelog g-table
-        -> SourceRemoved g-table
     "#]]
     .assert_eq(&diff("topic in 2\ntopic g-table 2", old, "0: source=in"));
 }
@@ -213,7 +204,6 @@ fn difference_to_a_large_topology_is_bounded() {
     let group = explain(&script);
     let diff = &group.topology_changes[0].diff;
     assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (200, 303));
-    assert_eq!((diff.findings.first.len(), diff.findings.omitted_count), (200, 300));
     let text = format!("{diff:?}");
     assert!(text.len() < 90_000 && text.contains("x[123 bytes omitted]x") && !text.contains(&long_id));
 }

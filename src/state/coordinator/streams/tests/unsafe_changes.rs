@@ -1,4 +1,5 @@
-//! Tests which topology changes `when-empty` rejects as unsafe, and the override.
+//! Tests which topology changes `when-empty` rejects as unsafe, the same check of a first topology, and the
+//! override.
 
 use super::Script;
 use super::explain::{explain, run};
@@ -6,38 +7,50 @@ use crate::types::Lsn;
 
 const UNSAFE: &str = "STREAMS_INVALID_TOPOLOGY The changed topology may lose or mix data.";
 
-/// Each line has the old topology, the new one, a topic with its start, committed and end offsets, and the findings.
+/// Each line has the old topology, the new one, topics with their start, committed and end offsets, and the hazards.
 /// `$` starts a generated name, and `@` is a subtopology that feeds the repartition topic `r`.
 const CASES: &str = "
-    0: source=in changelog=a | 0: source=in changelog=a,b | a 0 0 9 | Risk ChangelogEmpty b
-    0: source=in changelog=a,b | 0: source=in changelog=a | b 0 0 9 | Risk ChangelogUnused b
-    0: source=in changelog=a | 0: source=in changelog=b | a 0 0 9 | Unsafe ChangelogReplaced a, Risk ChangelogEmpty b
-    0: source=in changelog=a | 0: source=in changelog=b | a 9 9 9 | Risk ChangelogReplaced a, Risk ChangelogEmpty b
-    0: source=in changelog=a | 0: source=in,t changelog=a | a 0 0 9 | Risk InputsChanged a, Note SourceAdded t
-    0: source=in changelog=a | 0: source=t 1: source=in changelog=a | a 0 0 9 | Note StoreMoved a, Note SourceAdded t
-    0: source=in changelog=a | @ 1: repartition=r changelog=a | a 0 0 9 | Risk InputsChanged a, Note StoreMoved a
-    0: source=in changelog=$1 | 0: source=in changelog=$1,$3 | $1 0 0 9 | Risk GeneratedNameKept $1, Risk ChangelogEmpty $3
-    0: source=in changelog=$1,$3 | 0: source=in changelog=$1 | $1 0 0 9 | Unsafe GeneratedNameKept $1, Risk ChangelogUnused $3
-    0: source=in,t changelog=$1 | 0: source=t changelog=$1 | $1 0 0 9 | Unsafe GeneratedNameKept $1, Risk InputsChanged $1, Note SourceRemoved in
-    0: source=in changelog=a+cleanup.policy=compact | 0: source=in changelog=a | a 0 0 9 | Unsafe PolicyChanged a
-    0: source=in changelog=a+retention.ms=1 | 0: source=in changelog=a+retention.ms=2 | a 0 0 9 | Risk RetentionChanged a
-    0: source=in | 0: source=in changelog=a | a 0 0 9 | Unsafe LeftoverRecords a
-    0: source=in changelog=a | 0: source=in changelog=a+cleanup.policy=compact | a 0 0 0 | Unsafe PolicyChanged a
-    0: source=in | 0: source=in changelog=t | t 0 0 0 | Risk ChangelogReused t
-    0: source=in | @ 1: repartition=r | r 0 5 9 | Unsafe LeftoverRecords r
-    0: source=in changelog=a+cleanup.policy=delete | 0: source=in changelog=a | a 0 0 9 | Risk RetentionChanged a
-    0: source=t changelog=t | 0: source=t changelog=a | t 0 5 9 | Unsafe SourceNoLongerChangelog t, Risk ChangelogEmpty a
-    0: source=t changelog=t | 0: source=t changelog=a | t 0 0 9 | Risk SourceNoLongerChangelog t, Risk ChangelogEmpty a
-    0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 0 9 9 | Risk ChangelogUnused a, Risk SourceBecomesChangelog t
-    0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 2 9 9 | Unsafe SourceBecomesChangelog t, Risk ChangelogUnused a
-    0: source=in,t changelog=t | 0: source=in | t 0 9 9 | Risk SourceNoLongerChangelog t, Note SourceRemoved t
-    0: source=in 1: source=t changelog=t | 0: source=t changelog=t 1: source=in | t 0 9 9 | Risk SourceTableMoved t
-    @ 1: repartition=r | 0: source=in | r 2 5 9 | Unsafe RepartitionUnused { lag: 4 } r
-    @ 1: repartition=r | 0: source=in | r 2 12 9 | Unsafe RepartitionUnused { lag: 7 } r
-    @ 1: repartition=r | 0: source=in | r 2 9 9 | Note RepartitionUnused { lag: 0 } r
-    @ 1: repartition=r | @ 1: repartition=r changelog=a | r 0 5 9 | Risk ChangelogEmpty a, Risk RepartitionUnread { lag: 4 } r
-    @ 1: repartition=r changelog=a | @ changelog=a 1: repartition=r | r 0 5 9 | Unsafe RepartitionUnread { lag: 4 } r, Risk InputsChanged a, Note StoreMoved a
-    @ changelog=a 1: repartition=r | @ 1: repartition=r changelog=a | r 0 5 9 | Unsafe RepartitionUnread { lag: 4 } r, Risk InputsChanged a, Note StoreMoved a";
+    0: source=in changelog=a | 0: source=in changelog=a,b | a 0 0 9 | none
+    0: source=in changelog=a | 0: source=in changelog=$1,a | a 0 0 9 | none
+    0: source=in changelog=$1 | 0: source=in changelog=$1,b | $1 0 0 9 | none
+    0: source=in changelog=$1 | @ changelog=$1 1: repartition=r changelog=b | $1 0 0 9 | none
+    0: source=in changelog=$1 | 0: source=in changelog=$1 1: source=t sink=$6 2: repartition=$6 changelog=$5 | $1 0 0 9 | none
+    0: source=in changelog=a | 0: source=in,t changelog=a | a 0 0 9 | none
+    0: source=in changelog=a | 0: source=t 1: source=in changelog=a | a 0 0 9 | none
+    0: source=in changelog=a 1: source=t | 0: source=in changelog=a | a 0 0 9 t 0 5 9 | none
+    0: source=in 1: source=t changelog=t | 0: source=t changelog=t 1: source=in | t 0 9 9 | none
+    0: source=t | 0: source=t changelog=t | t 0 5 9 | none
+    0: source=in | 0: source=in changelog=t | t 0 0 0 | none
+    0: source=in changelog=a | 0: source=in changelog=b | a 9 9 9 | none
+    0: source=t changelog=t | 0: source=t changelog=a | t 0 0 9 | none
+    0: source=in changelog=a | 0: source=in changelog=a+segment.ms=9 | a 0 0 9 | none
+    @ 1: repartition=r | 0: source=in | r 2 9 9 | none
+    @ 1: repartition=r changelog=a | 0: source=in,t sink=r 1: repartition=r changelog=a,b | a 0 0 9 r 0 5 9 | none
+    0: source=in changelog=a,b | 0: source=in changelog=a | b 0 0 9 | Dropped b
+    0: source=in changelog=a | 0: source=in changelog=b | a 0 0 9 | Dropped a
+    0: source=t changelog=t | 0: source=t changelog=a | t 5 5 9 | Dropped t
+    0: source=t changelog=a | 0: source=t changelog=t | a 0 0 9 t 0 9 9 | Dropped a
+    0: source=in changelog=$1 | 0: source=in changelog=$1,$3 | $1 0 0 9 | Renumbered $1
+    0: source=in changelog=$1,$3 | 0: source=in changelog=$1 | $1 0 0 9 | Renumbered $1
+    0: source=in changelog=$1 | @ changelog=$1 1: repartition=r changelog=$5 | $1 0 0 9 | Renumbered $1
+    0: source=in changelog=a | @ 1: repartition=r changelog=a | a 0 0 9 | Rerouted a
+    0: source=in changelog=a | @ repartition=r changelog=a | a 0 0 9 | Rerouted a
+    0: source=in,t changelog=a | 0: source=t changelog=a | a 0 0 9 | Rerouted a
+    0: source=in changelog=a | 0: source=t changelog=a | a 0 0 9 | Rerouted a
+    @ 1: repartition=r changelog=a | 0: source=in sink=g 1: repartition=g changelog=a | a 0 0 9 | Rerouted a
+    @ 1: repartition=r sink=g 2: repartition=g changelog=a | 0: source=t sink=r 1: repartition=r sink=g 2: repartition=g changelog=a | a 0 0 9 | Rerouted a
+    0: source=in changelog=a+cleanup.policy=compact | 0: source=in changelog=a | a 0 0 9 | Reconfigured a
+    0: source=in changelog=a | 0: source=in changelog=a+cleanup.policy=compact | a 0 0 0 | Reconfigured a
+    0: source=in changelog=a+retention.ms=1 | 0: source=in changelog=a+retention.ms=2 | a 0 0 9 | Reconfigured a
+    0: source=in | 0: source=in changelog=a | a 0 0 9 | Leftover a
+    0: source=in | @ 1: repartition=r | r 0 5 9 | Leftover r
+    @ 1: repartition=r | 0: source=in | r 2 5 9 | Unread { lag: 4 } r
+    @ 1: repartition=r | 0: source=in | r 2 12 9 | Unread { lag: 7 } r
+    0: source=in sink=$2 1: repartition=$2 | 0: source=in sink=$2,$9 1: repartition=$2 2: repartition=$9 | $2 0 5 9 | Unread { lag: 4 } $2
+    @ 1: repartition=r changelog=a | @ changelog=a 1: repartition=r | r 0 5 9 | Rerouted a
+    @ changelog=a 1: repartition=r | @ 1: repartition=r changelog=a | r 0 5 9 | Rerouted a
+    @ 1: source=t repartition=r changelog=a | @ 1: repartition=r 2: source=t changelog=t | r 0 5 9 | Dropped a, Unread { lag: 4 } r
+    @ 1: repartition=r 2: source=t changelog=a | @ 1: source=t repartition=r changelog=t | r 0 5 9 | Dropped a, Unread { lag: 4 } r";
 
 /// Returns a group in which member A runs `old`. Later joins offer `new`.
 fn running(old: &str, new: &str) -> Script {
@@ -62,20 +75,67 @@ fn is_accepted(script: &Script) -> bool {
 }
 
 #[test]
-fn change_is_rejected_only_if_data_is_at_stake() {
+fn change_is_accepted_only_if_all_data_keeps_its_place() {
     for case in CASES.trim().replace('$', "g-STORE-000000000").replace('@', "0: source=in sink=r").lines() {
         let [old, new, offsets, expected] = case.split(" | ").collect::<Vec<_>>()[..] else { panic!("{case}") };
         let mut script = running(old, new);
         script.command("L A");
-        let is_unsafe = expected.starts_with("Unsafe");
+        let is_unsafe = expected != "none";
         assert_eq!(join(&mut script, offsets).contains(UNSAFE), is_unsafe, "{case}");
         assert_eq!(is_accepted(&script), !is_unsafe, "{case}");
         let group = explain(&script);
-        let findings = group.topology_changes[0].diff.findings.first.iter();
-        let found: Vec<_> =
-            findings.map(|found| format!("{:?} {:?} {}", found.severity(), found.kind, found.topic)).collect();
-        assert_eq!(found.join(", "), expected, "{case}");
+        let hazards = group.topology_changes[0].diff.hazards.first.iter();
+        let found: Vec<_> = hazards.map(|hazard| format!("{:?} {}", hazard.kind, hazard.topic)).collect();
+        assert_eq!(found.join(", "), if is_unsafe { expected } else { "" }, "{case}");
     }
+}
+
+#[test]
+fn hazards_of_a_large_topology_are_bounded() {
+    let stores: Vec<String> = (0..500).map(|index| format!("s{index}")).collect();
+    let old = format!("0: source=in sink=r 1: repartition=r changelog={}", stores.join(","));
+    let mut script = running(&old, "0: source=in");
+    assert!(join(&mut script, "r 0 5 9").contains(UNSAFE));
+    let group = explain(&script);
+    let hazards = &group.topology_changes[0].diff.hazards;
+    assert_eq!((hazards.first.len(), hazards.omitted_count), (200, 301));
+}
+
+/// Returns a broker without a group, on which the changelog `a` exists.
+fn without_group() -> Script {
+    let mut script = Script::new();
+    run(&mut script, "topic in 1\ntopic t 1\ntopic a 1\ntopology 0: source=in,t changelog=a,t");
+    script
+}
+
+#[test]
+fn first_topology_is_rejected_if_it_would_add_its_input_to_leftover_state() {
+    for (offsets, is_safe) in [
+        ("in 0 none 9 a 0 none 9", false),
+        ("in 0 5 9 a 0 none 9", true),
+        ("in 9 none 9 a 0 none 9", true),
+        ("in 0 none 9 a 0 none 0 t 0 none 9", true),
+    ] {
+        let mut script = without_group();
+        let response = join(&mut script, offsets);
+        assert_eq!(
+            response.contains("no committed offsets, but its internal topic a has records"),
+            !is_safe,
+            "{offsets}"
+        );
+        assert_eq!(script.harness.coordinator.streams_group("g").is_some(), is_safe, "{offsets}");
+    }
+}
+
+#[test]
+fn override_accepts_a_first_topology_on_one_state() {
+    let mut script = without_group();
+    let rejection = join(&mut script, "in 0 none 9 a 0 none 9");
+    let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
+    script.command(&format!("config {setting}"));
+    assert!(join(&mut script, "in 0 none 9 a 0 none 10").contains("STREAMS_INVALID_TOPOLOGY"));
+    join(&mut script, "in 0 none 20 a 0 none 9");
+    assert!(is_accepted(&script));
 }
 
 /// Tries every way to regroup two repartition topics and a store.
@@ -141,7 +201,7 @@ fn override_lapses_when_the_offsets_in_an_added_source_move() {
     let mut script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
     script.command("L A");
     let (_, request) = script.request("B", 0, &[]);
-    let inspected = script.harness.coordinator.topics_to_inspect(&request, script.harness.env.limits);
+    let inspected = script.harness.coordinator.topics_to_inspect(&script.harness.env, &request);
     assert_eq!(inspected, Some(["a", "b", "in", "t"].map(Into::into).into()));
     let rejection = join(&mut script, "a 0 0 9 t 0 5 9");
     let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();

@@ -8,11 +8,10 @@ use std::hash::{BuildHasher, BuildHasherDefault};
 
 use crc32c::Crc32cHasher;
 
-use super::finding::{Finding, Severity};
+use super::hazards::{self, Hazard};
 use super::indexed::{Indexed, TopicRole};
-use super::state_changes;
 use super::topic_offsets::TopicOffsets;
-use crate::state::coordinator::streams::configure::from_source_topics;
+use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
 use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use crate::types::{CollectMap, MetadataImage, TopicName};
@@ -20,12 +19,12 @@ use crate::types::{CollectMap, MetadataImage, TopicName};
 /// The maximum number of entries in each list of a [`TopologyDiff`]. Further entries are only counted.
 const ENTRIES_MAX: usize = 200;
 
-/// How two topologies differ, and what the change means for the application's state.
+/// How two topologies differ, and which data the change may lose or mix.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct TopologyDiff {
     pub(crate) differences: Bounded<Difference>,
-    pub(crate) findings: Bounded<Finding>,
-    /// Identifies the two topologies, the application's last run and the data at stake. `None` if nothing is unsafe.
+    pub(crate) hazards: Bounded<Hazard>,
+    /// Identifies the two topologies, the application's last run and the data at stake. `None` without hazards.
     pub(crate) override_code: Option<String>,
 }
 
@@ -37,8 +36,14 @@ pub(crate) struct Bounded<T> {
 }
 
 /// One difference between two topologies. Long subtopology ids and settings are abbreviated.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Difference {
+    /// An internal topic exists with another partition count than the topology needs.
+    PartitionCount {
+        topic: TopicName,
+        existing: i32,
+        needed: i32,
+    },
     Epoch {
         from: i32,
         to: i32,
@@ -84,6 +89,9 @@ pub(crate) enum Difference {
 impl fmt::Display for Difference {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::PartitionCount { topic, existing, needed } => {
+                write!(out, "Topic {topic} has a partition count of {existing}, but the topology needs {needed}.")
+            }
             Self::Epoch { from, to } => write!(out, "The topology epoch changes from {from} to {to}."),
             Self::SubtopologyAdded(id) => write!(out, "Subtopology {id} is added."),
             Self::SubtopologyRemoved(id) => write!(out, "Subtopology {id} is removed."),
@@ -135,7 +143,7 @@ impl TopologyDiff {
     ) -> Self {
         let before = Indexed::new(stored, image);
         let after = Indexed::new(offered, image);
-        let mut differences = Vec::new();
+        let mut differences = wrong_partition_counts(&after.configured, image);
         if stored.epoch != offered.epoch {
             differences.push(Difference::Epoch { from: stored.epoch, to: offered.epoch });
         }
@@ -145,12 +153,12 @@ impl TopologyDiff {
         if differences.is_empty() {
             differences.push(Difference::Other);
         }
-        let findings = state_changes::find(&before, &after, image, offsets);
+        let hazards = hazards::find(&before, &after, image, offsets);
 
         // Producers may keep writing to a source topic, so its end is not part of the code.
         let sources = after.topics(TopicRole::Source);
         let mut at_stake = Vec::new();
-        for Finding { topic, .. } in findings.iter().filter(|finding| finding.severity() == Severity::Unsafe) {
+        for Hazard { topic, .. } in &hazards {
             let sums = offsets.of(topic);
             at_stake.push((
                 image.topic(topic).map(|topic| topic.id),
@@ -163,19 +171,14 @@ impl TopologyDiff {
         let checksum =
             || BuildHasherDefault::<Crc32cHasher>::default().hash_one((stored, offered, run, &at_stake, &commits));
         let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
-        Self { differences: Bounded::new(differences), findings: Bounded::new(findings), override_code }
-    }
-
-    /// The listed findings of one severity.
-    pub(crate) fn findings_of(&self, severity: Severity) -> impl Iterator<Item = &Finding> {
-        self.findings.first.iter().filter(move |finding| finding.severity() == severity)
+        Self { differences: Bounded::new(differences), hazards: Bounded::new(hazards), override_code }
     }
 
     /// An upper bound on the memory of the diff. An entry has at most one topic name and three excerpts.
     pub(crate) fn bytes_max(&self) -> usize {
         const TOPIC_NAME_BYTES_MAX: usize = 249;
         let entry_bytes = size_of::<Difference>() + TOPIC_NAME_BYTES_MAX + 3 * EXCERPT_BYTES_MAX;
-        size_of::<Self>() + (self.differences.first.len() + self.findings.first.len()) * entry_bytes
+        size_of::<Self>() + (self.differences.first.len() + self.hazards.first.len()) * entry_bytes
     }
 }
 
@@ -183,9 +186,19 @@ impl TopologyDiff {
 pub(crate) fn mismatched_topics(
     topology: &StreamsGroupTopologyValue,
     image: &MetadataImage,
-) -> Option<Bounded<Finding>> {
-    let findings = state_changes::wrong_partition_counts(&from_source_topics(topology, image)?, image);
-    (!findings.is_empty()).then(|| Bounded::new(findings))
+) -> Option<Bounded<Difference>> {
+    let wrong = wrong_partition_counts(&from_source_topics(topology, image)?, image);
+    (!wrong.is_empty()).then(|| Bounded::new(wrong))
+}
+
+fn wrong_partition_counts(subtopologies: &ConfiguredSubtopologies, image: &MetadataImage) -> Vec<Difference> {
+    let changelogs = subtopologies.values().flat_map(|subtopology| subtopology.changelog_topics.values());
+    let repartitions = subtopologies.values().flat_map(|subtopology| subtopology.repartition_source_topics.values());
+    let wrong = changelogs.chain(repartitions).filter_map(|topic| {
+        let (existing, needed) = (image.topic(&topic.name)?.partition_count, topic.partition_count);
+        (existing != needed).then(|| Difference::PartitionCount { topic: topic.name.clone(), existing, needed })
+    });
+    wrong.collect()
 }
 
 impl<T> Bounded<T> {

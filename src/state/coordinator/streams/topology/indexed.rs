@@ -52,9 +52,28 @@ impl<'a> Indexed<'a> {
         }
     }
 
-    /// Returns the source and repartition topics that each subtopology reads.
-    pub(super) fn inputs(&self) -> BTreeMap<&'a str, BTreeSet<&'a TopicName>> {
-        self.subtopologies.iter().map(|(id, subtopology)| (*id, subtopology.inputs().collect())).collect_map()
+    /// Returns the subtopologies that use `topic` in `role`.
+    pub(super) fn users_of(&self, role: TopicRole, topic: &'a TopicName) -> impl Iterator<Item = &'a str> {
+        self.users.get(&(role, topic)).into_iter().flatten().copied()
+    }
+
+    pub(super) fn is_source(&self, topic: &TopicName) -> bool {
+        self.users.contains_key(&(TopicRole::Source, topic))
+    }
+
+    /// Returns the subtopologies that read one of `topics`, directly or through repartition topics.
+    pub(super) fn downstream(&self, topics: impl Iterator<Item = &'a TopicName>) -> BTreeSet<&'a str> {
+        let mut pending: Vec<&TopicName> = topics.collect();
+        let mut seen: BTreeSet<&TopicName> = pending.iter().copied().collect();
+        let mut reached = BTreeSet::new();
+        while let Some(topic) = pending.pop() {
+            let readers =
+                self.users_of(TopicRole::Source, topic).chain(self.users_of(TopicRole::RepartitionSource, topic));
+            for reader in readers.filter(|id| reached.insert(*id)).filter_map(|id| self.subtopologies.get(id)) {
+                pending.extend(reader.repartition_sink_topics.iter().filter(|sink| seen.insert(*sink)));
+            }
+        }
+        reached
     }
 
     /// Returns a config that the topology requests for an internal topic.

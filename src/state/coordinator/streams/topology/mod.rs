@@ -4,9 +4,8 @@
 //! Checks that depend on the cluster's topics are in [`super::configure`].
 
 pub(super) mod diff;
-pub(super) mod finding;
+pub(super) mod hazards;
 mod indexed;
-mod state_changes;
 pub(super) mod topic_offsets;
 
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! The offsets that show which internal topics hold data. The runtime reads them before a topology change.
+//! The offsets that show which internal topics hold data. The runtime reads them before a group takes a topology.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -6,9 +6,9 @@ use std::ops::Range;
 use super::{check_size, from_wire, is_same};
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::state::Env;
 use crate::state::coordinator::Coordinator;
 use crate::state::coordinator::streams::records::Subtopology;
-use crate::state::{Env, Limits};
 use crate::types::{Lsn, TopicName, TopicPartition};
 
 /// The offsets of the internal and source topics of two topologies.
@@ -18,6 +18,7 @@ pub(crate) struct TopicOffsets {
     /// group has changed since.
     pub(crate) group_lsn: Option<Lsn>,
     topics: BTreeMap<TopicName, OffsetSums>,
+    has_commits: bool,
 }
 
 /// The offsets of a topic, summed over its partitions.
@@ -34,6 +35,7 @@ pub(super) struct OffsetSums {
 impl TopicOffsets {
     pub(crate) fn add_partition(&mut self, topic: &TopicName, log: Range<i64>, committed: Option<i64>) {
         let position = committed.filter(|offset| (log.start..=log.end).contains(offset)).unwrap_or(log.start);
+        self.has_commits |= committed.is_some();
         let sums = self.topics.entry(topic.clone()).or_default();
         sums.start = sums.start.saturating_add(log.start);
         sums.position = sums.position.saturating_add(position);
@@ -51,6 +53,11 @@ impl TopicOffsets {
         sums.end > sums.start
     }
 
+    /// Whether the group has no offsets, so that it reads the records in its `sources` from the start.
+    pub(crate) fn starts_over<'a>(&self, mut sources: impl Iterator<Item = &'a TopicName>) -> bool {
+        !self.has_commits && sources.any(|topic| self.has_records(topic))
+    }
+
     /// The number of unread offsets, including those of transaction markers and aborted records.
     pub(super) fn lag(&self, topic: &TopicName) -> i64 {
         let sums = self.of(topic);
@@ -59,20 +66,25 @@ impl TopicOffsets {
 }
 
 impl Coordinator {
-    /// Returns the topics whose offsets are needed to judge a request, or `None` if it changes no topology.
+    /// Returns the topics whose offsets are needed to judge a request, or `None` if it brings no new topology.
     pub(crate) fn topics_to_inspect(
         &self,
+        env: &Env,
         request: &StreamsGroupHeartbeatRequest,
-        limits: Limits,
     ) -> Option<BTreeSet<TopicName>> {
         let requested = request.topology.as_ref().filter(|_| request.member_epoch == JOIN_EPOCH)?;
-        let stored = self.streams_group(&request.group_id)?.topology.as_ref()?;
-        check_size(requested, limits).ok()?;
-        let offered = from_wire(requested).ok().filter(|offered| !is_same(offered, stored))?;
-        let subtopologies = stored.subtopologies.iter().chain(&offered.subtopologies);
-        let internal = subtopologies.clone().flat_map(Subtopology::internal_topics).map(|topic| &topic.name);
-        let sources = subtopologies.flat_map(|subtopology| &subtopology.source_topics);
-        Some(internal.chain(sources).cloned().collect())
+        let stored = self.streams_group(&request.group_id).and_then(|group| group.topology.as_ref());
+        check_size(requested, env.limits).ok()?;
+        let offered =
+            from_wire(requested).ok().filter(|offered| !stored.is_some_and(|stored| is_same(offered, stored)))?;
+        let subtopologies = stored.into_iter().chain([&offered]).flat_map(|topology| &topology.subtopologies);
+        let internal = || subtopologies.clone().flat_map(Subtopology::internal_topics).map(|topic| &topic.name);
+        // A first topology has nothing at stake unless one of its internal topics exists.
+        if stored.is_none() && internal().all(|topic| env.image.topic(topic).is_none()) {
+            return None;
+        }
+        let sources = subtopologies.clone().flat_map(|subtopology| &subtopology.source_topics);
+        Some(internal().chain(sources).cloned().collect())
     }
 
     /// Reads the offsets of [`Coordinator::topics_to_inspect`], in a runtime that has the logs.
@@ -83,9 +95,7 @@ impl Coordinator {
         log_of: impl Fn(TopicPartition) -> Range<i64>,
     ) -> TopicOffsets {
         let mut offsets = TopicOffsets::default();
-        for topic in
-            self.topics_to_inspect(request, env.limits).iter().flatten().filter_map(|name| env.image.topic(name))
-        {
+        for topic in self.topics_to_inspect(env, request).iter().flatten().filter_map(|name| env.image.topic(name)) {
             let group = self.groups.get(&*request.group_id);
             for partition in 0..topic.partition_count {
                 let committed = group.and_then(|group| Some(group.offsets.get(topic, partition)?.offset));

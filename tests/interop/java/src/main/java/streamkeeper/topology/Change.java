@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import streamkeeper.topology.Model.Batch;
+import streamkeeper.topology.Pipeline.Names;
 
 /** The truth about replacing one release with another: what it touches, and what each output must be afterwards. */
 final class Change {
@@ -39,6 +40,13 @@ final class Change {
 
     boolean keepsNames() {
         return before.pipelines().stream().allMatch(old -> oldLayout.names(old).equals(newLayout.names(old)));
+    }
+
+    /** Whether an unnamed store is added among unnamed ones. Added last, it looks like one that takes another's name. */
+    boolean addsAmbiguousName() {
+        return after.find(Generator.ADDED_ID)
+            .filter(added -> added.names().equals(Names.GENERATED) && before.sourceTopics().contains(added.inputTopic()))
+            .isPresent() && before.pipelines().stream().anyMatch(old -> old.names().equals(Names.GENERATED));
     }
 
     boolean touches(Pipeline pipeline) {

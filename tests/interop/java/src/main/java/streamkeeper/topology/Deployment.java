@@ -13,7 +13,7 @@ import java.util.stream.IntStream;
 import streamkeeper.topology.Model.Batch;
 import streamkeeper.topology.Pipeline.Routing;
 
-/** Deploys one seed's edit halfway through the input, and checks what the broker said against the output. */
+/** Deploys one seed's edit halfway through the input, and checks the broker's verdict against the output. */
 final class Deployment {
     private static final String UNSAFE = "The changed topology may lose or mix data.";
     private static final Pattern OVERRIDE = Pattern.compile("(streams\\.topology\\.override)=(\\p{XDigit}+)");
@@ -75,7 +75,7 @@ final class Deployment {
 
     private String deploy() throws Exception {
         Change change = changeTo(scenario.after());
-        boolean isHarmless = scenario.edit().onlyAdds() && change.keepsNames();
+        boolean isHarmless = scenario.edit().onlyAdds() && change.keepsNames() && !change.addsAmbiguousName();
         var oldTopology = Set.copyOf(broker.describe(group()).subtopologies());
         if (!scenario.startsDisabled()) {
             broker.setGroupConfig(group(), "streams.topology.updates", "when-empty");
@@ -92,17 +92,15 @@ final class Deployment {
         }
 
         Diagnosis diagnosis = explain("topology_accepted");
-        List<Pipeline> wrong = finish(change);
-        check(!isHarmless || wrong.isEmpty(), "the output is wrong after a harmless edit");
-        if (oldTopology.equals(Set.copyOf(broker.describe(group()).subtopologies()))) {
-            return wrong.isEmpty() ? "invisible and right" : "invisible and wrong";
+        check(diagnosis.stateChanges().isEmpty(), "an unsafe edit was accepted without an override");
+        boolean isRight = finish(change).isEmpty();
+        boolean isVisible = !oldTopology.equals(Set.copyOf(broker.describe(group()).subtopologies()));
+        check(isRight || !isHarmless, "the output is wrong after a harmless edit");
+        check(isRight || !isVisible, "a visible edit was accepted, and the output is wrong");
+        if (!isVisible) {
+            return isRight ? "invisible and right" : "invisible and wrong";
         }
-        checkWarned(change, wrong, diagnosis);
-        if (!wrong.isEmpty()) {
-            return "warned and wrong";
-        }
-        boolean isWarned = change.pipelines().stream().anyMatch(pipeline -> diagnosis.warnsAbout(change.topics(pipeline)));
-        return (isWarned ? "warned and right" : "kept") + (isHarmless ? " (harmless)" : "");
+        return isHarmless ? "accepted (harmless)" : "accepted";
     }
 
     private String react(Diagnosis rejection) throws Exception {
@@ -133,10 +131,13 @@ final class Deployment {
         trace.add(corrected.get());
         offer(corrected.get());
         if (isRejected()) {
-            // The broker cannot tell a generated name from the same name given on purpose.
+            // Only the developer knows whether the remaining effects are harmless.
             Diagnosis repeated = rejection();
             boolean isAllDone = !repeated.hasStep("Drain") && remedies.apply(corrected.get(), repeated).equals(corrected);
             check(isAllDone && repeated.suggestsOverride(), "the change was rejected again after the printed steps");
+            if (!remedies.keepsState(corrected.get())) {
+                return useNewApplicationId(repeated, "new application.id as the last resort");
+            }
             remedies.used.add("override");
             offerWithOverride(corrected.get(), repeated);
         }

@@ -30,7 +30,6 @@ record Diagnosis(String summary, List<String> stateChanges, List<String> steps, 
 
     boolean warnsAbout(Collection<String> topics) {
         return stateChanges.stream()
-            .filter(line -> line.startsWith("Unsafe: ") || line.startsWith("Risk: "))
             .flatMap(line -> Stream.of(line.split("[^\\w-]+")))
             .anyMatch(topics::contains);
     }

@@ -11,7 +11,7 @@ import streamkeeper.topology.Pipeline.Routing;
 /** Changes a rejected release as the printed steps say, like a developer who knows the application and its producers. */
 final class Remedies {
     private static final List<String> STEPS_WITHOUT_EDIT = List.of(
-        "Drain", "Check each risk", "Let the group accept", "Stop all instances", "Start the application",
+        "Drain", "Let the group accept", "Stop all instances", "Start the application",
         "If it is rejected again", "If the change cannot be made safe");
 
     /** The remedies used so far, for the tally. */
@@ -30,22 +30,21 @@ final class Remedies {
     Optional<Release> apply(Release rejected, Diagnosis diagnosis) {
         Release release = rejected;
         for (String step : diagnosis.steps()) {
-            if (step.startsWith("Give every store and repartition topic the name that it has now")) {
+            if (step.startsWith("Give every store and repartition topic the name that it has now")
+                || step.startsWith("Keep the source and repartition topics")) {
+                release = note("old optimization", release, release.withOptimization(scenario.before().isOptimized()));
                 release = note("old names", release, keepNames(release));
-            } else if (step.startsWith("Give a store whose type changes")) {
+            } else if (step.startsWith("Give a store whose type")) {
                 release = note("second store", release, addStoreOfNewType(release));
             } else if (step.startsWith("Give each new store")) {
                 release = note("new name", release, nameNewStore(release));
-            } else if (step.startsWith("Keep topology.optimization")) {
-                release = note("old optimization", release, release.withOptimization(scenario.before().isOptimized()));
             } else if (STEPS_WITHOUT_EDIT.stream().noneMatch(step::startsWith)) {
                 throw new AssertionError("unknown step: " + step);
             }
         }
         try {
-            Layout layout = new Layout(release, namespace);
-            boolean isRisky = diagnosis.hasStep("Check each risk") && hasRealRisk(release, layout, diagnosis);
-            return isRisky ? Optional.empty() : Optional.of(release);
+            Dsl.build(release, namespace);
+            return Optional.of(release);
         } catch (TopologyException error) {
             // Without optimization, two aggregations cannot both keep the name of a merged repartition topic.
             return Optional.empty();
@@ -89,17 +88,18 @@ final class Remedies {
         return release;
     }
 
-    /** Whether a warning applies for a reason that only the developer knows. */
-    private boolean hasRealRisk(Release release, Layout layout, Diagnosis diagnosis) {
+    /** Whether every remaining store keeps its name and the partitions of its keys, which only the developer knows. */
+    boolean keepsState(Release release) {
+        Layout layout = new Layout(release, namespace);
         for (Pipeline old : scenario.before().pipelines()) {
             Optional<Pipeline> kept = release.find(old.id());
-            if (kept.isPresent() && diagnosis.warnsAbout(oldLayout.topics(old))) {
+            if (kept.isPresent()) {
                 boolean movesKeys = scenario.usesCrc32() && kept.get().routing() != old.routing();
                 if (movesKeys || !layout.names(old).stores().equals(oldLayout.names(old).stores())) {
-                    return true;
+                    return false;
                 }
             }
         }
-        return false;
+        return true;
     }
 }
