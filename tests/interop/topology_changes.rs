@@ -14,12 +14,14 @@ use crate::toolchains::java;
 pub const INITIAL_DELAY: &str = "group.streams.initial.rebalance.delay.ms=1500";
 
 /// The default seeds, and the outcome that each was chosen for.
-const SEEDS: [(&str, &str); 5] = [
+const SEEDS: [(&str, &str); 6] = [
     ("1", "(harmless)"),
     ("4", "rejected (old names)"),
     ("27", "rejected (drain"),
     ("36", "overridden and wrong"),
     ("52", "last resort"),
+    // An unnamed store is added before another, and takes its name.
+    ("883", "rejected (old names)"),
 ];
 
 /// Runs both releases of the application against `server`, which `restart` starts again on the same port.
