@@ -7,9 +7,11 @@
 //!
 //! The module is public only for the fuzz targets.
 
+mod float;
 mod types;
 pub(crate) mod wire;
 
+pub(crate) use float::overflows;
 pub(crate) use types::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, SCHEMA_BYTES_MAX, VersionSelector};
 pub use types::{Dependency, SchemaError, SchemaType};
 

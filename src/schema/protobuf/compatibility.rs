@@ -7,6 +7,8 @@ use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageD
 use crate::schema::INCOMPATIBILITIES_MAX;
 use crate::types::CollectMap;
 
+const REPEATED: &str = "repeated";
+
 /// Compares all messages of the writer's file, and the imported messages that their fields use.
 pub(super) fn check(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<String> {
     let mut check = Check { reader, writer, pending: VecDeque::new(), seen: BTreeSet::new(), reasons: Vec::new() };
@@ -91,11 +93,12 @@ impl Check<'_> {
             return;
         }
         let is_numeric = !matches!(read.kind(), Kind::String | Kind::Bytes | Kind::Message(_));
-        if is_numeric
-            && let Some(read_label) = label(read)
-            && let Some(written_label) = label(written)
-            && read_label != written_label
-        {
+        let labels = match (label(read), label(written)) {
+            // A singular field cannot read packed values, and keeps only the last of other values.
+            (None, Some(REPEATED)) => Some(("singular", REPEATED)),
+            (read, written) => read.zip(written).filter(|(read, written)| read != written),
+        };
+        if is_numeric && let Some((read_label, written_label)) = labels {
             self.report_change("FIELD_NUMERIC_LABEL_CHANGED", read, read_label, written_label);
         }
     }
@@ -195,7 +198,7 @@ fn label(field: &FieldDescriptor) -> Option<&'static str> {
     let is_labeled = field.field_descriptor_proto().proto3_optional()
         || (field.parent_file().syntax() == Syntax::Proto2 && field.containing_oneof().is_none());
     match field.cardinality() {
-        Cardinality::Repeated => Some("repeated"),
+        Cardinality::Repeated => Some(REPEATED),
         Cardinality::Required => Some("required"),
         Cardinality::Optional => is_labeled.then_some("optional"),
     }

@@ -3,11 +3,12 @@
 use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, MessageDescriptor, ReflectMessage, Value};
 
-use super::{Result, fail, irregular, parse};
+use super::{Result, fail, floats, irregular, parse};
 
 /// `serde_json` limits the nesting of the input to 128 levels.
 pub(super) fn from_json(descriptor: &MessageDescriptor, json: &str) -> Result<Vec<u8>> {
     let message = read(descriptor, json)?;
+    floats::check(descriptor, json)?;
     check_required(&message)?;
     Ok(message.encode_to_vec())
 }

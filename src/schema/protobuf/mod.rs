@@ -11,6 +11,7 @@ mod compatibility;
 mod decode;
 mod editions;
 mod encode;
+mod floats;
 mod indexes;
 mod irregular;
 mod link;

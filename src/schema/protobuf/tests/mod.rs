@@ -314,6 +314,8 @@ fn changes_have_their_standard_kinds() {
         ("int32 a = 1;", "E b = 1; bytes c = 2;", ""),
         ("string a = 1; sint32 b = 2; bool c = 3;", "repeated bytes a = 1; sint64 b = 2;", ""),
         ("int32 a = 1;", "repeated int32 a = 1;", ""),
+        ("repeated int32 a = 1;", "int32 a = 1;", "FIELD_NUMERIC_LABEL_CHANGED"),
+        ("repeated E a = 1;", "oneof o { E a = 1; }", "FIELD_NUMERIC_LABEL_CHANGED"),
         ("optional int32 a = 1;", "repeated int32 a = 1;", "FIELD_NUMERIC_LABEL_CHANGED"),
         ("int32 a = 1;", "sint32 a = 1;", "FIELD_SCALAR_KIND_CHANGED"),
         ("float a = 1;", "fixed32 a = 1;", "FIELD_SCALAR_KIND_CHANGED"),

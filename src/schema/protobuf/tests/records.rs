@@ -66,6 +66,27 @@ fn empty_any_is_read_in_every_kind_of_field_and_hides_no_error() {
 }
 
 #[test]
+fn number_that_is_too_large_for_its_field_is_an_error_with_or_without_quotes() {
+    let imports = "import 'google/protobuf/any.proto'; import 'google/protobuf/wrappers.proto';";
+    let fields = "float f = 1; double d = 2; string s = 3; repeated M list = 4; map<string, float> map = 5; \
+        google.protobuf.FloatValue wrapped = 6; google.protobuf.Any any = 7;";
+    let schema = parse(&proto3(&format!("{imports} message M {{ {fields} }}")));
+    for json in [
+        r#"{"f":1e99}"#,
+        r#"{"f":"-1e99"}"#,
+        r#"{"d":"1e999"}"#,
+        r#"{"list":[{},{"f":"1e99"}]}"#,
+        r#"{"map":{"k":"1e99"}}"#,
+        r#"{"wrapped":"1e99"}"#,
+        r#"{"any":{"@type":"x/M","f":"1e99"}}"#,
+    ] {
+        let error = schema.encode(json, None).unwrap_err();
+        assert!(error.0.contains("out of range"), "{json}: {error}");
+    }
+    schema.encode(r#"{"f":"Infinity","d":"1e99","s":"1e999","map":{"1e99":"3e38"}}"#, None).unwrap();
+}
+
+#[test]
 fn fields_can_have_similar_names() {
     let cases = [
         (proto3("message M { bool a_b = 1; bool ab = 2; }"), r#"{"aB":false,"ab":true}"#),
