@@ -13,6 +13,8 @@ use crate::types::printable::printable;
 const UNFINISHED: &str = "The target stays in IMPORT mode, which rejects new schemas unless their subject has its own \
     mode. To finish, remove the cause and repeat the command. To use the incomplete target, send it PUT /mode \
     with {\"mode\": \"READWRITE\"}; schemas that are then registered can conflict with a later copy";
+const OMITTED: &str = "the schemas without a version, which are listed above, cannot be copied. The rest is not \
+    affected. If records use these ids, import each under its id";
 
 /// Arguments of `copy-schemas`.
 #[derive(Args, Debug)]
@@ -54,7 +56,12 @@ pub(super) fn run(arguments: &CopySchemasArguments) -> Result<(), Box<dyn Error>
             read completely",
         ));
     }
-    if arguments.dry_run { preview(&copier, prunes) } else { runtime.block_on(write(&mut copier, prunes)) }
+    if arguments.dry_run {
+        preview(&copier, prunes)?;
+    } else {
+        runtime.block_on(write(&mut copier, prunes))?;
+    }
+    if copier.omissions.is_empty() { Ok(()) } else { Err(OMITTED.into()) }
 }
 
 fn preview(copier: &Copier, prunes: bool) -> Result<(), Box<dyn Error>> {
@@ -94,7 +101,7 @@ async fn write(copier: &mut Copier, prunes: bool) -> Result<(), Box<dyn Error>> 
 /// What the user must know before the first write.
 fn findings(copier: &Copier, prunes: bool) -> Vec<String> {
     let plan = &copier.plan;
-    let mut lines = [&*copier.notes, &plan.conflicts].concat();
+    let mut lines = [&*copier.notes, &copier.omissions, &plan.conflicts].concat();
     if !prunes {
         let extra = plan.stale.iter().filter(|name| !plan.imports.contains(name));
         lines.extend(extra.map(|name| format!("Only the target has {}.", describe(name))));

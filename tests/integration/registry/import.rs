@@ -319,6 +319,38 @@ fn copy_names_what_the_source_hides_and_keeps_its_ids_and_its_effective_level() 
 }
 
 #[test]
+fn copy_that_misses_a_schema_without_a_version_opens_the_target_but_fails() {
+    let url = mock_source(|path| match path {
+        "/subjects" => (200, json!(["s"])),
+        "/subjects/s/versions" => (200, json!([1])),
+        _ => apicurio_response(path),
+    });
+    let target = Registry::start();
+    for options in [&["--dry-run"][..], &[]] {
+        let (is_ok, output) = target.copy_from_url(&url, options);
+        assert!(!is_ok && output.contains("ids: 2, 5.") && output.contains("cannot be copied"), "{output}");
+    }
+    assert_eq!(target.register("new", &order(&[])), (6, 1));
+}
+
+#[test]
+fn copy_does_not_change_the_level_of_subjects_that_only_the_target_has() {
+    let source = Registry::start();
+    let target = Registry::start();
+    source.register("s", &order(&[]));
+    source.ok("PUT /config", &json!({"compatibility": "NONE"}));
+    target.register("own", &order(&[]));
+    let before = target.everything();
+    let (is_ok, output) = target.copy_from(&source, &[]);
+    assert!(!is_ok && output.contains("own subjects, such as 'own'"), "{output}");
+    assert_eq!(target.everything(), before);
+
+    target.ok("PUT /config", &json!({"compatibility": "NONE"}));
+    let (is_ok, output) = target.copy_from(&source, &[]);
+    assert!(is_ok, "{output}");
+}
+
+#[test]
 fn descriptor_finds_the_imported_text_without_its_custom_options() {
     let file = |option: &str| {
         proto(&format!(

@@ -36,6 +36,8 @@ pub(crate) struct Copier {
     pub(crate) plan: Plan,
     /// Sentences about differences that a copy cannot remove or rule out.
     pub(crate) notes: Vec<String>,
+    /// Sentences about schemas that no copy can reach. They do not keep the target in import mode.
+    pub(crate) omissions: Vec<String>,
     /// The reason for each item that is not copied.
     pub(crate) failures: Vec<String>,
     /// The versions that have been deleted from the target.
@@ -72,7 +74,8 @@ impl Copier {
             target_api.tolerate(result, &mut source.failures).await?;
         }
 
-        let max_id = source::max_id(&mut source_api, &source, &target, &mut notes).await?;
+        let mut omissions = Vec::new();
+        let max_id = source::max_id(&mut source_api, &source, &target, &mut notes, &mut omissions).await?;
         let reported_scopes = source.scopes.clone();
         source::drop_false_levels(&mut source_api, &mut source, is_apicurio, &mut notes).await?;
         source::replace_hidden_settings(&mut source, &target, &mut notes);
@@ -100,6 +103,7 @@ impl Copier {
             max_id,
             plan,
             notes,
+            omissions,
             failures,
             pruned: Vec::new(),
             imported_count: 0,

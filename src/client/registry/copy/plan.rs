@@ -17,7 +17,7 @@ pub(crate) struct Plan {
     /// The target's versions that the source lacks or has with another schema, and those that refer to them. Each comes
     /// before those that it refers to.
     pub(crate) stale: Vec<VersionName>,
-    /// A sentence about each of the target's versions that keeps one of the source from being imported.
+    /// A sentence about each part of the target that the copy would damage.
     pub(crate) conflicts: Vec<String>,
     /// The names of the configs and modes that the target has with other values.
     pub(crate) replaced: Vec<String>,
@@ -67,6 +67,15 @@ impl Plan {
             if found.mode != wanted.mode && found.mode.as_deref().is_some_and(|mode| mode.starts_with("READONLY")) {
                 plan.replaced.push(scope_name("read-only mode", subject));
             }
+        }
+        let is_own = |subject: &&String| !source.scopes.contains_key(*subject) && !source.incomplete.contains(*subject);
+        if plan.replaced.contains(&scope_name("config", ""))
+            && let Some(subject) = target.versions.keys().map(|(subject, _)| subject).find(is_own)
+        {
+            plan.conflicts.push(format!(
+                "The source has another global config, which would also apply to the target's own subjects, such as \
+                 '{subject}'. To accept that, first give the target the same config with PUT /config."
+            ));
         }
         plan
     }

@@ -11,12 +11,13 @@ const UNKNOWN_IDS_MAX: usize = 20;
 const PROBES_MAX: usize = 100_000;
 
 /// Returns the highest id that the source has used. Records may still carry the id of a schema that was deleted or is
-/// not listed, so the target must not assign it.
+/// not listed, so the target must not assign it. Adds a sentence about such schemas to `omissions`.
 pub(super) async fn max_id(
     api: &mut Api,
     source: &Snapshot,
     target: &Snapshot,
     notes: &mut Vec<String>,
+    omissions: &mut Vec<String>,
 ) -> Result<i64> {
     let listed: Vec<i64> = source.by_id().into_keys().map(i64::from).collect();
     let highest = listed.last().copied().unwrap_or(0);
@@ -55,7 +56,7 @@ pub(super) async fn max_id(
     ];
     for (mut ids, consequence) in consequences.into_iter().filter(|(ids, _)| !ids.is_empty()) {
         ids.sort_unstable();
-        notes.push(format!(
+        omissions.push(format!(
             "The source has schemas that belong to no readable version. They are not copied, {consequence}: {}.",
             excerpt(&ids)
         ));
