@@ -35,6 +35,7 @@ ssl.keystore.location=server.pem
 sasl.enabled.mechanisms=PLAIN
 sasl.jaas.config=PlainLoginModule required user_app=secret;
 authorizer.class.name=StandardAuthorizer
+http.anonymous.enable=true
 super.users=User:ANONYMOUS
 """
 APPLICATION = """security.protocol=SASL_SSL

@@ -10,3 +10,6 @@ scrape_configs:
   - job_name: streamkeeper
     static_configs:
       - targets: ["127.0.0.1:9464"]
+    # If Kafka clients must authenticate, set http.token.file on the broker and uncomment this:
+    # authorization:
+    #   credentials_file: /etc/streamkeeper/http-token

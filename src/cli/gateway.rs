@@ -18,8 +18,9 @@ use super::serve::{parse_host_port, parse_key_value, read_settings};
 use crate::client::Security;
 use crate::config::{Address, Config, Setting, parse_address};
 use crate::gateway::{self, Options, Role, SystemHost, watchdog};
-use crate::http::ui::{UiAccess, WebUi};
-use crate::http::{self, HttpAuth, HttpContext};
+use crate::http::access::{AccessRule, Deployment};
+use crate::http::ui::WebUi;
+use crate::http::{HttpAuth, HttpContext};
 use crate::platform;
 use crate::platform::system::raise_open_file_limit;
 use crate::runtime::{Clock, random_seed};
@@ -180,6 +181,7 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
     let stop = CancellationToken::new();
     let upstream_settings = read_settings(arguments.upstream_config.as_deref())?;
     let (own_security, proxy_security) = security_settings(&upstream_settings)?;
+    let has_upstream_credentials = has_credentials(&upstream_settings, &own_security);
     let instructions = watchdog::Instructions {
         gateway_pid: std::process::id(),
         timeout: arguments.watchdog_timeout_ms,
@@ -194,9 +196,17 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
         None if arguments.listen.is_everywhere() => platform::process::host_name(),
         None => arguments.listen.host.clone(),
     };
+    let is_secured = has_upstream_credentials || system_host.requires_certificate();
     let (state_sender, state_receiver) = watch::channel(ServerState::Loading);
     let http = match arguments.http.or_else(|| parse_address(&config.http_listen)) {
-        Some(address) => serve_http(&address, &advertised_host, &config, state_receiver, &stop).await?.to_string(),
+        Some(address) => {
+            let deployment = Deployment {
+                addresses: vec![address.to_string(), advertised_host.clone()],
+                is_kafka_secured: Arc::new(move || is_secured),
+                has_test_control: false,
+            };
+            serve_http(&address, &deployment, &config, state_receiver, &stop).await?.to_string()
+        }
         None => String::new(),
     };
     let options = Options {
@@ -257,9 +267,14 @@ fn security_settings(settings: &[Setting]) -> Result<(Security, Security), Strin
     Ok((own, proxied))
 }
 
+/// Whether the gateway authenticates to the cluster. It then knows groups that an anonymous client may not see.
+fn has_credentials(settings: &[Setting], security: &Security) -> bool {
+    security.has_sasl() || settings.iter().any(|setting| setting.key.starts_with("ssl.keystore."))
+}
+
 async fn serve_http(
     address: &Address,
-    own_host: &str,
+    deployment: &Deployment,
     config: &Config,
     state: watch::Receiver<ServerState>,
     stop: &CancellationToken,
@@ -269,12 +284,8 @@ async fn serve_http(
     let listener = listener
         .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another address with --http"))?;
     let bound = listener.local_addr()?;
-    let auth = HttpAuth::new(config)?;
-    auth.warn_if_open(bound, "metrics and groups");
-    let access =
-        UiAccess::new(config, bound, auth.requires_auth(), &[], [address.to_string(), own_host.to_owned()].iter());
-    let context = Arc::new(HttpContext::new(state, None, stop.clone(), WebUi::for_gateway(access)).with_auth(auth));
-    tokio::spawn(async move { tokio::join!(http::serve(listener, Arc::clone(&context)), context.run_sampler()) });
+    let access = AccessRule::new(config, HttpAuth::new(config)?, bound, deployment, "metrics and groups");
+    tokio::spawn(HttpContext::new(state, None, stop.clone(), WebUi::for_gateway(), access).run(listener));
     Ok(bound)
 }
 

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::client::http;
 use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties};
-use crate::http::ui::TOOL_HEADER;
+use crate::http::access::TOOL_HEADER;
 use crate::security::{Settings, tls};
 use crate::types::CollectMap;
 use crate::types::printable::printable;

@@ -34,6 +34,11 @@ impl Config {
         })
     }
 
+    /// Whether ACLs limit what a client without credentials may do.
+    pub(crate) fn restricts_anonymous(&self) -> bool {
+        self.authorizer().is_some_and(|authorizer| !authorizer.super_users.contains("User:ANONYMOUS"))
+    }
+
     /// The key and message of a warning, if the authorizer settings look like a mistake.
     pub(super) fn authorizer_warning(&self) -> Option<(&'static str, String)> {
         const NO_AUTHORIZER_ADVICE: &str = "all clients have full access; authorizer.class.name=StandardAuthorizer \

@@ -50,13 +50,13 @@ config_table! {
         /// Address of the HTTP server for the web UI, metrics and health checks, as `host:port`. An empty value
         /// disables it.
         http_listen: String = "http.listen", "127.0.0.1:9464", Bounds::Any, fixed;
-        /// Additional host names under which the web UI is served, or `*` for any. IP addresses, `localhost` and the
-        /// names in `http.listen` and `advertised.listeners` are always allowed.
+        /// Whether HTTP and the schema registry serve clients without credentials although Kafka clients need them.
+        http_anonymous_enable: bool = "http.anonymous.enable", "false", Bounds::Any, fixed;
+        /// Additional host names under which HTTP and the schema registry serve clients without credentials, or `*` for
+        /// any. IP addresses, private names such as `kafka` or `kafka.ns.svc`, and the broker's own are always allowed.
         http_allowed_hosts: Vec<String> = "http.allowed.hosts", "", Bounds::Any, fixed;
         /// Whether the web UI shows records, settings, ACLs and users.
-        /// By default it does so on a loopback address and for authenticated users.
-        /// If Kafka clients must authenticate or ACLs are enforced, it never shows them without HTTP
-        /// authentication.
+        /// By default it does so for authenticated clients, and on a loopback address without `http.anonymous.enable`.
         http_records_enable: Option<bool> = "http.records.enable", unset, Bounds::Any, fixed;
         /// Address of the schema registry, as `host:port`. The registry is off unless this is set.
         schema_registry_listen: Option<String> = "schema.registry.listen", unset, Bounds::Any, fixed, internal;

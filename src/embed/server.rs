@@ -19,10 +19,11 @@ use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::faults::Faults;
 use crate::faults::chaos::Chaos;
+use crate::http::access::{AccessRule, Deployment};
 use crate::http::control::Control;
 #[cfg(feature = "registry")]
 use crate::http::registry::RegistryApi;
-use crate::http::ui::{UiAccess, WebUi};
+use crate::http::ui::WebUi;
 use crate::http::{self, HttpAuth};
 use crate::platform;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
@@ -82,23 +83,18 @@ impl HttpListener {
     #[cfg(feature = "registry")]
     fn serve_registry(
         self,
+        config: &Config,
+        deployment: &Deployment,
         state: &watch::Receiver<ServerState>,
         replacement: &Arc<RwLock<()>>,
         stop: &CancellationToken,
         tasks: &mut Vec<JoinHandle<()>>,
     ) -> Arc<RegistryApi> {
-        let api = Arc::new(RegistryApi::new(state.clone(), Arc::clone(replacement), self.auth, stop.clone()));
+        let exposed = "the schema registry, for reading and writing";
+        let access = AccessRule::new(config, self.auth, self.address, deployment, exposed);
+        let api = Arc::new(RegistryApi::new(state.clone(), Arc::clone(replacement), access, stop.clone()));
         tasks.push(tokio::spawn(http::serve(self.socket, Arc::clone(&api))));
         api
-    }
-
-    /// Serves the routes of `context` on this listener, and runs its sampler, until the server stops.
-    fn serve_routes(self, context: http::HttpContext) -> JoinHandle<()> {
-        let context = Arc::new(context.with_auth(self.auth));
-        let socket = self.socket;
-        tokio::spawn(async move {
-            tokio::join!(http::serve(socket, Arc::clone(&context)), context.run_sampler());
-        })
     }
 }
 
@@ -303,26 +299,24 @@ impl ServerBuilder {
                 replacement: Arc::clone(&replacement),
             });
         }
-        let mut backup_access = None;
-        if let Some(HttpListener { address, auth, .. }) = &mut http {
-            auth.warn_if_open(*address, "metrics and groups");
-            backup_access = auth.grant_local_access(*address);
-        }
+        let backup_access = http.as_mut().and_then(|http| http.auth.grant_local_access(http.address));
+        let deployment = builder.deployment(&listeners, &addresses);
 
         let (state_tx, state_rx) = watch::channel(ServerState::Loading);
         let stop = CancellationToken::new();
         let mut http_tasks = Vec::new();
         #[cfg(feature = "registry")]
-        let registry =
-            registry_listener.map(|listener| listener.serve_registry(&state_rx, &replacement, &stop, &mut http_tasks));
-        if let Some(listener) = http {
-            let own_addresses = addresses.iter().chain(&builder.http);
-            let access = UiAccess::new(&builder.config, listener.address, requires_auth, &listeners, own_addresses);
-            let web_ui = WebUi::new(access, Arc::clone(&connections));
-            let context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
+        let registry = registry_listener.map(|listener| {
+            listener.serve_registry(&builder.config, &deployment, &state_rx, &replacement, &stop, &mut http_tasks)
+        });
+        if let Some(HttpListener { socket, address, auth }) = http {
+            let access = AccessRule::new(&builder.config, auth, address, &deployment, "metrics and groups");
+            let is_bootstrap_secured = listeners.first().is_some_and(|listener| !listener.security.is_plaintext());
+            let web_ui = WebUi::new(Arc::clone(&connections), is_bootstrap_secured);
+            let context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui, access);
             #[cfg(feature = "registry")]
             let context = context.with_registry(registry);
-            http_tasks.push(listener.serve_routes(context));
+            http_tasks.push(tokio::spawn(context.run(socket)));
         }
 
         builder.report_options(http_address, schema_registry.as_ref().map(|(address, _)| *address));
@@ -345,6 +339,20 @@ impl ServerBuilder {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
         Ok(Server { host, addresses, http_address, schema_registry, http_tasks })
+    }
+
+    /// Describes the broker to the access rule of its HTTP listeners. `advertised` has the addresses of `listeners`.
+    fn deployment(&self, listeners: &[KafkaListener], advertised: &[String]) -> Deployment {
+        let addresses = advertised.iter().chain(&self.http).chain(&self.config.schema_registry_listen);
+        let restricts_anonymous = self.config.restricts_anonymous();
+        let securities: Vec<_> = listeners.iter().map(|listener| Arc::clone(&listener.security)).collect();
+        // One listener is enough. A plaintext listener beside it is often unreachable for those who can reach HTTP.
+        let is_secured = move || restricts_anonymous || securities.iter().any(|it| it.requires_credentials());
+        Deployment {
+            addresses: addresses.cloned().collect(),
+            is_kafka_secured: Arc::new(is_secured),
+            has_test_control: self.is_under_test_control(),
+        }
     }
 
     /// Reports the options that replace a setting to `DescribeConfigs`.
@@ -391,11 +399,7 @@ impl ServerBuilder {
 
         self.config.fit_registry_to_memory();
         let address = self.config.schema_registry_listen.as_deref();
-        let listener = HttpListener::bind(address, &self.config, "schema registry").await?;
-        if let Some(HttpListener { address, auth, .. }) = &listener {
-            auth.warn_if_open(*address, "the schema registry, for reading and writing");
-        }
-        Ok(listener)
+        HttpListener::bind(address, &self.config, "schema registry").await
     }
 
     /// Binds the Kafka listeners and returns them with their advertised addresses. Also writes the bound ports back to

@@ -56,6 +56,11 @@ impl SystemHost {
         Ok(Self { tls: Some(Arc::new(tls)), handshakes: Offload::default() })
     }
 
+    /// Whether clients must present a certificate.
+    pub(crate) fn requires_certificate(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.get().client_auth == ClientAuth::Required)
+    }
+
     /// Periodically reloads certificates that have changed.
     pub(crate) async fn reload_certificates(&self) {
         let Some(tls) = &self.tls else { return };

@@ -1,6 +1,6 @@
 //! TLS and authentication for the HTTP server and the schema registry, by token or client certificate.
 //!
-//! Every configured method is required on all routes except `/healthz` and `/readyz`, which supervisors probe.
+//! The [access rule](super::access) decides which requests need credentials.
 //!
 //! A backup contains all data, so its routes are never open. They accept the secret in the data directory, which proves
 //! file access. If `http.backup.enable` is set, they also accept the configured methods.
@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::StatusCode;
-use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use tokio::net::TcpStream;
 
-use super::responses::{HttpResponse, text};
+use super::access::Denial;
 use crate::backup::LocalAccess;
 use crate::config::{Config, ConfigError};
 use crate::runtime::blocking::run_blocking;
@@ -56,6 +56,10 @@ impl HttpAuth {
 
         // An empty token, such as from an unset variable, is an error and does not disable authentication.
         let has_token = settings.is_set(TOKEN_SETTING) || settings.is_set(TOKEN_FILE_SETTING);
+        if config.http_anonymous_enable && (has_token || needs_certificate) {
+            let message = "it contradicts http.token and http.ssl.client.auth=required; remove one of the settings";
+            return Err(settings.error("http.anonymous.enable", message));
+        }
         let allows_remote_backups = settings.is_on(BACKUP_SETTING)?;
         if allows_remote_backups && !has_token && !needs_certificate {
             let message = "a backup contains all data, so it requires http.token or http.ssl.client.auth=required";
@@ -85,16 +89,6 @@ impl HttpAuth {
 
     pub(super) fn has_tls(&self) -> bool {
         self.tls.is_some()
-    }
-
-    /// Logs a warning if `address` is reachable from other hosts without authentication. `exposed` describes the data
-    /// that the listener serves.
-    pub(crate) fn warn_if_open(&self, address: std::net::SocketAddr, exposed: &str) {
-        if !address.ip().to_canonical().is_loopback() && !self.requires_auth() {
-            tracing::warn!(
-                "HTTP on {address} has no authentication and exposes {exposed}; set http.token to restrict access"
-            );
-        }
     }
 
     /// Periodically reloads the certificate and token files if they have changed.
@@ -128,71 +122,32 @@ impl HttpAuth {
         Ok((Box::new(stream), has_certificate))
     }
 
-    /// Returns the error response for a request that fails authentication, or `None` if the request may proceed.
-    pub(super) fn rejection(&self, headers: &HeaderMap, has_certificate: bool) -> Option<HttpResponse> {
-        let Err(denial) = self.authenticate(headers, has_certificate) else { return None };
-        let response = text(denial.status(), &format!("{}\n", denial.message()));
-        Some(denial.with_challenges(response))
-    }
-
-    /// Returns the error response for a backup request, or `None` if the request may proceed. The local secret always
-    /// suffices. The token and client certificates count only if `http.backup.enable` is set.
-    pub(super) fn backup_rejection(&self, headers: &HeaderMap, has_certificate: bool) -> Option<HttpResponse> {
+    /// Decides whether a backup request may proceed. The local secret always suffices. The token and client
+    /// certificates count only if `http.backup.enable` is set.
+    pub(super) fn check_backup(&self, headers: &HeaderMap, has_certificate: bool) -> Result<(), Denial> {
         if self.local_secret.as_deref().is_some_and(|secret| is_presented(headers, secret)) {
-            return None;
+            return Ok(());
         }
         if !self.allows_remote_backups {
-            let message = "backups over the network are disabled; run the backup on the broker's host with \
-                 --data-dir, or set http.backup.enable=true and http.token on the broker\n";
-            return Some(text(StatusCode::FORBIDDEN, message));
+            return Err(Denial::forbidden(
+                "backups over the network are disabled; run the backup on the broker's host with --data-dir, or set \
+                 http.backup.enable=true and http.token on the broker",
+            ));
         }
-        self.rejection(headers, has_certificate)
+        self.authenticate(headers, has_certificate)
     }
 
     /// Checks that a request presents everything that is configured.
     pub(super) fn authenticate(&self, headers: &HeaderMap, has_certificate: bool) -> Result<(), Denial> {
         if self.needs_certificate && !has_certificate {
-            Err(Denial::Certificate)
+            Err(Denial::forbidden("a client certificate is required"))
         } else if self.token.as_ref().is_some_and(|token| !is_presented(headers, &token.get())) {
-            Err(Denial::Token)
+            let message =
+                "authentication required: send http.token as a bearer token, or as the password with any user name";
+            Err(Denial { status: StatusCode::UNAUTHORIZED, message: message.to_owned() })
         } else {
             Ok(())
         }
-    }
-}
-
-/// The credential that a request lacks.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Denial {
-    Certificate,
-    Token,
-}
-
-impl Denial {
-    pub(super) fn status(self) -> StatusCode {
-        match self {
-            Self::Certificate => StatusCode::FORBIDDEN,
-            Self::Token => StatusCode::UNAUTHORIZED,
-        }
-    }
-
-    pub(super) fn message(self) -> &'static str {
-        match self {
-            Self::Certificate => "a client certificate is required",
-            Self::Token => {
-                "authentication required: send http.token as a bearer token, or as the password with any user name"
-            }
-        }
-    }
-
-    /// Adds the headers that make a browser ask for the token.
-    pub(super) fn with_challenges(self, mut response: HttpResponse) -> HttpResponse {
-        if self == Self::Token {
-            for challenge in ["Basic realm=\"streamkeeper\"", "Bearer realm=\"streamkeeper\""] {
-                response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
-            }
-        }
-        response
     }
 }
 
@@ -231,8 +186,8 @@ fn load_tls(settings: &Settings, needs_certificate: bool) -> Result<Option<Reloa
         return Err(settings.error("http.ssl.truststore.location", message));
     }
 
-    // Health probes have no certificate, so the handshake requests a certificate without requiring it. `rejection`
-    // enforces the requirement for each request.
+    // Health probes have no certificate, so the handshake requests a certificate without requiring it.
+    // `authenticate` enforces the requirement for each request.
     let client_auth = if needs_certificate { ClientAuth::Requested } else { ClientAuth::None };
     let load = move |settings: &Settings| ServerTls::new(settings, client_auth);
     Reloadable::new("the HTTP server's TLS configuration".to_owned(), settings.clone(), load).map(Some)

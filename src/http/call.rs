@@ -28,13 +28,11 @@ impl Handler {
 }
 
 /// The texts of a request's parameters, by name.
+#[derive(Default)]
 pub(super) struct Arguments {
     /// Still percent-encoded.
     pub(super) path: BTreeMap<&'static str, String>,
-    /// An invalid query fails only when the handler reads from it, so that the access checks come first.
-    pub(super) query: Result<BTreeMap<String, String>, HttpError>,
-    /// Whether the route has query parameters.
-    pub(super) takes_query: bool,
+    pub(super) query: BTreeMap<String, String>,
 }
 
 /// A request that has been routed.
@@ -57,8 +55,7 @@ impl<'a> Call<'a> {
         if let Some(segment) = self.arguments.path.get(parameter.name) {
             return parameter.parse(Some(&percent_decode(segment)?));
         }
-        let query = self.arguments.query.as_ref().map_err(HttpError::clone)?;
-        parameter.parse(query.get(parameter.name).map(String::as_str))
+        parameter.parse(self.arguments.query.get(parameter.name).map(String::as_str))
     }
 
     /// Returns a copy of the server's state, because holding a borrow of it would block a restart.

@@ -3,6 +3,7 @@
 //! [`routes`] has the table of routes, and [`registry`] serves the schema registry on a second listener. The number of
 //! connections and their lifetime are limited. Only the health checks run on a tokio worker.
 
+pub(crate) mod access;
 mod auth;
 mod backlog;
 mod backup;
@@ -47,6 +48,7 @@ use tokio_util::task::TaskTracker;
 use crate::security::Stream;
 use crate::server::ServerState;
 use crate::server::offload::{Offload, off_worker};
+use access::AccessRule;
 pub(crate) use auth::{HttpAuth, base_url};
 pub(crate) use body::RECORDS_BYTES_MAX;
 use control::Control;
@@ -56,7 +58,7 @@ pub use members::GroupMember;
 use record_reads::RecordReads;
 #[cfg(feature = "registry")]
 use registry::RegistryApi;
-use responses::HttpResponse;
+use responses::{HttpError, HttpResponse};
 use spooling::SpoolingStream;
 use ui::WebUi;
 pub use waits::{GroupGoal, GroupWait, WaitError};
@@ -84,7 +86,7 @@ pub(crate) struct HttpContext {
     state: watch::Receiver<ServerState>,
     /// Set if test control is enabled.
     control: Option<Control>,
-    auth: Arc<HttpAuth>,
+    access: AccessRule,
     /// Cancelled when the server stops.
     stop: CancellationToken,
     /// Limits the number of concurrent wait requests.
@@ -103,11 +105,12 @@ impl HttpContext {
         control: Option<Control>,
         stop: CancellationToken,
         ui: WebUi,
+        access: AccessRule,
     ) -> Self {
         Self {
             state,
             control,
-            auth: Arc::default(),
+            access,
             stop,
             wait_permits: Semaphore::new(waits::routes::WAITS_MAX),
             ui,
@@ -118,14 +121,16 @@ impl HttpContext {
         }
     }
 
-    /// Runs the sampler that feeds the lag metrics and the web UI, until the server stops.
-    pub(crate) async fn run_sampler(&self) {
-        self.stop.run_until_cancelled(self.ui.sampler.run(self.state.clone(), &self.ui.connections)).await;
+    /// Serves `listener` and runs the sampler that feeds the lag metrics and the web UI, until the server stops.
+    pub(crate) async fn run(self, listener: TcpListener) {
+        let context = Arc::new(self);
+        let sampling = context.ui.sampler.run(context.state.clone(), &context.ui.connections);
+        tokio::join!(serve(listener, Arc::clone(&context)), context.stop.run_until_cancelled(sampling));
     }
 
-    /// Sets the TLS and authentication configuration.
-    pub(crate) fn with_auth(self, auth: HttpAuth) -> Self {
-        Self { auth: Arc::new(auth), ..self }
+    /// Fails if records may not be shown.
+    fn check_records_access(&self) -> Result<(), HttpError> {
+        self.access.records_hidden_reason().map_or(Ok(()), |reason| Err(HttpError::forbidden(reason)))
     }
 
     /// Gives the web UI and the fixtures access to the schema registry.
@@ -163,7 +168,7 @@ impl Service for HttpContext {
     }
 
     fn auth(&self) -> &Arc<HttpAuth> {
-        &self.auth
+        &self.access.auth
     }
 
     fn stop(&self) -> &CancellationToken {
@@ -483,8 +488,9 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (_state_sender, state) = watch::channel(running(&fixture));
-        let ui = WebUi::new(ui::UiAccess::default(), Arc::default());
-        tokio::spawn(serve(listener, Arc::new(HttpContext::new(state, None, fixture.stop.clone(), ui))));
+        let ui = WebUi::new(Arc::default(), false);
+        let context = HttpContext::new(state, None, fixture.stop.clone(), ui, AccessRule::default());
+        tokio::spawn(serve(listener, Arc::new(context)));
 
         let mut client = TcpStream::connect(address).await.unwrap();
         client.write_all(b"GET /groups/orders/explain HTTP/1.1\r\nHost: here\r\n\r\n").await.unwrap();

@@ -72,7 +72,10 @@ impl SecretsDir {
 
     /// The `serve` command, with `extra_settings` appended to the properties file.
     pub fn serve(&self, extra_settings: &str) -> Command {
-        self.write("server.properties", &(SETTINGS.replace("PASSWORD", PASSWORD) + extra_settings));
+        // Tests read the metrics without credentials, unless they are about the HTTP settings.
+        let is_about_http = extra_settings.contains("http.");
+        let anonymous = if is_about_http { "" } else { "http.anonymous.enable=true\n" };
+        self.write("server.properties", &(SETTINGS.replace("PASSWORD", PASSWORD) + anonymous + extra_settings));
         self.cli("serve --dev --config server.properties --topic orders")
     }
 

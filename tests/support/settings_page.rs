@@ -90,6 +90,7 @@ const STREAMKEEPER_ONLY: &[&str] = &[
     "memory.state.bytes",
     "max.response.bytes",
     "http.listen",
+    "http.anonymous.enable",
     "http.allowed.hosts",
     "http.records.enable",
     "metrics.max.series",

@@ -111,8 +111,8 @@ test('each pool of the memory budget fits on one line', async () => {
   assert.deepEqual(new Set(lineCounts), new Set([1]));
 });
 
-test('a secured broker without HTTP authentication prints working commands, and hides its users', async (context) => {
-  const { page, url, stop } = await start(SASL);
+test('a secured broker with open HTTP prints working commands, and hides its users', async (context) => {
+  const { page, url, stop } = await start({ ...SASL, 'http.anonymous.enable': 'true' });
   context.after(stop);
   await page.goto(url);
   await expectText(
@@ -123,7 +123,11 @@ test('a secured broker without HTTP authentication prints working commands, and 
   await checkAppearance(page, 'empty-secured');
   await runPrintedCommands(page);
   await page.goto(`${url}#/server?tab=users`);
-  await expectText(page, '.notice', /^Settings, ACLs and users require access to records, .* set http.token.$/);
+  await expectText(
+    page,
+    '.notice',
+    /^Settings, ACLs and users require access to records, .* set http.token, or .*=true.$/,
+  );
 });
 
 test('the holder of the token sees settings, ACLs and users as text, without secrets', async (context) => {

@@ -10,7 +10,7 @@ import { checkAppearance, expectText, rows, start, until } from './harness.js';
 import { ORDER_SCHEMA, START_MS, order } from './orders.js';
 
 const { page, url, wire, browserErrors, append, register, stop } = await start(
-  { 'create.topics': 'orders:3;counts:1;live:2;fresh:2', 'log.retention.ms': -1 },
+  { 'create.topics': 'orders:3;counts:1;live:2;fresh:2;labels:1;keys:1', 'log.retention.ms': -1 },
   ['--test-control', '--schema-registry', '127.0.0.1:0'],
 );
 after(stop);
@@ -215,6 +215,27 @@ test('a new record follows the subjects of its topic until a format is chosen', 
   await click('Close');
 });
 
+test('a deleted key is null unless its format was chosen, and a mistyped topic is rejected', async () => {
+  /** @param {number} offset */
+  const sendAndReadKey = async (offset) => {
+    await fill('Key', 'ann');
+    await fill('Key', '');
+    await click('Send');
+    await expectText(page, 'dialog .notice', new RegExp(`^Produced to partition 0 at offset ${offset}.$`));
+    return (await (await fetch(`${url}api/record?topic=keys&partition=0&offset=${offset}`)).json()).key;
+  };
+  await page.goto(`${url}#/topic?name=keys`);
+  await click('Produce');
+  assert.equal(await sendAndReadKey(0), null);
+  await choose('Key format', 'Text');
+  assert.equal((await sendAndReadKey(1)).base64, '');
+  await page.getByRole('textbox', { name: 'Topic' }).fill('oders');
+  await click('Send');
+  await expectText(page, 'dialog [role=alert]', /^Topic oders does not exist.*orders/);
+  await expectFailedRequest();
+  await click('Close');
+});
+
 test('an empty page shows the first records by itself, and a page with records counts the new offsets', async () => {
   await page.goto(`${url}#/topic?name=fresh`);
   await expectText(page, '.browser', /No records.$/);
@@ -244,7 +265,17 @@ test('a topic is created, and the offsets of a stopped group are reset', async (
   await page.goto(`${url}#/group?id=audit`);
   await click('Reset offsets');
   await choose('Reset to', 'Offset');
+  await fill('Offset', '5000');
+  await click('Preview');
+  await expectText(page, 'dialog .notice', /^Offset 5000 is outside partition 0 of counts, which starts at 0 and/);
+  await expectFailedRequest();
+  await fill('Offset', '2');
+  await click('Preview');
+  await expectText(page, rows('Preview'), /^0 3 2 \d+ Rewinds 1 offset$/);
+  await checkAppearance(page, 'reset-preview');
   await fill('Offset', '1');
+  await click('Preview');
+  await expectText(page, rows('Preview'), /^0 3 1 \d+ Rewinds 2 offsets$/);
   await click('Reset');
   await expectText(page, 'dialog .notice', /^Partition 0 of counts is now at offset 1.$/);
   await expectText(page, rows('Partitions'), /^counts-0 unassigned 1 /);

@@ -58,6 +58,12 @@ impl Security {
         })
     }
 
+    /// Whether the client authenticates with SASL.
+    #[cfg(feature = "cli")]
+    pub(crate) fn has_sasl(&self) -> bool {
+        self.credentials.is_some()
+    }
+
     /// Creates a configuration that connects through `dial` instead of real sockets.
     #[cfg(test)]
     pub(crate) fn simulated(dial: Dial) -> Self {

@@ -10,7 +10,6 @@ pub(super) mod commands;
 pub(super) mod expire;
 pub(super) mod faults;
 pub(crate) mod fixtures;
-mod origin;
 pub(super) mod shared;
 
 use std::sync::Arc;
@@ -28,8 +27,6 @@ use crate::faults::Faults;
 use crate::server::ConnectionRegistry;
 use crate::types::TimestampMs;
 pub(crate) use commands::{Command, CommandRequest};
-
-const NO_QUERY: &str = "this route takes no query parameters";
 
 /// The parts of the broker that the test control routes operate on.
 pub(crate) struct Control {
@@ -50,11 +47,9 @@ pub(super) enum ControlRule {
     Exclusive,
     /// Like `Exclusive`, but it does not wait for a postponed crash, because that crash may be waiting for it.
     Immediate,
-    /// Only the member or transaction that it names, or nothing. No restart can interrupt it.
+    /// Only the topic, group or transaction that it names, or nothing. No restart can interrupt it.
     Shared,
-    /// Only the topics or groups that it names. No restart can interrupt it.
-    Fixture,
-    /// Like `Fixture`, and its body may have records or a schema.
+    /// Like `Shared`, and its body may have records or a schema.
     Records,
 }
 
@@ -67,11 +62,6 @@ impl ControlRule {
     /// Whether the route first waits until chaos mode has no crash due or in progress.
     fn waits_for_chaos(self) -> bool {
         self != Self::Immediate
-    }
-
-    /// Whether a query is an error if the route takes none. The `Shared` routes were released without this check.
-    fn rejects_unused_query(self) -> bool {
-        matches!(self, Self::Fixture | Self::Records)
     }
 }
 
@@ -92,14 +82,13 @@ struct DisconnectBody {
 /// Checks a test control request, receives its body and runs its handler.
 pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule, handler: Handler) -> HttpResult {
     let control = enabled(call.context)?;
-    origin::check(&call.head.headers, call.context.auth.requires_auth())?;
     if rule.is_exclusive() {
         shared::reject_prefix(call.head.uri.path())?;
     }
 
     let bytes_max = match rule {
         ControlRule::Records => RECORDS_BYTES_MAX,
-        ControlRule::Exclusive | ControlRule::Immediate | ControlRule::Shared | ControlRule::Fixture => JSON_BYTES_MAX,
+        ControlRule::Exclusive | ControlRule::Immediate | ControlRule::Shared => JSON_BYTES_MAX,
     };
     call.body = JsonBody::receive(body, bytes_max, call.running().ok()).await?;
     if rule.waits_for_chaos() {
@@ -112,10 +101,6 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     // Wait for any restart in progress, and block further restarts until the handler has finished.
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
-    let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());
-    if rule.rejects_unused_query() && has_query && !call.arguments.takes_query {
-        return Err(HttpError::bad_request(NO_QUERY));
-    }
     handler.run(&call).await
 }
 

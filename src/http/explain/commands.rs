@@ -22,7 +22,7 @@ pub(in crate::http) struct Commands<'a> {
 
 impl<'a> Commands<'a> {
     pub(in crate::http) fn new(call: &Call<'_>, running: &'a Running, group: &'a str) -> Self {
-        let scheme = if call.context.auth.has_tls() { "https" } else { "http" };
+        let scheme = if call.context.access.auth.has_tls() { "https" } else { "http" };
         let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
         let http_url = host.map(|host| format!("{scheme}://{host}"));
         Self { group, is_gateway: super::is_gateway(&running.handle), bootstrap: &running.bootstrap, http_url }

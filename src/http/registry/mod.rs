@@ -23,8 +23,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hyper::body::Incoming;
-use hyper::header::ORIGIN;
-use hyper::{Method, Request, StatusCode};
+use hyper::http::request::Parts;
+use hyper::{Request, StatusCode};
 use serde::Serialize;
 use tokio::sync::{Mutex, RwLock, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -33,6 +33,7 @@ pub(crate) use contract::has_rules;
 pub(crate) use limits::{Work, check_parsed_size};
 pub(crate) use parsed::ParsedSchemas;
 
+use super::access::{AccessRule, Pages};
 use super::body::ReceivedBody;
 use super::responses::{HttpResponse, with_content_type};
 use super::{HttpAuth, Service};
@@ -60,7 +61,7 @@ pub(crate) struct RegistryApi {
     /// Held for reading during a request. A restart or reset waits for the requests in flight, and blocks new requests
     /// until it is complete.
     replacement: Arc<RwLock<()>>,
-    auth: Arc<HttpAuth>,
+    access: AccessRule,
     stop: CancellationToken,
     schemas: Arc<ParsedSchemas>,
     fingerprints: Arc<Fingerprints>,
@@ -73,13 +74,13 @@ impl RegistryApi {
     pub(crate) fn new(
         state: watch::Receiver<ServerState>,
         replacement: Arc<RwLock<()>>,
-        auth: HttpAuth,
+        access: AccessRule,
         stop: CancellationToken,
     ) -> Self {
         let schemas = Arc::default();
         let workers = Arc::new(Semaphore::new(limits::workers()));
         let fingerprints = Arc::default();
-        Self { state, replacement, auth: Arc::new(auth), stop, schemas, fingerprints, workers, writer: Mutex::new(()) }
+        Self { state, replacement, access, stop, schemas, fingerprints, workers, writer: Mutex::new(()) }
     }
 
     pub(super) fn parsed_schemas(&self) -> &Arc<ParsedSchemas> {
@@ -95,16 +96,7 @@ impl RegistryApi {
         Ok(version.id)
     }
 
-    async fn handle(&self, request: Request<Incoming>) -> Handled {
-        // Reject changes from web pages. Browsers send `Origin` with every request that can change something, even
-        // after DNS rebinding.
-        if request.headers().contains_key(ORIGIN) && ![Method::GET, Method::HEAD].contains(request.method()) {
-            return Err(RegistryError::new(
-                errors::FORBIDDEN,
-                "The schema registry does not accept changes from web pages",
-            ));
-        }
-        let (head, body) = request.into_parts();
+    async fn handle(&self, head: Parts, body: Incoming) -> Handled {
         let spool = self.state.borrow().running().map(|running| Arc::clone(&running.spool));
         let body = ReceivedBody::receive(body, BODY_BYTES_MAX, spool.as_ref()).await?;
         // The lock is taken when the body has arrived, so that a slow client does not delay a reset. Memory is reserved
@@ -140,7 +132,7 @@ impl Service for RegistryApi {
     }
 
     fn auth(&self) -> &Arc<HttpAuth> {
-        &self.auth
+        &self.access.auth
     }
 
     fn stop(&self) -> &CancellationToken {
@@ -152,12 +144,14 @@ impl Service for RegistryApi {
     }
 
     async fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> HttpResponse {
-        if let Err(denial) = self.auth.authenticate(request.headers(), has_certificate) {
-            let error = RegistryError::new(denial.status().as_u16(), denial.message());
+        let (head, body) = request.into_parts();
+        if let Err(denial) = self.access.check(&head, has_certificate, Pages::None) {
+            let code = if denial.status == StatusCode::FORBIDDEN { errors::FORBIDDEN } else { denial.status.as_u16() };
+            let error = RegistryError::new(code, denial.message.as_str());
             self.count_response(Some(&error));
             return denial.with_challenges(error_response(&error));
         }
-        let handled = self.handle(request).await;
+        let handled = self.handle(head, body).await;
         self.count_response(handled.as_ref().err());
         handled.unwrap_or_else(|error| error_response(&error))
     }

@@ -7,13 +7,12 @@ mod openapi;
 mod route;
 mod table;
 
-use std::collections::BTreeMap;
-
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
 
 use super::HttpContext;
+use super::access::Pages;
 use super::call::{Arguments, Call, Handler};
 use super::control::{self, ControlRule, actions};
 use super::responses::{HttpError, HttpResponse, HttpResult, closing, text};
@@ -31,16 +30,21 @@ pub(super) async fn respond(request: Request<Incoming>, has_certificate: bool, c
     let (head, body) = request.into_parts();
     let Target { access, handler, arguments } = Target::of(&head);
 
-    let rejection = match access {
-        Access::Open => None,
-        Access::Backup => context.auth.backup_rejection(&head.headers, has_certificate),
-        Access::Authenticated | Access::WebUi(_) | Access::TestControl(_) | Access::Action => {
-            context.auth.rejection(&head.headers, has_certificate)
+    let admission = match access {
+        Access::Open => Ok(()),
+        Access::Backup => context.access.auth.check_backup(&head.headers, has_certificate),
+        Access::Action => context.access.check(&head, has_certificate, Pages::SameOrigin),
+        Access::Authenticated | Access::WebUi(_) | Access::TestControl(_) => {
+            context.access.check(&head, has_certificate, Pages::None)
         }
     };
-    if let Some(rejection) = rejection {
-        return rejection;
+    if let Err(denial) = admission {
+        return denial.into_response();
     }
+    let arguments = match arguments {
+        Ok(arguments) => arguments,
+        Err(error) => return error.into_response(),
+    };
 
     let is_read = head.method == Method::GET || head.method == Method::HEAD;
     let handler = match (handler, access) {
@@ -69,7 +73,7 @@ struct Target {
     access: Access,
     /// `None` if no row has the request's method and path.
     handler: Option<Handler>,
-    arguments: Arguments,
+    arguments: Result<Arguments, HttpError>,
 }
 
 impl Target {
@@ -82,14 +86,13 @@ impl Target {
         }
 
         let access = routes().next().map_or_else(|| access_to_unknown_path(&path), |route| route.access);
-        let arguments = Arguments { path: BTreeMap::new(), query: Ok(BTreeMap::new()), takes_query: false };
-        Self { access, handler: None, arguments }
+        Self { access, handler: None, arguments: Ok(Arguments::default()) }
     }
 }
 
 fn access_to_unknown_path(path: &str) -> Access {
     if path.starts_with("/test/v1/topics/") || path.starts_with("/test/v1/subjects/") {
-        Access::TestControl(ControlRule::Fixture)
+        Access::TestControl(ControlRule::Shared)
     } else if path == "/test" || path.starts_with("/test/") {
         Access::TestControl(ControlRule::Exclusive)
     } else if path.starts_with("/api/actions/") {

@@ -13,14 +13,16 @@ const INTRODUCTION: &str = "The API on the broker's HTTP address, which `--http`
     checks, the metrics, the explanations, and the waits for `stable` and `empty`. The schema registry has its own \
     listener and Confluent's API.\n\n\
     Path parameters are percent-encoded. In a query string, `+` is a space, and the last value of a repeated \
-    parameter applies. Both must decode to UTF-8. An operation that has query parameters rejects unknown ones, except \
-    for `/metrics`.\n\n\
+    parameter applies. Both must decode to UTF-8. Unknown query parameters are rejected, except by `/metrics` and \
+    the health checks.\n\n\
     Request bodies are JSON, whatever their `Content-Type`. An empty body counts as `{}`, and unknown fields are \
     rejected. A body may have 64 KiB unless the operation says otherwise. Clients should ignore unknown fields in \
     responses.\n\n\
     Under `/test/v1`, an unknown path or a wrong method returns 404 with an `Error`.\n\n\
-    No credentials are needed by default. If `http.token` is set, send it as a bearer token, or as the password of any \
-    user. If `http.ssl.client.auth` is `required`, a client certificate is needed, in addition to any token.";
+    If `http.token` is set, send it as a bearer token, or as the password of any user. If `http.ssl.client.auth` is \
+    `required`, a client certificate is needed, in addition to any token. With neither, requests are served only if \
+    Kafka clients need no credentials, and only under a private or allowed host name. A request that changes something \
+    must have no `Origin` header.";
 
 const HEALTH: Tag = Tag { name: "Health", description: "Probes for supervisors. They never need credentials." };
 const MONITORING: Tag =
@@ -28,9 +30,7 @@ const MONITORING: Tag =
 const TEST_CONTROL: Tag = Tag {
     name: "Test control",
     description: "These operations need a broker that runs with `--test-control` or `test.control.enable=true`, and \
-        are marked with `x-requires-test-control`. A request must have no `Origin` header. Its `Host` must be \
-        `localhost` or a loopback address, unless the broker requires credentials. Faults, chaos, quotas and ACLs do \
-        not apply to these operations.",
+        are marked with `x-requires-test-control`. Faults, chaos, quotas and ACLs do not apply to them.",
 };
 const SHARED_BROKER: Tag = Tag {
     name: "Shared broker",
@@ -47,6 +47,7 @@ const BACKUP: Tag = Tag {
 
 const NO_TOKEN: Response = text(401, "The token is missing or wrong.");
 const NO_CERTIFICATE: Response = text(403, "The client certificate is missing.");
+const NOT_ADMITTED: Response = text(403, "The server serves no anonymous clients, or the `Host` is not allowed.");
 
 /// A group of operations.
 #[derive(Clone, Copy, serde::Serialize)]
@@ -151,7 +152,7 @@ fn parameters(route: &Route) -> Value {
 fn common_responses(access: Access) -> Vec<Response> {
     match access {
         Access::Open | Access::WebUi(_) | Access::Action => Vec::new(),
-        Access::Authenticated => vec![NO_TOKEN, NO_CERTIFICATE],
+        Access::Authenticated => vec![NO_TOKEN, NO_CERTIFICATE, NOT_ADMITTED, error(400, "The query is invalid.")],
         Access::Backup => vec![
             NO_TOKEN,
             NO_CERTIFICATE,
@@ -163,7 +164,8 @@ fn common_responses(access: Access) -> Vec<Response> {
             NO_TOKEN,
             NO_CERTIFICATE,
             error(400, "A parameter or the body is invalid."),
-            error(403, "The request has an `Origin` header, or its `Host` is not allowed."),
+            NOT_ADMITTED,
+            text(403, "The request changes something, and has an `Origin` header."),
             error(404, "Test control is disabled."),
             error(500, "The broker failed."),
             error(503, "The broker is starting or stopping, or its disk is nearly full."),

@@ -16,15 +16,15 @@ use crate::http::ui::UiRule;
 pub(super) enum Access {
     /// Anyone, because supervisors probe without credentials. The handler runs on a tokio worker, so it must be quick.
     Open,
-    /// Clients with the token and the certificate that are configured, if any.
+    /// Clients that the [access rule](crate::http::access) admits. It also applies to all variants after `Backup`.
     Authenticated,
     /// Clients with the secret in the data directory, or authenticated ones if `http.backup.enable` is set.
     Backup,
-    /// Authenticated clients that use a known host name.
+    /// A file or a view of the web UI.
     WebUi(UiRule),
-    /// Authenticated clients that are not web pages, if test control is enabled.
+    /// Served if test control is enabled.
     TestControl(ControlRule),
-    /// The web UI's own pages, if test control is enabled and records may be shown.
+    /// Served, also to the web UI's own pages, if test control is enabled and records may be shown.
     Action,
 }
 
@@ -95,7 +95,8 @@ impl Route {
             access,
             handler,
             parameters: &[],
-            ignores_unknown_parameters: false,
+            // Load balancers and shared links append parameters of their own.
+            ignores_unknown_parameters: matches!(access, Access::Open | Access::WebUi(UiRule::File)),
             operation_id: "",
             summary: "",
             description: "",
@@ -163,7 +164,7 @@ impl Route {
     }
 
     /// Extracts the parameters of a request whose path matches.
-    pub(super) fn arguments(&self, path: &str, query: &str) -> Arguments {
+    pub(super) fn arguments(&self, path: &str, query: &str) -> Result<Arguments, HttpError> {
         let mut segments = BTreeMap::new();
         for (expected, segment) in self.path.split('/').zip(path.split('/')) {
             if let Some(name) = placeholder_name(expected) {
@@ -173,7 +174,7 @@ impl Route {
 
         let names = self.parameters.iter().map(|parameter| parameter.name());
         let query_names: Vec<_> = names.filter(|name| !segments.contains_key(name)).collect();
-        Arguments { path: segments, query: self.parse_query(query, &query_names), takes_query: !query_names.is_empty() }
+        Ok(Arguments { path: segments, query: self.parse_query(query, &query_names)? })
     }
 
     /// If a parameter is repeated, its last value applies.
@@ -183,7 +184,8 @@ impl Route {
             if supported.contains(&name.as_str()) {
                 values.insert(name, value);
             } else if !self.ignores_unknown_parameters {
-                let message = format!("unknown parameter {name:?} (supported: {})", supported.join(", "));
+                let supported = if supported.is_empty() { "none".to_owned() } else { supported.join(", ") };
+                let message = format!("unknown parameter {name:?} (supported: {supported})");
                 return Err(HttpError::bad_request(message));
             }
         }

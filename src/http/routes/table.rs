@@ -20,8 +20,7 @@ use crate::http::{backup, status};
 const EXCLUSIVE: Access = Access::TestControl(ControlRule::Exclusive);
 const IMMEDIATE: Access = Access::TestControl(ControlRule::Immediate);
 const SHARED: Access = Access::TestControl(ControlRule::Shared);
-const FIXTURE: Access = Access::TestControl(ControlRule::Fixture);
-const FIXTURE_RECORDS: Access = Access::TestControl(ControlRule::Records);
+const SHARED_RECORDS: Access = Access::TestControl(ControlRule::Records);
 const UI_FILE: Access = Access::WebUi(UiRule::File);
 const UI_GROUPS: Access = Access::WebUi(UiRule::Groups);
 const UI_BROKER: Access = Access::WebUi(UiRule::Broker);
@@ -65,7 +64,6 @@ pub(super) static ROUTES: &[Route] = &[
         .responses(&[
             text(200, "The metrics in the Prometheus text format."),
             text(400, "`states` is invalid."),
-            error(400, "The query is not UTF-8."),
             NOT_SERVING,
         ]),
     Route::get("/openapi.json", Access::Authenticated, Plain(|_| Ok(ok(&openapi::document(ROUTES)))))
@@ -160,15 +158,15 @@ pub(super) static ROUTES: &[Route] = &[
         .body("EndTransactionRequest")
         .responses(&[DONE, error(404, "The transactional id has no open transaction.")]),
     // Test control: topics and groups.
-    Route::post("/test/v1/topics", FIXTURE, Async(|call| fixtures::topics::create(call).boxed()))
+    Route::post("/test/v1/topics", SHARED, Async(|call| fixtures::topics::create(call).boxed()))
         .summary("createTopic", "Creates a topic.")
         .body("CreateTopicRequest")
         .responses(&[json(200, "CreatedTopic", "The topic exists."), error(400, "The topic exists already.")]),
-    Route::delete("/test/v1/topics/{topic}", FIXTURE, Async(|call| fixtures::topics::delete(call).boxed()))
+    Route::delete("/test/v1/topics/{topic}", SHARED, Async(|call| fixtures::topics::delete(call).boxed()))
         .summary("deleteTopic", "Deletes a topic if it exists.")
         .parameters(&[&TOPIC])
         .responses(&[DONE]),
-    Route::post("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::produce::all(call).boxed()))
+    Route::post("/test/v1/topics/{topic}/records", SHARED_RECORDS, Async(|call| fixtures::produce::all(call).boxed()))
         .summary("produce", "Appends all of the records, or none.")
         .description("The body may have 4 MiB. A missing topic is created if `auto.create.topics.enable` is set.")
         .parameters(&[&TOPIC, &fixtures::ENCODING])
@@ -180,7 +178,7 @@ pub(super) static ROUTES: &[Route] = &[
             error(400, "A batch exceeds `max.message.bytes`."),
             NO_TOPIC,
         ]),
-    Route::get("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::read::all(call).boxed()))
+    Route::get("/test/v1/topics/{topic}/records", SHARED_RECORDS, Async(|call| fixtures::read::all(call).boxed()))
         .summary("readRecords", "Returns the records that a `read_committed` consumer would receive.")
         .parameters(&[&TOPIC, &fixtures::ENCODING, &fixtures::DECODE])
         .responses(&[
@@ -193,10 +191,10 @@ pub(super) static ROUTES: &[Route] = &[
                  three times its size while it is converted.",
             ),
             error(400, "The encoding is `text`, and a record is not UTF-8."),
-            error(403, "Records are hidden, because `http.records.enable` is `false`."),
+            error(403, "Records are hidden. See `http.records.enable`."),
             NO_TOPIC,
         ]),
-    Route::post("/test/v1/topics/{topic}/compact", FIXTURE, Async(|call| fixtures::topics::compact(call).boxed()))
+    Route::post("/test/v1/topics/{topic}/compact", SHARED, Async(|call| fixtures::topics::compact(call).boxed()))
         .summary("compactTopic", "Compacts a topic now.")
         .description("To remove tombstones, advance the clock by `delete.retention.ms` and compact again.")
         .parameters(&[&TOPIC])
@@ -209,7 +207,7 @@ pub(super) static ROUTES: &[Route] = &[
         ]),
     Route::post(
         "/test/v1/subjects/{subject}/versions",
-        FIXTURE_RECORDS,
+        SHARED_RECORDS,
         Async(|call| fixtures::schemas::register(call).boxed()),
     )
     .summary("registerSchema", "Registers a schema, unless the subject has it already.")
@@ -220,15 +218,15 @@ pub(super) static ROUTES: &[Route] = &[
         json(200, "RegisteredSchema", "The subject has the schema."),
         error(400, "The schema registry is off, or the schema is invalid or incompatible."),
     ]),
-    Route::get("/test/v1/groups/{group}/members", FIXTURE, Async(|call| fixtures::groups::members(call).boxed()))
+    Route::get("/test/v1/groups/{group}/members", SHARED, Async(|call| fixtures::groups::members(call).boxed()))
         .summary("listMembers", "Lists a group's members with their partitions.")
         .parameters(&[&GROUP])
         .responses(&[json(200, "Members", "The members."), NO_GROUP]),
-    Route::get("/test/v1/groups/{group}/offsets", FIXTURE, Async(|call| fixtures::groups::lag(call).boxed()))
+    Route::get("/test/v1/groups/{group}/offsets", SHARED, Async(|call| fixtures::groups::lag(call).boxed()))
         .summary("listOffsets", "Lists a group's committed offsets and lag.")
         .parameters(&[&GROUP])
         .responses(&[json(200, "Offsets", "The offsets."), NO_GROUP]),
-    Route::post("/test/v1/groups/{group}/offsets", FIXTURE, Async(|call| fixtures::groups::commit(call).boxed()))
+    Route::post("/test/v1/groups/{group}/offsets", SHARED, Async(|call| fixtures::groups::commit(call).boxed()))
         .summary("commitOffset", "Commits an offset for a group without members.")
         .parameters(&[&GROUP])
         .body("CommitRequest")
@@ -238,7 +236,7 @@ pub(super) static ROUTES: &[Route] = &[
             NO_TOPIC,
             error(409, "The group has members."),
         ]),
-    Route::post("/test/v1/report", FIXTURE, Async(|call| fixtures::report::text(call).boxed()))
+    Route::post("/test/v1/report", SHARED, Async(|call| fixtures::report::text(call).boxed()))
         .summary("getReport", "Returns the text that a fixture prints when a test fails.")
         .description("The report has up to 20 of the first 1,000 groups, 20 topics and 60 faults.")
         .body("ReportRequest")

@@ -1,7 +1,6 @@
 //! The web UI at `/`: its static files, and the read-only JSON API under `/api/`, which `streamkeeper top` also uses.
 //! The requests that change something are part of [test control](super::control).
 
-mod access;
 pub(super) mod admin;
 mod cache;
 pub(super) mod files;
@@ -27,7 +26,6 @@ use super::sampler::{Sample, Sampler};
 use super::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY};
 use crate::runtime::Unavailable;
 use crate::server::{ConnectionRegistry, Running, ServerState};
-pub(crate) use access::{TOOL_HEADER, UiAccess};
 use cache::ViewCache;
 use readers::Readers;
 
@@ -52,17 +50,18 @@ pub(super) enum UiRule {
 /// The state behind the web UI's views.
 pub(crate) struct WebUi {
     pub(super) sampler: Sampler,
-    access: UiAccess,
+    /// Whether the listener of the bootstrap address uses TLS or SASL. Always false in a gateway.
+    is_bootstrap_secured: bool,
     pub(super) connections: Arc<ConnectionRegistry>,
     cache: ViewCache,
     readers: Readers,
 }
 
 impl WebUi {
-    pub(crate) fn new(access: UiAccess, connections: Arc<ConnectionRegistry>) -> Self {
+    pub(crate) fn new(connections: Arc<ConnectionRegistry>, is_bootstrap_secured: bool) -> Self {
         Self {
             sampler: Sampler::default(),
-            access,
+            is_bootstrap_secured,
             connections,
             cache: ViewCache::default(),
             readers: Readers::default(),
@@ -70,25 +69,8 @@ impl WebUi {
     }
 
     /// Creates the web UI of a gateway, which shows only groups.
-    pub(crate) fn for_gateway(access: UiAccess) -> Self {
-        Self { sampler: Sampler::for_gateway(), ..Self::new(access, Arc::default()) }
-    }
-
-    /// Fails if records may not be shown over HTTP.
-    pub(super) fn check_records_access(&self) -> Result<(), HttpError> {
-        match self.access.records_hidden_reason {
-            Some(reason) => Err(HttpError::forbidden(reason)),
-            None => Ok(()),
-        }
-    }
-
-    /// Fails if `http.records.enable` is false. Test control needs no stricter rule: it is served only on loopback or
-    /// with authentication, rejects web pages, and bypasses the ACLs for every other operation.
-    pub(super) fn check_records_enabled(&self) -> Result<(), HttpError> {
-        if self.access.are_records_disabled {
-            return Err(HttpError::forbidden(access::RECORDS_DISABLED));
-        }
-        Ok(())
+    pub(crate) fn for_gateway() -> Self {
+        Self { sampler: Sampler::for_gateway(), ..Self::new(Arc::default(), false) }
     }
 
     async fn sample(&self) -> Result<Arc<Sample>, Unavailable> {
@@ -99,7 +81,6 @@ impl WebUi {
 /// Checks a request of the web UI, and runs its handler with a timeout.
 pub(super) async fn serve(mut call: Call<'_>, rule: UiRule, handler: Handler) -> HttpResult {
     let ui = &call.context.ui;
-    ui.access.check_host(&call.head.headers)?;
     if rule == UiRule::File {
         return handler.run(&call).await;
     }
@@ -109,7 +90,7 @@ pub(super) async fn serve(mut call: Call<'_>, rule: UiRule, handler: Handler) ->
         return Err(HttpError::not_found(GATEWAY_HAS_NO_RECORDS));
     }
     if rule == UiRule::Records {
-        ui.check_records_access()?;
+        call.context.check_records_access()?;
     }
 
     let timeout = if rule == UiRule::Records { RECORDS_TIMEOUT } else { VIEW_TIMEOUT };

@@ -12,12 +12,12 @@ pub(in crate::http) fn features(call: &Call<'_>) -> HttpResult {
     let Running { handle, bootstrap, .. } = call.running()?;
     Ok(ok(&json!({
         "has_registry": !ui.sampler.is_without_logs && handle.config().schema_registry_listen.is_some(),
-        "has_actions": call.context.control.is_some() && ui.check_records_access().is_ok(),
+        "has_actions": call.context.control.is_some() && call.context.check_records_access().is_ok(),
         "has_test_control": call.context.control.is_some(),
-        "no_records": ui.access.records_hidden_reason,
+        "no_records": call.context.access.records_hidden_reason(),
         "is_gateway": ui.sampler.is_without_logs,
         "bootstrap": &*bootstrap,
-        "is_bootstrap_secured": ui.access.is_bootstrap_secured,
+        "is_bootstrap_secured": ui.is_bootstrap_secured,
     })))
 }
 

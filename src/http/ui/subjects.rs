@@ -7,7 +7,8 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::listing::ListQuery;
-use super::{WebUi, to_json};
+use super::to_json;
+use crate::http::HttpContext;
 use crate::http::call::Call;
 use crate::http::parameters::{Parameter, TOPIC};
 use crate::http::responses::{HttpError, HttpResult, ok};
@@ -23,20 +24,20 @@ pub(in crate::http) const NAME: Parameter<String> = Parameter::new("name");
 pub(in crate::http) const SCHEMA_ID: Parameter<i32> = Parameter::new("id");
 
 /// Schemas describe records, so the access rules for records apply.
-fn registry(ui: &WebUi, handle: &Handle) -> Result<Arc<RegistryImage>, HttpError> {
+fn registry(context: &HttpContext, handle: &Handle) -> Result<Arc<RegistryImage>, HttpError> {
     if handle.config().schema_registry_listen.is_none() {
         return Err(HttpError::not_found(
             "the schema registry is off; start the server with --schema-registry HOST:PORT",
         ));
     }
-    ui.check_records_access()?;
+    context.check_records_access()?;
     Ok(handle.registry())
 }
 
 pub(in crate::http) fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let list_query = ListQuery::of(call)?;
     let handle = &call.running()?.handle;
-    let image = registry(&call.context.ui, handle)?;
+    let image = registry(call.context, handle)?;
     let matching = image.subjects("", Deleted::Included).filter(|name| list_query.matches(name)).collect();
     to_json(&json!({ "subjects": list_query.paginate(matching, |name| summary(&image, handle, name)) }))
 }
@@ -44,7 +45,7 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
 pub(in crate::http) fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let name = call.get(&NAME)?;
     let handle = &call.running()?.handle;
-    let image = registry(&call.context.ui, handle)?;
+    let image = registry(call.context, handle)?;
 
     let summary =
         summary(&image, handle, &name).ok_or_else(|| HttpError::not_found(format!("subject {name} does not exist")))?;
@@ -63,7 +64,7 @@ pub(in crate::http) fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
 
 pub(in crate::http) fn schema(call: &Call<'_>) -> HttpResult {
     let id = call.get(&SCHEMA_ID)?;
-    let image = registry(&call.context.ui, &call.running()?.handle)?;
+    let image = registry(call.context, &call.running()?.handle)?;
 
     let Ok((_, value)) = image.schema(SchemaKey::Id(id)) else {
         return Err(HttpError::not_found(format!("schema {id} does not exist")));
@@ -88,7 +89,7 @@ pub(in crate::http) fn schema(call: &Call<'_>) -> HttpResult {
 /// A subject is null if it does not exist, or if the schema registry is off.
 pub(in crate::http) fn of_topic(call: &Call<'_>) -> HttpResult {
     let topic = call.get(&TOPIC)?;
-    call.context.ui.check_records_access()?;
+    call.context.check_records_access()?;
     let schemas = Schemas::of(call.context, &call.running()?.handle);
     let existing = |part: Part| {
         let subject = part.subject(&topic);

@@ -102,7 +102,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
             })
         }),
         "writers": first_page.paginate(ui.connections.producers.of(topic.id), |producer| producer),
-        "no_records": ui.access.records_hidden_reason,
+        "no_records": call.context.access.records_hidden_reason(),
     }))
 }
 

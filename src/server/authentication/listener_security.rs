@@ -71,6 +71,13 @@ impl ListenerSecurity {
         self.tls.is_none() && self.sasl.is_none()
     }
 
+    /// Whether clients need a password, a token or a certificate.
+    pub(crate) fn requires_credentials(&self) -> bool {
+        self.sasl.is_some()
+            || self.is_blocked()
+            || self.tls.as_ref().is_some_and(|tls| tls.get().client_auth == ClientAuth::Required)
+    }
+
     /// Whether the listener must reject all clients, because its stored dynamic settings are unusable.
     pub(super) fn is_blocked(&self) -> bool {
         self.tls.as_ref().is_some_and(Reloadable::is_blocked)

@@ -25,6 +25,7 @@ sasl.enabled.mechanisms=PLAIN
 listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="a";
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
+http.anonymous.enable=true
 unstable.api.versions.enable=true
 log.message.timestamp.after.max.ms=9223372036854775807
 group.initial.rebalance.delay.ms=0

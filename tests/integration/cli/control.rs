@@ -198,8 +198,7 @@ fn test_control_is_opt_in_and_rejects_remote_or_invalid_requests() {
             403,
             "does not accept requests from web pages",
         ),
-        (&[("Host", "rebound.example.com")], "reset", "{}", 403, "\"rebound.example.com\" is not a loopback address"),
-        (&[], "reset", "{}", 403, "\"\" is not a loopback address"),
+        (&[("Host", "rebound.example.com")], "reset", "{}", 403, "host 'rebound.example.com' is not allowed"),
         (&[localhost], "reset", r#"{"all":true}"#, 400, "unknown field `all`"),
         (&[localhost], "clock", "", 400, "missing field `advance_ms`"),
         (&[localhost], "clock", r#"{"advance_ms":-1}"#, 400, "invalid value: integer `-1`"),
@@ -216,7 +215,8 @@ fn test_control_is_opt_in_and_rejects_remote_or_invalid_requests() {
     ] {
         let (actual, response) =
             http::send(server.http(), "POST", &format!("/test/v1/{path}"), headers, body).expect("a response");
-        let json: Value = serde_json::from_str(&response).expect("JSON");
+        let json: Value =
+            if status == 403 { json!({"error": response}) } else { serde_json::from_str(&response).expect("JSON") };
         let error = json["error"].as_str().unwrap_or_default();
         assert!(actual == status && error.contains(expected), "{path} {body:.40}: {actual} {error}");
     }

@@ -15,6 +15,7 @@ mod diagnoses;
 mod events;
 mod explain;
 mod faults;
+mod http_access;
 mod imports;
 mod lag;
 mod lifecycle;

@@ -23,6 +23,8 @@ async fn sasl_messages_without_request_headers_pass_after_handshake_version_0() 
     let file = dir.path().join("upstream.properties");
     fs::write(&file, upstream_config).expect("the file can be written");
     let gateway = active(command("g", cluster.bootstrap(), 0).arg("--upstream-config").arg(file));
+    let http_status = |path| crate::support::http::get(gateway.http(), path).expect("a response").0;
+    assert_eq!(["/api/groups", "/metrics", "/readyz"].map(http_status), [403, 403, 200], "HTTP has no token");
     let handshake = |mechanism: &str| message!(SaslHandshakeRequest { mechanism: mechanism.into() });
 
     let mut client = connect(gateway.bootstrap()).await;

@@ -71,3 +71,29 @@ fn file_access_permits_a_backup_over_tls_without_a_client_certificate() {
     let report = secrets.run(&mut secrets.cli("backup copies --config server.properties")).unwrap();
     assert!(report.starts_with("wrote backup 1 "), "{report}");
 }
+
+#[test]
+fn one_listener_that_needs_credentials_closes_http_except_for_health_and_local_backups() {
+    let secrets = SecretsDir::new();
+    let beside_plaintext = "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0";
+    let mutual_tls = "listeners=SSL://127.0.0.1:0";
+    for (index, listeners) in [beside_plaintext, mutual_tls].into_iter().enumerate() {
+        let server = secrets.start(&format!("{listeners}\nhttp.anonymous.enable=false"));
+        let run_cli = |args: &str| secrets.run(&mut secrets.cli(&format!("{args} --http {}", server.http())));
+        assert_rejected(run_cli("explain g"), "set http.token on the server");
+        assert_eq!(run_cli("health").unwrap(), "ready\n");
+        secrets.run(&mut secrets.cli(&format!("backup copies{index}"))).unwrap();
+    }
+}
+
+#[test]
+fn tls_closes_http_only_once_it_requires_a_client_certificate() {
+    let secrets = SecretsDir::new();
+    let listeners = "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0";
+    let server = secrets.start(&format!("{listeners}\nssl.client.auth=none\nhttp.anonymous.enable=false"));
+    let status = || send(server.http(), "GET", "/metrics", &[], "").unwrap().0;
+    assert_eq!(status(), 200);
+    let require = format!("configs set broker 1 listener.name.ssl.ssl.client.auth=required -b {}", server.bootstrap());
+    secrets.run(&mut secrets.cli(&require)).unwrap();
+    wait_until(|| status() == 403);
+}

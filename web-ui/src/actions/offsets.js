@@ -3,9 +3,10 @@
 import { useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { count, number } from '../format.js';
-import { labelled, select } from '../components.js';
+import { labelled, select, table } from '../components.js';
 import { ActionButton, Dialog, bind, post } from './dialog.js';
 /** @import * as api from '../api' */
+/** @typedef {{ partition: number, old: number | null, new: number, end: number }} Change */
 
 const TARGETS = { earliest: 'Earliest', latest: 'Latest', offset: 'Offset', time: 'Time' };
 
@@ -26,19 +27,25 @@ function ResetForm({ group, onClose }) {
   const [target, setTarget] = useState('earliest');
   const [offset, setOffset] = useState('');
   const [time, setTime] = useState('');
+  const [preview, setPreview] = useState(/** @type {{ key: string, changes: Change[] } | null} */ (null));
+  const to =
+    { offset: { offset: Number(offset) }, time: { time: Math.max(0, new Date(time).getTime()) } }[target] ?? target;
+  const request = { group: group.summary.id, topic, partition: partition ? Number(partition) : null, to };
+  // A preview counts only for the inputs that it was made with.
+  const key = JSON.stringify(request);
+  const previewed = preview?.key === key && preview.changes;
   const onSubmit = async () => {
-    const to =
-      { offset: { offset: Number(offset) }, time: { time: Math.max(0, new Date(time).getTime()) } }[target] ?? target;
-    const request = { group: group.summary.id, topic, partition: partition ? Number(partition) : null, to };
-    /** @type {{ offsets: [number, number][] }} */
-    const { offsets } = await post('reset-offsets', request);
-    return offsets.length === 1
-      ? `Partition ${offsets[0][0]} of ${topic} is now at offset ${number(offsets[0][1])}.`
-      : `Reset ${count(offsets.length, 'partition')} of ${topic}.`;
+    /** @type {{ changes: Change[] }} */
+    const { changes } = await post('reset-offsets', { ...request, dry_run: !previewed });
+    setPreview(previewed ? null : { key, changes });
+    if (!previewed) return null;
+    return changes.length === 1
+      ? `Partition ${changes[0].partition} of ${topic} is now at offset ${number(changes[0].new)}.`
+      : `Reset ${count(changes.length, 'partition')} of ${topic}.`;
   };
   return html`<${Dialog}
     title="Reset the offsets of ${group.summary.id}"
-    action="Reset"
+    action=${previewed ? 'Reset' : 'Preview'}
     onSubmit=${onSubmit}
     onClose=${onClose}
   >
@@ -58,5 +65,27 @@ function ResetForm({ group, onClose }) {
       ${target === 'offset' && labelled('Offset', html`<input class="short" type="number" min="0" required ...${bind(offset, setOffset)} />`)}
       ${target === 'time' && labelled('Local time', html`<input type="datetime-local" step="1" required ...${bind(time, setTime)} />`)}
     </div>
+    ${previewed && changeTable(previewed)}
   <//>`;
+}
+
+/** @param {Change[]} changes */
+const changeTable = (changes) =>
+  table(
+    changes,
+    [
+      { title: 'Partition', kind: 'number', cell: (change) => change.partition },
+      { title: 'Old offset', kind: 'number', cell: (change) => (change.old == null ? '–' : number(change.old)) },
+      { title: 'New offset', kind: 'number', cell: (change) => number(change.new) },
+      { title: 'Log end', kind: 'number', cell: (change) => number(change.end) },
+      { title: 'Effect', kind: 'words', cell: effect },
+    ],
+    { label: 'Preview', empty: '' },
+  );
+
+/** @param {Change} change */
+function effect({ old, new: next }) {
+  if (old == null) return 'First commit';
+  if (next === old) return 'No change';
+  return next > old ? `Skips ${count(next - old, 'offset')}` : `Rewinds ${count(old - next, 'offset')}`;
 }

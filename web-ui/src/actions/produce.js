@@ -12,8 +12,9 @@ import { ActionButton, Dialog, bind, post } from './dialog.js';
 
 /**
  * A key or value being edited. `original` is sent until the user changes it, so a resent field keeps its exact bytes.
- * `followsTopic` is set until the user chooses a format or a subject.
- * @typedef {{ format: string, text: string, subject?: string, message?: string, id?: number, isProtobuf?: boolean, original?: string, followsTopic?: boolean }} Draft
+ * `followsTopic` is set until the user chooses a format or a subject. `isNullIfEmpty` makes the field null when its
+ * text is deleted, and is also set only until then.
+ * @typedef {{ format: string, text: string, subject?: string, message?: string, id?: number, isProtobuf?: boolean, original?: string, followsTopic?: boolean, isNullIfEmpty?: boolean }} Draft
  */
 /** @typedef {{ topic: string, features: api.Features, record?: api.RecordRow, onDone?: () => void }} ProduceProps */
 
@@ -38,6 +39,15 @@ function draftOf(field) {
   return schema == null
     ? { format, text, original }
     : { format: 'id', id: schema, isProtobuf: format === 'protobuf', text: indent(text), original };
+}
+
+/**
+ * An empty key would send all such records to one partition, and compaction would keep only one of them.
+ * @type {(field: api.Field | null) => Draft}
+ */
+function keyDraftOf(field) {
+  const draft = draftOf(field);
+  return { ...draft, isNullIfEmpty: draft.format === 'text' };
 }
 
 /**
@@ -76,7 +86,7 @@ export const ProduceButton = (props) =>
 function ProduceForm({ record, features, onDone, onClose, ...props }) {
   const [topic, setTopic] = useState(props.topic);
   const [partition, setPartition] = useState(record ? String(record.partition) : '');
-  const [key, setKey] = useState(() => draftOf(record?.key ?? null));
+  const [key, setKey] = useState(() => keyDraftOf(record?.key ?? null));
   const [value, setValue] = useState(() =>
     record ? draftOf(record.value) : { format: 'text', text: '', followsTopic: true },
   );
@@ -110,7 +120,7 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
         ...${bind(name, (name) => setHeaders(headers.with(index, { name, value })))}
       />
       <input aria-label="Header value" placeholder="Value" ...${bindText(value, setValue)} />
-      ${select(Object.entries(FORMATS), value.format, (format) => setValue(edit(value, { format })), 'Header format')}
+      ${select(Object.entries(FORMATS), value.format, (format) => setValue(edit(value, { format, isNullIfEmpty: false })), 'Header format')}
       <button type="button" onClick=${() => setHeaders(headers.toSpliced(index, 1))}>Remove</button>
     </div>`;
   });
@@ -136,11 +146,15 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
 /** @type {(draft: Draft, changes: Partial<Draft>) => Draft} */
 const edit = (draft, changes) => ({ ...draft, ...changes, original: undefined });
 
-/** Typing into a null field turns it into text. @type {(draft: Draft, set: (draft: Draft) => void) => object} */
+/**
+ * Typing into a null field turns it into text, and deleting that text turns it back.
+ * @type {(draft: Draft, set: (draft: Draft) => void) => object}
+ */
 const bindText = (draft, set) =>
-  bind(draft.format === 'null' ? '' : draft.text, (text) =>
-    set(edit(draft, { text, format: draft.format === 'null' ? 'text' : draft.format })),
-  );
+  bind(draft.format === 'null' ? '' : draft.text, (text) => {
+    if (draft.format === 'null') set(edit(draft, { text, format: 'text', isNullIfEmpty: true }));
+    else set(edit(draft, { text, format: !text && draft.isNullIfEmpty ? 'null' : draft.format }));
+  });
 
 /** @typedef {{ name: string, draft: Draft, set: (draft: Draft) => void }} DraftProps */
 
@@ -154,12 +168,14 @@ function DraftEditor({ rows, topic, topicSubject, features, name, draft: edited,
     ...(features.has_registry && { subject: 'Subject’s latest schema' }),
     ...FORMATS,
   });
-  const placeholder = { null: 'null', id: 'JSON', subject: 'JSON' }[format];
+  const placeholder = { null: 'null', text: 'Empty string', id: 'JSON', subject: 'JSON' }[format];
   const lacksSchemaId = !['id', 'subject', 'null', 'hex'].includes(format);
   return html`<div class="controls">
       ${labelled(
         `${name} format`,
-        select(formats, format, (format) => set(edit(draft, { format, subject, message: '', followsTopic: false }))),
+        select(formats, format, (format) =>
+          set(edit(draft, { format, subject, message: '', followsTopic: false, isNullIfEmpty: false })),
+        ),
       )}
       ${format === 'subject' && html`<${SubjectInput} ...${props} />`}
       ${format === 'id' && draft.isProtobuf && messageInput(props)}
@@ -186,7 +202,7 @@ function SubjectInput(props) {
   const list = useId();
   const subjects = useLive('subjects', { q: draft.subject }, { isOnce: true }).data?.subjects.rows ?? [];
   const binding = bind(draft.subject ?? '', (subject) =>
-    set(edit(draft, { subject, message: '', followsTopic: false })),
+    set(edit(draft, { subject, message: '', followsTopic: false, isNullIfEmpty: false })),
   );
   return html`<input aria-label="${name} subject" placeholder="Subject" list=${list} required ...${binding} />
     <datalist id=${list}>${subjects.map((row) => html`<option value=${row.name} />`)}</datalist>

@@ -58,7 +58,7 @@ export function Acls({ parameters: { q, skip } }) {
     !data.has_authorizer &&
       html`<p class="notice neutral">
         ACLs are not enforced. To enforce them, set <code>authorizer.class.name=StandardAuthorizer</code>. Also name an
-        administrator in <code>super.users</code>, or all clients are denied. This page then needs
+        administrator in <code>super.users</code>, or all clients are denied. The web UI then needs
         <code>http.token</code>.
       </p>`,
     card(count(data.acls.total, 'ACL'), [rows, pager(data.acls)], search('Search by principal or resource')),

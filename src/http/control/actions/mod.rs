@@ -1,13 +1,14 @@
 //! The routes under `/api/actions`, with which the web UI produces a record, creates a topic or resets a group's
-//! offsets. They accept requests from the web UI. All other test control routes reject requests from any web page.
+//! offsets. They accept requests from the web UI. No other route accepts a change from a web page.
 
 pub(in crate::http) mod produce;
 pub(in crate::http) mod reset;
 
 use hyper::body::Incoming;
+use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
 
-use super::{NO_QUERY, enabled, origin};
+use super::enabled;
 use crate::http::body::{JsonBody, RECORDS_BYTES_MAX};
 use crate::http::call::{Call, Handler};
 use crate::http::responses::{HttpError, HttpResult};
@@ -18,11 +19,12 @@ pub(in crate::http) async fn serve(mut call: Call<'_>, body: Incoming, handler: 
     if call.head.method != Method::POST {
         return Err(HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "method not allowed; use POST"));
     }
-    origin::check_same_origin(&call.head.headers, call.context.auth.requires_auth())?;
-    call.context.ui.check_records_access()?;
-    if call.head.uri.query().is_some() && !call.arguments.takes_query {
-        return Err(HttpError::bad_request(NO_QUERY));
+    // Another site can send this content type only after a CORS preflight request, which this server never approves.
+    let content_type = call.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    if content_type.and_then(|value| value.split(';').next()) != Some("application/json") {
+        return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "the Content-Type must be application/json"));
     }
+    call.context.check_records_access()?;
 
     call.body = JsonBody::receive(body, RECORDS_BYTES_MAX, call.running().ok()).await?;
     control.faults.chaos.recovered().await;

@@ -8,11 +8,12 @@ use serde_json::json;
 
 use crate::http::body::RECORDS_BYTES_MAX;
 use crate::http::call::Call;
-use crate::http::control::fixtures::Record;
-use crate::http::control::fixtures::produce::{append_records, rejection};
+use crate::http::control::fixtures::produce::{append_records, check_name, rejection};
+use crate::http::control::fixtures::{Record, find_topic};
 use crate::http::responses::{HttpResult, ok};
 use crate::http::serdes::{REGISTRY_IS_OFF, SchemaInput, Schemas};
 use crate::runtime::Unavailable;
+use crate::schema::overflows;
 use crate::schema::wire::{KEY_HEADER, VALUE_HEADER};
 
 #[derive(Deserialize)]
@@ -40,13 +41,15 @@ enum FieldInput {
     Schema(SchemaInput),
 }
 
-/// Returns the partition and the offset of the new record.
+/// Returns the partition and the offset of the new record. A missing topic is an error, because it is mostly a typo.
 pub(in crate::http) async fn one(call: &Call<'_>) -> HttpResult {
     let handle = &call.running()?.handle;
     let body: ProduceBody = call.body.parse()?;
+    check_name(&body.topic)?;
+    let topic = find_topic(handle, &body.topic)?;
     let schemas = Schemas::of(call.context, handle);
     let record = body.to_record(schemas.as_ref()).map_err(|reason| rejection(&body.topic, &reason))?;
-    let mut appended = append_records(handle, &body.topic, &call.body, &[record]).await?;
+    let mut appended = append_records(handle, &topic, &call.body, &[record]).await?;
     let (partition, offset) = appended.pop().ok_or(Unavailable::Panicked)?;
     Ok(ok(&json!({ "partition": partition, "offset": offset.0 })))
 }
@@ -95,8 +98,8 @@ impl FieldInput {
             Self::Base64(text) => BASE64_STANDARD.decode(text).map_err(|error| format!("expected base64: {error}")),
             Self::Int32(text) => number(text, "a 32-bit integer", i32::to_be_bytes),
             Self::Int64(text) => number(text, "a 64-bit integer", i64::to_be_bytes),
-            Self::Float(text) => number(text, "a number", f32::to_be_bytes),
-            Self::Double(text) => number(text, "a number", f64::to_be_bytes),
+            Self::Float(text) => floating_point(text, "a 32-bit float", f32::to_be_bytes),
+            Self::Double(text) => floating_point(text, "a 64-bit float", f64::to_be_bytes),
             Self::Schema(input) => schemas.ok_or(REGISTRY_IS_OFF)?.serialize(input, None),
         }
     }
@@ -104,6 +107,17 @@ impl FieldInput {
 
 fn number<const N: usize, T: FromStr>(text: &str, expected: &str, write: fn(T) -> [u8; N]) -> Result<Vec<u8>, String> {
     text.trim().parse().map(|number| write(number).to_vec()).map_err(|_| format!("expected {expected}"))
+}
+
+fn floating_point<const N: usize, T: FromStr + Into<f64>>(
+    text: &str,
+    expected: &str,
+    write: fn(T) -> [u8; N],
+) -> Result<Vec<u8>, String> {
+    if overflows::<T>(text.trim()) {
+        return Err(format!("the number is too large for {expected}"));
+    }
+    number(text, expected, write)
 }
 
 /// Whitespace is ignored.

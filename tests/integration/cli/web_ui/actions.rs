@@ -65,6 +65,8 @@ fn record_is_produced_in_each_format_and_an_invalid_one_is_not() {
     for (value, error) in [
         (json!({ "hex": "abc" }), "expected pairs of hex digits"),
         (json!({ "int32": "3000000000" }), "expected a 32-bit integer"),
+        (json!({ "float": "1e99" }), "too large for a 32-bit float"),
+        (json!({ "double": "-1e999" }), "too large for a 64-bit float"),
         (json!({ "schema": { "subject": "x", "json": "1" } }), "subject x does not exist"),
         (order(r#"{"id":1}"#), "status"),
     ] {
@@ -103,6 +105,16 @@ fn record_is_produced_in_each_format_and_an_invalid_one_is_not() {
 }
 
 #[test]
+fn producing_to_a_missing_topic_names_the_nearest_one_and_creates_nothing() {
+    let broker = Broker::start(1);
+    assert_eq!(broker.act("create-topic", &json!({ "topic": "orders" })).0, 200);
+    let (status, response) = broker.act("produce", &json!({ "topic": "oders", "value": { "text": "a" } }));
+    let message = text(&response["error"]);
+    assert!(status == 404 && message.contains("oders does not exist") && message.contains("orders"), "{message}");
+    assert_eq!(http::json(broker.server.http(), "GET", "/api/topic?name=oders", "").0, 404);
+}
+
+#[test]
 fn subjects_of_a_topic_follow_aliases_and_exclude_deleted_ones() {
     let broker = Broker::start(1);
     broker.register("t-value", ORDER_SCHEMA);
@@ -125,7 +137,7 @@ async fn offsets_are_reset_only_for_a_stopped_group() {
     for (partition, to, expected) in [
         (json!(null), json!("latest"), [7, 3]),
         (json!(1), json!("earliest"), [7, 0]),
-        (json!(null), json!({ "offset": 5 }), [5, 3]),
+        (json!(null), json!({ "offset": 3 }), [3, 3]),
         (json!(null), json!({ "time": 8 }), [7, 1]),
     ] {
         assert_eq!(reset("stopped", partition, to).0, 200);
@@ -136,4 +148,23 @@ async fn offsets_are_reset_only_for_a_stopped_group() {
     let statuses = [("running", 0), ("unknown", 0), ("stopped", 2)]
         .map(|(group, partition)| reset(group, json!(partition), json!("latest")).0);
     assert_eq!(statuses, [409, 404, 400]);
+}
+
+#[tokio::test]
+async fn a_preview_and_an_offset_outside_the_log_change_nothing() {
+    let broker = Broker::start(2);
+    broker.append((0..10).map(|index| json!({ "partition": index / 7 })));
+    commit_offsets(&mut connect(broker.server.bootstrap()).await, "g", "t", &[1]).await;
+    let reset = |offset, dry_run| {
+        let body = json!({ "group": "g", "topic": "t", "to": { "offset": offset }, "dry_run": dry_run });
+        broker.act("reset-offsets", &body)
+    };
+    let changes = json!([
+        { "partition": 0, "old": 1, "new": 2, "end": 7 },
+        { "partition": 1, "old": null, "new": 2, "end": 3 },
+    ]);
+    assert_eq!(reset(2, true), (200, json!({ "changes": changes })));
+    let error = json!({ "error": "offset 4 is outside partition 1 of t, which starts at 0 and ends at 3" });
+    assert_eq!([reset(4, true), reset(4, false)], [(400, error.clone()), (400, error)]);
+    assert_eq!(reset(2, false), (200, json!({ "changes": changes })), "the old offsets are unchanged");
 }

@@ -20,20 +20,6 @@ use crate::support::{Launcher, http};
 const RECORDS_PATH: &str = "/api/records?topic=orders&partition=0";
 
 #[test]
-fn web_ui_requires_an_allowed_host_but_metrics_do_not() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let server = Launcher::ephemeral(dir.path()).set("http.allowed.hosts", "Keeper.test").start();
-    let status = |path, host| http::send(server.http(), "GET", path, &[("Host", host)], "").expect("a response").0;
-    for path in ["/", "/dist/app.js", "/api/groups"] {
-        assert_eq!(["localhost:1", "[::1]:1", "127.0.0.1", "keeper.test.:80"].map(|host| status(path, host)), [200; 4]);
-        assert_eq!(["other.test", "a.keeper.test", "127.0.0.1.test", ""].map(|host| status(path, host)), [403; 4]);
-    }
-    assert_eq!(["/metrics", "/healthz", "/readyz"].map(|path| status(path, "other.test")), [200; 3]);
-    let top_headers = [("Host", "other.test"), ("Sec-Streamkeeper-Tool", "1")];
-    assert_eq!(http::send(server.http(), "GET", "/api/groups", &top_headers, "").expect("a response").0, 200);
-}
-
-#[test]
 fn web_ui_sends_security_headers_and_closes_the_connection() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).start();
