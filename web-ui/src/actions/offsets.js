@@ -77,8 +77,8 @@ const changeTable = (changes) =>
       { title: 'Partition', kind: 'number', cell: (change) => change.partition },
       { title: 'Old offset', kind: 'number', cell: (change) => (change.old == null ? '–' : number(change.old)) },
       { title: 'New offset', kind: 'number', cell: (change) => number(change.new) },
-      { title: 'Log end', kind: 'number', cell: (change) => number(change.end) },
-      { title: 'Effect', kind: 'words', cell: effect },
+      { title: 'Log end', kind: 'number wide', cell: (change) => number(change.end) },
+      { title: 'Effect', kind: 'wide', cell: effect },
     ],
     { label: 'Preview', empty: '' },
   );
