@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 
 use super::http::{self, RequestFailed};
 use super::print;
-use super::values::{Output, parse_timeout};
+use super::values::{Output, parse_name, parse_timeout};
 use crate::config::ConfigError;
 use crate::http::GroupWait;
 use crate::http::explain::{Explanation, with_suggestion};
@@ -27,6 +27,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Args, Debug)]
 pub(super) struct ExplainArguments {
     /// The group id. For a Kafka Streams application, this is its application.id.
+    #[arg(value_parser = parse_name)]
     group: String,
     /// The HTTP address of the broker or gateway.
     #[arg(long, value_name = "HOST:PORT|URL", default_value = "127.0.0.1:9464")]
@@ -35,7 +36,8 @@ pub(super) struct ExplainArguments {
     access: http::AuthArguments,
     /// Instead of explaining the group, wait until it reaches this state. The states are stable (all members have their
     /// assignment), consuming (all assigned partitions have been fetched), empty (no members) and caught-up (no records
-    /// after its committed offsets). Exits with 0 on success, or with 1 and the reason on timeout.
+    /// after its committed offsets). Exits with 0 on success, or with 1 and the reason on timeout or if the group does not
+    /// exist.
     #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(GroupWait::NAMED.map(|(name, _)| name)))]
     wait: Option<String>,
     /// With --wait, also wait until the group has exactly this many members and has finished rebalancing.
@@ -122,7 +124,7 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
         WaitResponse { state: Some(state), members: Some(members), nearest, .. } if status == StatusCode::OK => {
             if state == ClassicGroupState::Dead.name() {
                 let hint = with_suggestion(format!("group {group} does not exist"), nearest.as_deref());
-                super::warn(&hint);
+                return Err(ExplainError::Server(hint));
             }
             let noun = if members == 1 { "member" } else { "members" };
             print_result(arguments, format!("{group} is {state} and has {members} {noun}\n"), &body)

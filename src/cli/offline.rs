@@ -9,7 +9,7 @@ use crate::backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
 use crate::cli::backup::{self, UndoArguments};
 use crate::cli::serve::{parse_key_value, read_settings};
 use crate::cli::small_memory::tune_allocator;
-use crate::cli::values::Output;
+use crate::cli::values::{Output, path_operand};
 use crate::cli::warn;
 use crate::config::Config;
 use crate::offline::OwnerKeeper;
@@ -23,13 +23,13 @@ pub(crate) enum OfflineCommand {
     /// Check a data directory or a backup for corruption and report how to recover. Does not modify the data.
     Verify {
         /// The data directory, a backup directory, a backup archive, or - for an archive on stdin.
-        #[arg(default_value = "./data")]
+        #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
     },
     /// Print the state stored in a data directory: topics, groups, offsets and producers.
     Inspect {
         /// The data directory.
-        #[arg(default_value = "./data")]
+        #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
         /// Show only the state of this group.
         #[arg(short, long)]
@@ -44,7 +44,7 @@ pub(crate) enum OfflineCommand {
     /// Write the contents of a data directory to stdout as text, to read, compare or pass to `restore`.
     Dump {
         /// The data directory.
-        #[arg(default_value = "./data")]
+        #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
         /// Omit the record batches.
         #[arg(long)]
@@ -55,10 +55,10 @@ pub(crate) enum OfflineCommand {
         streamkeeper restore [OPTIONS] <SOURCE> <--topic <TOPIC>|--group <GROUP>>")]
     Restore {
         /// A backup directory, a backup archive, - for an archive on stdin, or a file written by `dump`.
-        #[arg(value_name = "SOURCE")]
+        #[arg(value_name = "SOURCE", value_parser = path_operand())]
         file: PathBuf,
         /// The data directory to create. It must be empty or not exist.
-        #[arg(conflicts_with = "part", required_unless_present_any = [
+        #[arg(value_parser = path_operand(), conflicts_with = "part", required_unless_present_any = [
             "part", "new_name", "bootstrap_server", "command_config", "timeout", "schema_registry", "dry_run",
         ])]
         dir: Option<PathBuf>,
@@ -82,14 +82,14 @@ pub(crate) enum OfflineCommand {
     /// Shrink a data directory by rewriting its KV store and deleting obsolete journal files.
     Compact {
         /// The data directory.
-        #[arg(default_value = "./data")]
+        #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
     },
     /// Rebuild a corrupt KV store from the newest dump and the journal, or discard the unreadable records of a
     /// partition.
     Repair {
         /// The data directory.
-        #[arg(default_value = "./data")]
+        #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
         /// Use this dump instead of the newest one. It must come from the same data directory, after its last restore
         /// or rollback. The command cannot always detect an earlier one.

@@ -1,9 +1,12 @@
 //! The kinds of option values that several commands take.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use clap::builder::{PathBufValueParser, TypedValueParser};
 
+use crate::tools::operands;
 use crate::types::units;
 
 /// The value of `--output`.
@@ -11,6 +14,20 @@ use crate::types::units;
 pub(crate) enum Output {
     Text,
     Json,
+}
+
+/// The parser of a positional path.
+pub(super) fn path_operand() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| operands::check_path(&path.to_string_lossy()).map(|()| path))
+}
+
+/// Parses a positional name.
+pub(super) fn parse_name(text: &str) -> Result<String, String> {
+    let is_escaped = std::env::args_os().any(|argument| argument == "--");
+    if !is_escaped {
+        operands::check_name(text)?;
+    }
+    Ok(text.to_owned())
 }
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, &'static str> {

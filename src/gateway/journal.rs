@@ -326,7 +326,7 @@ async fn read(admin: &mut Admin, topic: &str, end: Option<i64>) -> Result<BTreeM
                 return Err(read_failed()(AdminError::TimedOut { after: PROGRESS_TIMEOUT, last }));
             }
             Err(ReadError::Admin(error)) => return Err(read_failed()(error)),
-            Err(error @ ReadError::Batch { .. }) => return Err(invalid_journal(topic, error)),
+            Err(error) => return Err(invalid_journal(topic, error)),
         }
     }
     Ok(records)

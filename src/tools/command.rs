@@ -10,7 +10,7 @@ use super::options::Options;
 use super::output::{Format, Output};
 use super::spec::CommandSpec;
 use super::style::Style;
-use super::{GroupTool, ToolError, connection, native_tools, rules};
+use super::{GroupTool, ToolError, connection, native_tools, operands, rules};
 use crate::client::admin::Admin;
 use crate::runtime::Clock;
 
@@ -63,8 +63,8 @@ pub(super) fn no_positional(options: &mut Options) -> Result<(), ToolError> {
 }
 
 /// Treats the positional arguments as values of `--topic`.
-#[allow(clippy::unnecessary_wraps, reason = "the signature must match `Positional`")]
 pub(super) fn positional_topics(options: &mut Options) -> Result<(), ToolError> {
+    operands::check_topics(options, false)?;
     let topics = std::mem::take(&mut options.positional);
     if !topics.is_empty() {
         options.add("topic", topics);
@@ -133,7 +133,10 @@ impl<'a> Runner<'a> {
             output.data(&format!("{KAFKA_VERSION} (streamkeeper {})\n", env!("CARGO_PKG_VERSION")));
             return Ok(output);
         }
+        // The command's own error is more specific.
+        let checked = style.pick(Ok(()), operands::check(spec, &options));
         (self.positional)(&mut options)?;
+        checked?;
         execute(options, output)
     }
 

@@ -30,13 +30,19 @@ const ALL_PARTITIONS: Range<i64> = 0..i64::MAX;
 
 /// Selects some partitions of the topics that match a regex.
 struct Filter {
+    /// The regex as the user wrote it.
+    name: String,
     topic: Regex,
-    partitions: Vec<Range<i64>>,
+    partitions: Range<i64>,
 }
 
 impl Filter {
+    fn new(name: &str, partitions: Range<i64>) -> Result<Self, String> {
+        Ok(Self { name: name.to_owned(), topic: topic_regex(name)?, partitions })
+    }
+
     fn selects(&self, topic: &str, partition: i32) -> bool {
-        self.partitions.iter().any(|range| range.contains(&partition.into())) && self.topic.is_match(topic)
+        self.partitions.contains(&partition.into()) && self.topic.is_match(topic)
     }
 }
 
@@ -78,23 +84,24 @@ async fn print(session: &mut Session<()>, filters: &[Filter], time: OffsetSpec) 
     let excludes_internal = session.options.has("exclude-internal-topics");
     let mut specs = BTreeMap::new();
     let topics = session.admin.list_topics().await?;
-    let has_topic = topics.keys().any(|name| filters.iter().any(|filter| filter.topic.is_match(name)));
-    for (name, topic) in topics {
-        if topic.is_internal && excludes_internal {
-            continue;
-        }
-        for index in topic.partitions.into_keys() {
-            if filters.iter().any(|filter| filter.selects(&name, index)) {
-                specs.insert(TopicPartition::new(&name, index), time);
+    for (name, topic) in topics.iter().filter(|(_, topic)| !(topic.is_internal && excludes_internal)) {
+        for index in topic.partitions.keys() {
+            if filters.iter().any(|filter| filter.selects(name, *index)) {
+                specs.insert(TopicPartition::new(name, *index), time);
             }
         }
     }
-    if specs.is_empty() {
+    let is_unmatched = |filter: &&Filter| !specs.keys().any(|key| filter.selects(&key.topic, key.partition));
+    // Kafka's tool fails only if nothing matches.
+    let unmatched = filters.iter().find(is_unmatched).filter(|_| session.options.style == Style::Native);
+    if specs.is_empty() || unmatched.is_some() {
         let describe = session.options.suggested_command("topics describe");
         let failure = Failure::new("Could not match any topic-partitions with the specified filters");
-        return Err(match session.options.value("topic").filter(|_| !has_topic) {
-            Some(name) => failure.lacking(Missing::Topic(name.to_owned())),
-            None => failure.natively(format!("no partition matches; {describe} shows the partitions")),
+        let Some(Filter { name, topic, partitions }) = unmatched else { return Err(failure.into()) };
+        return Err(if topics.keys().any(|existing| topic.is_match(existing)) {
+            failure.natively(format!("'{name}' has no partition {}; {describe} shows the partitions", partitions.start))
+        } else {
+            failure.lacking(Missing::Topic(name.clone()))
         }
         .into());
     }
@@ -150,7 +157,14 @@ fn filters(options: &Options) -> Result<Vec<Filter>, String> {
     let partitions = partitions.ok_or_else(|| {
         format!("--partitions expects a comma separated list of numeric partition ids, but received: {list}")
     })?;
-    Ok(vec![Filter { topic: topic_regex(options.value("topic").unwrap_or(".*"))?, partitions }])
+    let topics = options.value("topic").unwrap_or(".*");
+    let mut filters = Vec::new();
+    for name in options.style.pick(vec![topics], topics.split_terminator(',').collect()) {
+        for range in &partitions {
+            filters.push(Filter::new(name, range.clone())?);
+        }
+    }
+    Ok(filters)
 }
 
 /// Parses one `TOPIC[:PARTITIONS]` of `--topic-partitions`.
@@ -163,7 +177,7 @@ fn parse_pattern(pattern: &str) -> Result<Filter, String> {
     };
     let range = range.ok_or_else(|| format!("Invalid rule specification: {pattern}"))?;
     let topic = if topic.is_empty() { ".*" } else { topic };
-    Ok(Filter { topic: topic_regex(topic)?, partitions: vec![range] })
+    Filter::new(topic, range)
 }
 
 /// Parses the bounds of a range, either of which may be empty.

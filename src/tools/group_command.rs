@@ -57,9 +57,7 @@ fn run(
     let runner = Runner::new(invocation, tool.name(), positional);
     runner.run(|options, mut output| {
         let action = select_action(tool, &options)?;
-        for warning in usage::unused_option_warnings(action, &options) {
-            output.warning(warning);
-        }
+        usage::check_unused(action, &options, &mut output)?;
         if action == Action::ValidateRegex {
             validate_regex(options.value("validate-regex").unwrap_or_default(), &mut output);
             return Ok(output);

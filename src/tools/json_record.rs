@@ -309,7 +309,6 @@ mod tests {
                 offset: 9,
                 leader_epoch: None,
                 timestamp_type: TimestampType::CreateTime,
-                is_transactional: false,
                 record: record.unwrap(),
             };
             let mut line = Vec::new();

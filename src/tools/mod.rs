@@ -36,6 +36,7 @@ pub(crate) mod internal_topics;
 mod json_record;
 mod list;
 mod mirror;
+pub(crate) mod operands;
 mod options;
 mod output;
 mod parse;

@@ -41,6 +41,8 @@ pub(super) struct Options {
     by_name: BTreeMap<&'static str, Vec<String>>,
     /// The positional arguments.
     pub(super) positional: Vec<String>,
+    /// How many of the positional arguments follow `--`.
+    pub(super) escaped_count: usize,
     /// The name of each option on the command line, in order.
     pub(super) order: Vec<&'static str>,
     /// The names that may be used, in addition to [`COMMON_NAMES`].
@@ -55,6 +57,7 @@ impl Options {
             style,
             by_name: BTreeMap::new(),
             positional: Vec::new(),
+            escaped_count: 0,
             order: Vec::new(),
             known_names,
             client: OnceCell::new(),
@@ -113,6 +116,11 @@ impl Options {
     pub(super) fn add(&mut self, name: &'static str, values: impl IntoIterator<Item = String>) {
         self.assert_known(name);
         self.by_name.entry(name).or_default().extend(values);
+    }
+
+    /// The positional arguments before `--`.
+    pub(super) fn unescaped(&self) -> &[String] {
+        self.positional.split_at(self.positional.len().saturating_sub(self.escaped_count)).0
     }
 
     /// Whether the option was given.

@@ -3,15 +3,20 @@
 //! In text format, notices go to stdout along with the data, as in Kafka's tools. In CSV and JSON format, stdout has
 //! only the data and notices go to stderr. Native commands print all errors to stderr, after the name of the binary.
 //!
+//! A native command that does not do what was asked exits with 1. If it knows that before it changes anything, it stops
+//! at [`Output::deviate`]. A stream of records continues, and reports to [`Omissions`].
+//!
 //! Messages and table cells are escaped here, because they contain names chosen by clients.
 
+use std::cell::Cell;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write as _};
 use std::process::ExitCode;
+use std::rc::Rc;
 
 use serde_json::Value;
 
-use super::error::Failure;
+use super::error::{Failure, ToolError};
 use super::style::Style;
 use super::table::Table;
 use crate::stdout;
@@ -28,6 +33,23 @@ pub(super) fn eprint_now(text: impl Display) {
 fn line(message: &str) -> String {
     let text = message.trim_start_matches('\n');
     format!("{}{}\n", "\n".repeat(message.len() - text.len()), printable(text))
+}
+
+/// Remembers whether a stream has omitted anything that was requested. Clones share that state.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Omissions(Rc<Cell<bool>>);
+
+impl Omissions {
+    /// Prints an error immediately. The command continues.
+    pub(super) fn report(&self, error: impl Display) {
+        self.0.set(true);
+        eprint_now(format_args!("streamkeeper: {error}"));
+    }
+
+    /// Sets the exit code to 1 if anything was omitted.
+    pub(super) fn apply_to(&self, output: &mut Output) {
+        output.has_failed |= self.0.get();
+    }
 }
 
 /// The output format.
@@ -96,6 +118,10 @@ impl Output {
         self.format
     }
 
+    pub(super) fn style(&self) -> Style {
+        self.style
+    }
+
     /// Prints a table after a blank line. A native command that has failed omits an empty table.
     pub(super) fn table_after_blank(&mut self, table: &Table) {
         if self.style == Style::Native && self.has_failed && table.is_empty() {
@@ -132,6 +158,24 @@ impl Output {
     pub(super) fn warning(&mut self, text: impl Display) {
         let line = line(&abbreviated(&text.to_string(), MESSAGE_BYTES_MAX));
         self.err += &line;
+    }
+
+    /// Reports that the command cannot do exactly what was asked. Kafka's tools print `kafka_warning`, if there is one,
+    /// and continue. A native command fails with `error`.
+    pub(super) fn deviate(&mut self, kafka_warning: Option<&str>, error: impl Display) -> Result<(), ToolError> {
+        if self.style == Style::Native {
+            return Err(ToolError::failed(error.to_string()));
+        }
+        if let Some(warning) = kafka_warning {
+            self.warning(warning);
+        }
+        Ok(())
+    }
+
+    /// Reports an option that the command would ignore.
+    pub(super) fn unused_option(&mut self, name: &str, condition: &str) -> Result<(), ToolError> {
+        let text = format!("--{name} has no effect {condition}");
+        self.deviate(Some(&format!("WARN {text}.")), text)
     }
 
     /// Prints a confirmation or a tip to stderr, if a native command runs on a terminal. Scripts do not get it.

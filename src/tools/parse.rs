@@ -17,6 +17,7 @@ impl CommandSpec {
         let mut rest = arguments.iter().peekable();
         while let Some(argument) = rest.next() {
             if argument == "--" {
+                options.escaped_count = rest.len();
                 options.positional.extend(rest.cloned());
                 break;
             }
@@ -38,8 +39,9 @@ impl CommandSpec {
                 }
                 (_, Some(value)) => Some(value.to_owned()),
                 (Arity::Optional(_), None) => rest.next_if(|next| !next.starts_with('-')).cloned(),
-                // The next argument is the value even if it starts with a dash, so that `--shift-by -2` works.
-                (_, None) => match rest.next() {
+                // The next argument is the value even if it starts with a dash, so that `--shift-by -2` works. A
+                // native command does not take another option for a value.
+                (_, None) => match rest.next_if(|next| style == Style::Kafka || !self.is_long_option(next)) {
                     Some(value) => Some(value.clone()),
                     None => return Err(ToolError::Usage(format!("Option {dashes}{name} requires an argument"))),
                 },
@@ -60,6 +62,10 @@ impl CommandSpec {
             options.order.push(name);
         }
         Ok(options)
+    }
+
+    fn is_long_option(&self, argument: &str) -> bool {
+        argument.strip_prefix("--").is_some_and(|name| self.options().any(|option| option.name == name))
     }
 }
 

@@ -10,7 +10,7 @@ use super::csv::{GroupOffsets, Rows, formulas, read_offsets, write_offsets};
 use super::error::Failure;
 use super::group_lookup::{self, not_found};
 use super::output::Format;
-use super::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, clamp_to_log, only_older_records, plan};
+use super::reset_plan::{Notice, PartitionOffsets, ResetTarget, clamp_to_log, only_older_records, plan};
 use super::reset_scope::{CurrentOffsets, input_topics};
 use super::scope::{TopicArgument, parse_topics};
 use super::style::Style;
@@ -25,6 +25,8 @@ use crate::types::printable::pluralize;
 
 const NOT_EXECUTED: &str = "WARN: No offsets are changed without --execute. Pass --dry-run to preview a reset; Kafka 5.0 will require one \
  of the two.";
+pub(super) const NEEDS_DRY_RUN_OR_EXECUTE: &str =
+    "Use either --dry-run to preview the new offsets, or --execute to apply them";
 const DRY_RUN: &str = "\nDry run: nothing was changed. To set these offsets, use --execute.";
 const EXPORT_IS_DEPRECATED: &str =
     "WARN: --export is deprecated and will be removed in Kafka 5.0. Use --export-offsets instead.";
@@ -55,26 +57,23 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
     let is_export = action == Action::ExportOffsets;
     let options = &session.options;
     let is_execute = options.has("execute");
-    // With `--from-file`, the file determines the partitions.
     let topic_option = if options.has("topic") { "topic" } else { "input-topic" };
-    let topics = if options.has("from-file") { &[] } else { options.values(topic_option) };
-    let topics = parse_topics(topics)?;
+    let mut topics = parse_topics(options.values(topic_option))?;
     let target = ResetTarget::read(options, session.clock.wall())?;
     if options.has("export") {
         session.output.warning(EXPORT_IS_DEPRECATED);
     }
     if !is_export && !is_execute && !options.has("dry-run") {
-        session.output.warning(NOT_EXECUTED);
+        session.output.deviate(Some(NOT_EXECUTED), NEEDS_DRY_RUN_OR_EXECUTE)?;
     }
 
     let group_ids = session.group_ids().await?;
-    let file = match session.options.value("from-file") {
-        Some(path) => Some((path.to_owned(), read_offsets(path, &read_file(path)?, &group_ids)?)),
-        None => None,
-    };
-    if let Some((path, _)) = file.as_ref().filter(|(_, rows)| rows.is_empty() && session.options.style == Style::Native)
-    {
-        session.output.warning(format_args!("WARN {path} contains no offsets; nothing was reset."));
+    let mut file = None;
+    if let Some(path) = session.options.value("from-file").map(str::to_owned) {
+        let rows = read_offsets(&path, &read_file(&path)?, &group_ids, session.options.style)?;
+        // The file determines the partitions.
+        check_rows(session, &path, &rows, &std::mem::take(&mut topics))?;
+        file = Some((path, rows));
     }
     let spec = ResetSpec { topics, target, file };
 
@@ -108,12 +107,9 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
 
     if is_export || session.options.has("export") {
         let with_group = session.options.has("all-groups") || group_ids.len() > 1;
-        session.output.data(&write_offsets(&planned, with_group));
-        for name in formulas(&planned, with_group) {
-            session.output.warning(format_args!(
-                "WARN A spreadsheet may evaluate '{name}' as a formula. Import that column as text."
-            ));
-        }
+        // KIP-1359 specifies the output of `--export-offsets`.
+        let style = if is_export { Style::Kafka } else { session.options.style };
+        export(session, &planned, with_group, style);
     } else {
         print(session, &planned);
         if planned.iter().any(|group| !group.offsets.is_empty()) {
@@ -121,6 +117,39 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         }
     }
     Ok(())
+}
+
+fn export(session: &mut Session, groups: &[GroupOffsets], with_group: bool, style: Style) {
+    session.output.data(&write_offsets(groups, with_group, style));
+    if style == Style::Kafka {
+        for name in formulas(groups, with_group) {
+            session.output.warning(format_args!(
+                "WARN A spreadsheet may evaluate '{name}' as a formula. Import that column as text."
+            ));
+        }
+    }
+}
+
+/// Checks that the file has rows for each named group, and only for the named topics.
+fn check_rows(session: &mut Session, path: &str, rows: &Rows, topics: &[TopicArgument]) -> Result<(), ToolError> {
+    let Session { options, output, .. } = session;
+    if rows.is_empty() {
+        output.deviate(None, format_args!("{path} contains no offsets"))?;
+    }
+    if let Some(group_id) = options.values("group").iter().find(|group_id| !rows.contains_key(*group_id)) {
+        output.deviate(None, format_args!("{path} contains no offsets for group '{group_id}'"))?;
+    }
+    let is_named = |partition| topics.is_empty() || topics.iter().any(|topic| topic.selects(partition));
+    if let Some((partition, row)) = rows.values().flatten().find(|(partition, _)| !is_named(*partition)) {
+        let text = format!("{path}, line {}: partition {partition} is not among the named topics", row.line);
+        output.deviate(Some(&format!("WARN {text}, but --from-file resets it too.")), text)?;
+    }
+    Ok(())
+}
+
+/// Whether the command only prints offsets as CSV.
+fn only_exports(session: &Session) -> bool {
+    session.output.format() == Format::Csv && !session.options.has("execute")
 }
 
 /// Reads an offsets file as text, rejecting one that is too large to parse within the memory limit.
@@ -170,10 +199,9 @@ async fn plan_groups(
     let mut current =
         if is_relative || needs_committed { session.current_offsets(&group_ids).await? } else { ByGroup::new() };
     let named_partitions = session.partitions_of(&spec.topics).await?;
-    let is_export = session.output.format() == Format::Csv && !session.options.has("execute");
     // A reset of named topics can initialize a new group. The group must exist only if the command selects all of its
     // topics or exports its current offsets.
-    let needs_group = spec.selects_all_topics() || (is_export && is_relative);
+    let needs_group = spec.selects_all_topics() || (only_exports(session) && is_relative);
 
     let mut selected = Vec::new();
     for (group_id, details) in groups {
@@ -192,12 +220,11 @@ async fn plan_groups(
             }
             None => named_partitions.clone(),
         };
-        // Only `groups reset-offsets` selects all topics by default.
-        let has_scope = !spec.selects_all_topics() || session.options.has_any(&["all-topics", "all-input-topics"]);
-        if !has_scope && partitions.is_empty() {
-            return Err(ToolError::failed(format!(
-                "group '{group_id}' has no offsets to reset; name a topic with --topic"
-            )));
+        let may_be_empty =
+            session.options.has_any(&["all-groups", "delete-all-internal-topics", "delete-internal-topic"]);
+        if spec.selects_all_topics() && partitions.is_empty() && !may_be_empty {
+            let option = if session.options.has("all-input-topics") { "input-topic" } else { "topic" };
+            deviate(session, None, &format!("group '{group_id}' has no offsets; name a topic with --{option}"))?;
         }
         selected.push(SelectedGroup { group_id, partitions, current });
     }
@@ -245,25 +272,48 @@ fn plan_offset(
     let planned = match (partition_offsets, row, spec.target) {
         (Some(partition_offsets), Some((_, row)), _) => clamp_to_log(row.offset, partition, partition_offsets),
         (Some(log), None, Some(target)) => {
-            let PlannedOffset { offset, notice } = self::plan(target, partition, log)?;
-            let corrected = only_older_records(session.options.style, target, partition, log);
-            PlannedOffset { offset, notice: corrected.map(Notice::Adjusted).or(notice) }
+            if let Some(text) = only_older_records(session.options.style, target, partition, log) {
+                session.output.warning(format_args!("WARN {text}"));
+                return Ok(Some(log.latest));
+            }
+            plan(target, partition, log)?
         }
         (None, Some((file, row)), _) => {
             let message = format!("{file}, line {}: partition {partition} does not exist", row.line);
             return Err(ToolError::failed(message));
         }
         _ => {
-            session.output.warning(format_args!("WARN Skipping {partition}, which no longer exists."));
+            let warning = format!("WARN Skipping {partition}, which no longer exists.");
+            deviate(session, Some(&warning), &format!("partition {partition} no longer exists"))?;
             return Ok(None);
         }
     };
     match planned.notice {
-        Some(Notice::Adjusted(message)) => session.output.warning(format_args!("WARN {message}")),
+        // KIP-1359 exports the log end offset of a partition without a committed offset.
+        Some(Notice::Adjusted { warning, .. })
+            if only_exports(session) && spec.target == Some(ResetTarget::Current) =>
+        {
+            session.output.warning(warning);
+        }
+        Some(Notice::Adjusted { warning, error }) => {
+            let location = row.map(|(file, row)| format!("{file}, line {}: ", row.line)).unwrap_or_default();
+            deviate(session, Some(&warning), &(location + &error))?;
+        }
         Some(Notice::NoRecordAtTime(message)) => session.output.notice(format_args!("\n{message}")),
         None => {}
     }
     Ok(Some(planned.offset))
+}
+
+/// Like [`super::output::Output::deviate`], but an export that fails still prints the rows of Kafka's tool.
+fn deviate(session: &mut Session, kafka_warning: Option<&str>, error: &str) -> Result<(), ToolError> {
+    match session.output.deviate(kafka_warning, error) {
+        Err(error) if only_exports(session) => {
+            session.output.failure(error);
+            Ok(())
+        }
+        result => result,
+    }
 }
 
 /// Alters the offsets of a group that has no members.

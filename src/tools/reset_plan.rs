@@ -59,11 +59,11 @@ pub(super) struct PlannedOffset {
     pub(super) notice: Option<Notice>,
 }
 
-/// A message about a planned offset, in Kafka's wording.
+/// A message about a planned offset.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Notice {
-    /// The offset was clamped or defaulted. Kafka's tools log this as a warning.
-    Adjusted(String),
+    /// The offset was clamped or defaulted. Kafka's tools log a warning, and a native command fails with the error.
+    Adjusted { warning: String, error: String },
     /// No record exists at or after the target timestamp. Kafka's tools print this with the result.
     NoRecordAtTime(String),
 }
@@ -83,9 +83,10 @@ pub(super) fn plan(
             if let Some(offset) = committed {
                 return plain(offset);
             }
-            let message =
-                format!("No offset is committed for topic partition {partition}. Value will be set to {latest}.");
-            Ok(PlannedOffset { offset: latest, notice: Some(Notice::Adjusted(message)) })
+            let warning =
+                format!("WARN No offset is committed for topic partition {partition}. Value will be set to {latest}.");
+            let error = format!("partition {partition} has no committed offset; use --to-earliest or --to-latest");
+            Ok(PlannedOffset { offset: latest, notice: Some(Notice::Adjusted { warning, error }) })
         }
         ResetTarget::Offset(offset) => Ok(clamp_to_log(offset, partition, offsets)),
         ResetTarget::ShiftBy(shift) => {
@@ -124,7 +125,12 @@ pub(super) fn clamp_to_log(offset: i64, partition: &TopicPartition, offsets: Par
     let PartitionOffsets { earliest, latest, .. } = offsets;
     let clamped = |end, side, to| {
         let message = format!("New offset ({offset}) is {side} than {end} offset for topic partition {partition}.");
-        PlannedOffset { offset: to, notice: Some(Notice::Adjusted(format!("{message} Value will be set to {to}."))) }
+        let warning = format!("WARN {message} Value will be set to {to}.");
+        let error = format!(
+            "partition {partition} has offsets {earliest} to {latest}, not {offset}; use an offset in that range, or \
+             --to-{end}"
+        );
+        PlannedOffset { offset: to, notice: Some(Notice::Adjusted { warning, error }) }
     };
     if offset > latest {
         clamped("latest", "higher", latest)
@@ -142,7 +148,8 @@ mod tests {
     fn planned(target: ResetTarget, offsets: PartitionOffsets) -> (i64, String) {
         let planned = plan(target, &TopicPartition::new("tour-in", 1), offsets).unwrap();
         let message = planned.notice.map(|notice| match notice {
-            Notice::Adjusted(text) | Notice::NoRecordAtTime(text) => text,
+            Notice::Adjusted { warning, .. } => warning.replace("WARN ", ""),
+            Notice::NoRecordAtTime(text) => text,
         });
         (planned.offset, message.unwrap_or_default())
     }

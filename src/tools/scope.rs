@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use regex::Regex;
 
 use super::ToolError;
+use crate::client::admin::TopicPartition;
 
 /// A topic, or some partitions of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +13,12 @@ pub(super) struct TopicArgument {
     pub(super) topic: String,
     /// Empty means all partitions.
     pub(super) partitions: BTreeSet<i32>,
+}
+
+impl TopicArgument {
+    pub(super) fn selects(&self, partition: &TopicPartition) -> bool {
+        self.topic == partition.topic && (self.partitions.is_empty() || self.partitions.contains(&partition.partition))
+    }
 }
 
 /// Parses the values of `--topic` or `--input-topic`.

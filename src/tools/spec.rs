@@ -147,7 +147,7 @@ impl CommandSpec {
         self.entries().filter(|option| option.arity != Arity::Positional)
     }
 
-    fn entries(&self) -> impl Iterator<Item = &'static OptionSpec> {
+    pub(super) fn entries(&self) -> impl Iterator<Item = &'static OptionSpec> {
         self.sections.iter().flat_map(|section| section.entries())
     }
 

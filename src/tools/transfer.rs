@@ -1,7 +1,6 @@
 //! `streamkeeper groups copy-offsets` and `import-offsets`: set a group's offsets from another group or from a file.
 //!
-//! Unlike a reset, these commands never clamp an offset. An out-of-range offset is an error, and no offsets are
-//! changed.
+//! An out-of-range offset is an error, and no offsets are changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +10,7 @@ use super::group_lookup::{check_inactive, not_found};
 use super::internal_topics::is_named_internal;
 use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
-use super::scope::parse_topics;
+use super::scope::{TopicArgument, parse_topics};
 use super::{GroupTool, ToolError};
 use crate::client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
 use crate::signals::until_signal;
@@ -41,18 +40,22 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     check_inactive(&to, target.as_ref())?;
 
     let is_share_group = session.tool == GroupTool::Share;
-    let mut offsets = session.admin.group_offsets(&from, is_share_group).await?;
+    let offsets = session.admin.group_offsets(&from, is_share_group).await?;
     let mut kept = session.admin.group_offsets(&to, is_share_group).await?;
     kept.retain(|partition, _| !offsets.contains_key(partition));
     if topics.is_empty() {
         warn_repartition_topics(session, &offsets, [from.as_str(), to.as_str()]);
     } else {
-        let selected = session.partitions_of(&topics).await?;
-        offsets.retain(|partition, _| selected.contains(partition));
-        kept.retain(|partition, _| selected.contains(partition));
+        kept.retain(|partition, _| topics.iter().any(|topic| topic.selects(partition)));
     }
-    if offsets.is_empty() {
-        return Err(ToolError::failed(format!("Group {from} has no offsets to copy")));
+    let offsets = select(session, &from, offsets, &topics).await?;
+    // The target would skip records of a copied topic that the source has not read.
+    let copied_topics: BTreeSet<&str> = offsets.keys().map(|partition| partition.topic.as_str()).collect();
+    if let Some(partition) = kept.keys().find(|partition| copied_topics.contains(partition.topic.as_str())) {
+        return Err(ToolError::failed(format!(
+            "partition {partition}: {to} has an offset, but {from} has none; delete that offset, or name the \
+             partitions to copy with --topic"
+        )));
     }
     let log_offsets = session.partition_offsets(&offsets.keys().cloned().collect(), None).await?;
     check_offsets(&log_offsets, &offsets, |_| format!("group {from}"))?;
@@ -60,6 +63,30 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
         session.output.warning(format_args!("WARN {partition}: {from} has no offset, so {to} keeps offset {offset}."));
     }
     apply(session, &[OffsetChange { group_id: to, is_share_group, set: offsets, delete: Vec::new() }]).await
+}
+
+/// Returns the offsets that `topics` selects, or all without it. Each named topic or partition must have an offset.
+pub(super) async fn select(
+    session: &mut Session,
+    group_id: &str,
+    mut offsets: Offsets,
+    topics: &[TopicArgument],
+) -> Result<Offsets, ToolError> {
+    if !topics.is_empty() {
+        let selected = session.partitions_of(topics).await?;
+        offsets.retain(|partition, _| selected.contains(partition));
+    }
+    let missing = |what: &str| Err(ToolError::failed(format!("Group {group_id} has no offsets to copy{what}")));
+    for argument in topics {
+        let mut named = argument.partitions.iter().map(|index| TopicPartition::new(&argument.topic, *index));
+        if let Some(partition) = named.find(|partition| !offsets.contains_key(partition)) {
+            return missing(&format!(" in partition {partition}"));
+        }
+        if !offsets.keys().any(|partition| argument.selects(partition)) {
+            return missing(&format!(" in topic {}", argument.topic));
+        }
+    }
+    if offsets.is_empty() { missing("") } else { Ok(offsets) }
 }
 
 /// Warns about the repartition topics of either group. Their offsets are still copied, because a deleted group that is
@@ -80,9 +107,9 @@ fn warn_repartition_topics(session: &mut Session, offsets: &Offsets, group_ids: 
 /// Imports offsets from a file.
 pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
     let file = session.options.value("file").expect("the rules require the file").to_owned();
-    let rows: Rows = read_offsets(&file, &read_file(&file)?, session.options.values("group"))?;
+    let rows: Rows = read_offsets(&file, &read_file(&file)?, session.options.values("group"), session.options.style)?;
     if rows.is_empty() {
-        session.output.warning(format_args!("WARN {file} contains no offsets; nothing was imported."));
+        return Err(ToolError::failed(format!("{file} contains no offsets")));
     }
 
     let group_ids: Vec<String> = rows.keys().cloned().collect();

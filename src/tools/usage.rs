@@ -2,6 +2,7 @@
 
 use super::command::no_positional;
 use super::options::Options;
+use super::output::Output;
 use super::scope::parse_topics;
 use super::suggestions::unknown_action;
 use super::{GroupTool, ToolError, list};
@@ -64,31 +65,25 @@ pub(super) fn action_and_groups(options: &mut Options, names: &[&str]) -> Result
     Ok(())
 }
 
-/// Returns warnings for options that Kafka's tools accept but ignore with this action.
-pub(super) fn unused_option_warnings(action: Action, options: &Options) -> Vec<String> {
-    let mut warnings = Vec::new();
-    let mut warn = |names: &[&str], condition: &str| {
-        for name in options.given(names) {
-            warnings.push(format!("WARN --{name} has no effect {condition}."));
-        }
+/// Reports the options that Kafka's tools accept but ignore with this action.
+pub(super) fn check_unused(action: Action, options: &Options, output: &mut Output) -> Result<(), ToolError> {
+    let mut report = |names: &[&str], condition: &str| {
+        options.given(names).into_iter().try_for_each(|name| output.unused_option(name, condition))
     };
 
     if action != Action::Describe {
-        warn(&["members", "offsets", "topology", "verbose"], "without --describe");
+        report(&["members", "offsets", "topology", "verbose"], "without --describe")?;
     }
     if !matches!(action, Action::Describe | Action::List) {
-        warn(&["state"], "without --describe or --list");
+        report(&["state"], "without --describe or --list")?;
     }
     if action != Action::List {
-        warn(&["type"], "without --list");
+        report(&["type"], "without --list")?;
     }
     if !matches!(action, Action::ResetOffsets | Action::ExportOffsets) {
         let condition = "without --reset-offsets or --export-offsets";
-        warn(TARGETS, condition);
-        warn(&["all-topics"], condition);
+        report(TARGETS, condition)?;
+        report(&["all-topics"], condition)?;
     }
-    if action == Action::ResetOffsets && options.has("from-file") {
-        warn(&["topic", "input-topic"], "with --from-file");
-    }
-    warnings
+    Ok(())
 }

@@ -72,7 +72,7 @@ impl Comparison {
             });
             polled.await.map_err(|error| match error {
                 ReadError::Admin(error) => error.into(),
-                ReadError::Batch { .. } => rejected(&error),
+                _ => rejected(&error),
             })?;
             progress.advance(bytes);
             if reader.positions == position {

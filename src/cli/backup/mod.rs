@@ -15,7 +15,7 @@ use super::http::{AuthArguments, Credentials, Endpoint};
 use super::serve::read_settings;
 use crate::backup::console::{MIB, ProgressBar, describe, format_bytes, print_text};
 use crate::backup::{self, BackupDir, BackupError, LocalAccess, Options, Progress, Scrub, Summary, rejected};
-use crate::cli::values::Output;
+use crate::cli::values::{Output, path_operand};
 use crate::config::{Config, Setting};
 use crate::platform::fs::{stdout_file, sync_as_supported};
 use crate::platform::permissions::owner_other_than_root;
@@ -43,7 +43,7 @@ const IMAGE_WORKING_DIRS: [&str; 2] = ["/bitnami/kafka", "/kafka"];
 pub(super) struct BackupArguments {
     /// The backup directory, which is created if necessary and receives only what is new. With -, a full backup is
     /// written to stdout as a tar archive.
-    #[arg(value_name = "DIR|-")]
+    #[arg(value_name = "DIR|-", value_parser = path_operand())]
     destination: PathBuf,
     /// The data directory of a broker on this host. Read access to it permits the backup [default: log.dirs, else
     /// ./data].

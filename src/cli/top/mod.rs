@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use super::explain::ExplainError;
 use super::http::{self, RequestFailed};
 use super::print;
-use super::values::{Output, parse_duration};
+use super::values::{Output, parse_duration, parse_name};
 use crate::http::ui::group::GroupView;
 use crate::http::ui::groups::GroupList;
 use crate::http::ui::listing::ROWS_MAX;
@@ -32,6 +32,7 @@ const SORT_ORDERS: [&str; 5] = ["state", "lag", "name", "members", "rebalance"];
 #[derive(Args, Clone, Debug)]
 pub(super) struct TopArguments {
     /// Show the tasks and partitions of this group instead of listing all groups.
+    #[arg(value_parser = parse_name)]
     group: Option<String>,
     /// The HTTP address of the broker or gateway.
     #[arg(long, value_name = "HOST:PORT|URL", default_value = "127.0.0.1:9464")]

@@ -79,6 +79,7 @@ use self::erased::AdminRequest;
 pub(crate) use self::new_topics::creatable_topic;
 pub(crate) use self::offset_change::{OffsetChange, OffsetChangeError, Offsets};
 pub(crate) use self::quotas::ClientQuotaEntity;
+pub(crate) use self::records::FetchPosition;
 pub(crate) use self::resource_configs::ConfigResourceType;
 pub(crate) use self::static_membership::{StaticMembership, StaticMembershipOptions};
 pub(crate) use self::transactions::TransactionalWriter;

@@ -20,13 +20,13 @@ use crate::protocol::messages::produce_response::PartitionProduceResponse;
 use crate::protocol::messages::{
     FetchRequest, FetchResponse, InitProducerIdRequest, MetadataRequest, ProduceRequest, ProduceResponse,
 };
-use crate::protocol::{StrBytes, message};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
+use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
+use crate::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TopicId};
 
 /// The last `Produce` version that does not implicitly add partitions to a transaction.
 const PRODUCE_VERSION: i16 = 11;
-/// The last `Fetch` version that identifies topics by name. Later versions use topic ids.
-const FETCH_VERSION: i16 = 12;
+/// The first `Fetch` version that identifies topics by id.
+const FETCH_BY_ID_FROM: i16 = 13;
 /// With `acks=all`, the broker responds once all in-sync replicas have the batch.
 const ACKS_ALL: i16 = -1;
 /// The maximum number of retries while an auto-created topic is still unknown. Kafka reports the topic as unknown in
@@ -38,6 +38,14 @@ const PARTITION_BYTES_MAX: usize = 4 * 1024 * 1024;
 const PARTITION_BYTES_MIN: usize = 64 * 1024;
 /// The maximum pause that the client honors when a broker sets `throttle_time_ms`.
 const THROTTLE_MAX: Duration = Duration::from_mins(5);
+
+/// Where a fetch starts in a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FetchPosition {
+    pub(crate) offset: i64,
+    /// The leader epoch of the previous record. With it, the broker reports a log that has been truncated.
+    pub(crate) last_epoch: Option<i32>,
+}
 
 impl Admin {
     /// Describes a topic, and auto-creates it if it does not exist and the brokers allow that.
@@ -122,24 +130,34 @@ impl Admin {
     }
 
     /// Fetches partitions from the given offsets, and waits up to `wait` for data. The result may omit partitions.
+    ///
+    /// If `topic_ids` has all the topics and the broker supports it, they are fetched by id.
     pub(crate) async fn fetch(
         &mut self,
-        offsets: &BTreeMap<TopicPartition, i64>,
+        offsets: &BTreeMap<TopicPartition, FetchPosition>,
+        topic_ids: &BTreeMap<String, TopicId>,
         isolation: Isolation,
         wait: Duration,
     ) -> Result<ByPartition<PartitionData>, AdminError> {
         let partition_bytes = (FETCH_BYTES_MAX / offsets.len().max(1)).clamp(PARTITION_BYTES_MIN, PARTITION_BYTES_MAX);
         let to_i32 = |bytes: usize| i32::try_from(bytes).unwrap_or(i32::MAX);
-        let build = |offsets: &BTreeMap<TopicPartition, i64>, _| {
-            let entries = topic_entries(offsets, |index, offset| {
+        let has_ids = offsets.keys().all(|partition| topic_ids.contains_key(&partition.topic));
+        let max_version = if has_ids { FETCH_BY_ID_FROM } else { FETCH_BY_ID_FROM - 1 };
+        let build = |offsets: &BTreeMap<TopicPartition, FetchPosition>, version| {
+            let is_by_id = version >= FETCH_BY_ID_FROM;
+            let entries = topic_entries(offsets, |index, position| {
                 message!(FetchPartition {
                     partition: index,
                     current_leader_epoch: -1,
-                    fetch_offset: *offset,
+                    fetch_offset: position.offset,
+                    last_fetched_epoch: position.last_epoch.filter(|_| is_by_id).unwrap_or(-1),
                     partition_max_bytes: to_i32(partition_bytes)
                 })
             });
-            let topics = entries.map(|(name, partitions)| message!(FetchTopic { topic: name, partitions: partitions }));
+            let topics = entries.map(|(name, partitions)| match topic_ids.get(&*name).filter(|_| is_by_id) {
+                Some(id) => message!(FetchTopic { topic_id: wire_uuid(*id), partitions: partitions }),
+                None => message!(FetchTopic { topic: name, partitions: partitions }),
+            });
             Ok(message!(FetchRequest {
                 max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
                 min_bytes: 1,
@@ -152,10 +170,10 @@ impl Admin {
         let throttle_ms = AtomicI32::new(0);
         let read = |response: FetchResponse| {
             throttle_ms.fetch_max(response.throttle_time_ms, Ordering::Relaxed);
-            read_fetch_response(response)
+            read_fetch_response(response, topic_ids)
         };
         self.wait_for_quota().await;
-        let mut fetched = self.send_to_leaders(offsets.clone(), FETCH_VERSION, Until::Any, build, read).await?;
+        let mut fetched = self.send_to_leaders(offsets.clone(), max_version, Until::Any, build, read).await?;
         self.throttle(throttle_ms.into_inner());
         if self.throttled_until.is_some() {
             // Kafka's response to a fetch that exceeds a quota has no partitions, so missing partitions are not errors.
@@ -211,11 +229,16 @@ fn rejection_message(rejected: &PartitionProduceResponse) -> Option<String> {
     record_message.or(rejected.error_message.as_ref()).map(ToString::to_string)
 }
 
-fn read_fetch_response(response: FetchResponse) -> Vec<(TopicPartition, Result<PartitionData, AdminError>)> {
+fn read_fetch_response(
+    response: FetchResponse,
+    topic_ids: &BTreeMap<String, TopicId>,
+) -> Vec<(TopicPartition, Result<PartitionData, AdminError>)> {
+    let names = topic_ids.iter().map(|(name, id)| (*id, name.as_str())).collect_map();
     let mut fetched = Vec::new();
     for topic in response.responses {
+        let name = names.get(&topic_id(topic.topic_id)).copied().unwrap_or(&*topic.topic);
         for data in topic.partitions {
-            let partition = TopicPartition::new(&*topic.topic, data.partition_index);
+            let partition = TopicPartition::new(name, data.partition_index);
             let result = check(data.error_code, None, || Subject::Partition(partition.clone()));
             fetched.push((partition, result.map(|()| data)));
         }

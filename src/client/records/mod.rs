@@ -14,9 +14,9 @@ use bytes::Bytes;
 pub(crate) use self::batch_filter::BatchFilter;
 pub(crate) use self::member::{HeartbeatOutcome, Member, Subscription};
 pub(crate) use self::partitioner::partition_of;
-pub(crate) use self::producer::Producer;
+pub(crate) use self::producer::{FlushError, Producer};
 pub(crate) use self::reader::{
-    BATCH_BYTES_MAX, FetchedRecord, ReadError, RecordReader, Visit, earliest_and_latest_offsets,
+    BATCH_BYTES_MAX, FetchedRecord, ReadError, RecordReader, Visit, earliest_and_latest_offsets, replaced_topics,
 };
 use crate::protocol::batch;
 use crate::types::TimestampMs;

@@ -15,6 +15,26 @@ const BATCH_BYTES_MAX: usize = 1_000_000;
 /// An upper bound on a record's encoded size, excluding its key, value and headers.
 const RECORD_OVERHEAD_BYTES: usize = 32;
 
+/// The errors that a single record of a batch can cause. The broker writes nothing of such a batch.
+const RECORD_ERRORS: [ErrorCode; 4] =
+    [ErrorCode::MessageTooLarge, ErrorCode::RecordListTooLarge, ErrorCode::InvalidRecord, ErrorCode::InvalidTimestamp];
+
+/// Why a flush failed. Records are identified by the numbers that were passed to [`Producer::add`].
+#[derive(Debug)]
+pub(crate) enum FlushError {
+    /// The broker rejected this record. `written` has the records that this flush has written, in order. They include
+    /// all records before the rejected one.
+    Rejected { number: u64, error: AdminError, written: Vec<u64> },
+    /// Any of the buffered records may have been written.
+    Failed(AdminError),
+}
+
+impl From<AdminError> for FlushError {
+    fn from(error: AdminError) -> Self {
+        Self::Failed(error)
+    }
+}
+
 /// Buffers records until they are flushed.
 pub(crate) struct Producer {
     codec: Compression,
@@ -44,7 +64,8 @@ struct Queue {
 
 #[derive(Default)]
 struct Batch {
-    records: Vec<Record>,
+    /// The records with their numbers.
+    records: Vec<(u64, Record)>,
     bytes: usize,
 }
 
@@ -75,12 +96,14 @@ impl Producer {
         self.buffered_bytes
     }
 
-    /// Buffers a record. If `partition` is `None`, the partitioner chooses one.
+    /// Buffers a record. If `partition` is `None`, the partitioner chooses one. Each record must have a higher `number`
+    /// than the previous one.
     pub(crate) async fn add(
         &mut self,
         admin: &mut Admin,
         topic: &str,
         partition: Option<i32>,
+        number: u64,
         record: Record,
     ) -> Result<(), AdminError> {
         if !self.topics.contains_key(topic) {
@@ -113,7 +136,7 @@ impl Producer {
         }
         if let Some(batch) = queue.batches.back_mut() {
             batch.bytes += len;
-            batch.records.push(record);
+            batch.records.push((number, record));
         }
         self.buffered_bytes += len;
         Ok(())
@@ -129,35 +152,52 @@ impl Producer {
     }
 
     /// Sends all buffered records. On success, all of them have been acknowledged.
-    pub(crate) async fn flush(&mut self, admin: &mut Admin) -> Result<(), AdminError> {
+    pub(crate) async fn flush(&mut self, admin: &mut Admin) -> Result<(), FlushError> {
         let identity = match self.identity {
             Some(identity) => identity,
             None => admin.init_producer().await?,
         };
         self.identity = Some(identity);
 
+        let mut written = Vec::new();
+        let mut rejected: Option<(u64, AdminError)> = None;
         loop {
             let batches = self.first_batches(identity)?;
             if batches.is_empty() {
                 break;
             }
-            let mut failure = None;
             for (partition, result) in admin.append(batches).await? {
                 let Some(queue) = self.queue(&partition) else { continue };
-                let count = queue.batches.front().map_or(0, |batch| batch.records.len());
-                match result {
-                    Ok(_) => {
+                let records = queue.batches.front().map_or(&[][..], |batch| &batch.records);
+                match (result, records) {
+                    (Ok(_), _) => {
+                        written.extend(records.iter().map(|(number, _)| *number));
+                        let count = i32::try_from(records.len()).unwrap_or(i32::MAX);
+                        queue.sequence = add_to_sequence(queue.sequence, count);
                         queue.batches.pop_front();
-                        queue.sequence = add_to_sequence(queue.sequence, i32::try_from(count).unwrap_or(i32::MAX));
                     }
-                    // The topic's `max.message.bytes` is lower than the default, so retry with smaller batches.
-                    Err(error) if count > 1 && error.code() == Some(ErrorCode::MessageTooLarge) => queue.split_first(),
-                    Err(error) => failure = Some(error),
+                    (Err(error), _) if !error.code().is_some_and(|code| RECORD_ERRORS.contains(&code)) => {
+                        return Err(error.into());
+                    }
+                    (Err(error), [(number, _)]) => {
+                        if rejected.as_ref().is_none_or(|(first, _)| number < first) {
+                            rejected = Some((*number, error));
+                        }
+                    }
+                    // Smaller batches either fit or isolate the invalid record.
+                    (Err(_), _) => queue.split_first(),
                 }
             }
-            if let Some(error) = failure {
-                return Err(error);
+            if let Some((number, _)) = rejected {
+                self.topics
+                    .values_mut()
+                    .flat_map(|topic| &mut topic.partitions)
+                    .for_each(|queue| queue.drop_from(number));
             }
+        }
+        if let Some((number, error)) = rejected {
+            written.sort_unstable();
+            return Err(FlushError::Rejected { number, error, written });
         }
         self.buffered_bytes = 0;
         for topic in self.topics.values_mut() {
@@ -194,6 +234,14 @@ impl Producer {
 }
 
 impl Queue {
+    /// Drops the records with this number or a higher one.
+    fn drop_from(&mut self, first: u64) {
+        self.batches.retain_mut(|batch| {
+            batch.records.retain(|(number, _)| *number < first);
+            !batch.records.is_empty()
+        });
+    }
+
     /// Splits the first batch in half.
     fn split_first(&mut self) {
         if let Some(mut first) = self.batches.pop_front() {
@@ -212,7 +260,7 @@ impl Batch {
         sequence: i32,
     ) -> Result<Bytes, BatchError> {
         let mut builder = BatchBuilder::new().compression(codec).producer(id, epoch, sequence);
-        self.records.iter().try_for_each(|record| record.push_to(&mut builder))?;
+        self.records.iter().try_for_each(|(_, record)| record.push_to(&mut builder))?;
         Ok(builder.build()?.freeze())
     }
 }

@@ -1,14 +1,14 @@
 //! Fetches and decodes records from a set of partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 use super::batch_filter::BatchFilter;
-use crate::client::admin::{Admin, AdminError, Isolation, OffsetSpec, TopicPartition, all};
+use crate::client::admin::{Admin, AdminError, FetchPosition, Isolation, OffsetSpec, TopicPartition, all};
 use crate::protocol::batch::{BatchError, Record, RecordIter, TimestampType, records, split};
 use crate::protocol::messages::fetch_response::PartitionData;
-use crate::types::{CollectMap, ErrorCode};
+use crate::types::{CollectMap, ErrorCode, TopicId};
 
 /// The maximum decompressed size of a batch.
 pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024 * 1024;
@@ -20,7 +20,6 @@ pub(crate) struct FetchedRecord<'a> {
     pub(crate) offset: i64,
     pub(crate) leader_epoch: Option<i32>,
     pub(crate) timestamp_type: TimestampType,
-    pub(crate) is_transactional: bool,
     pub(crate) record: Record<'a>,
 }
 
@@ -53,6 +52,10 @@ pub(crate) enum ReadError {
     Admin(#[from] AdminError),
     #[error("partition {partition}, offset {offset}: {error}")]
     Batch { partition: TopicPartition, offset: i64, error: BatchError },
+    #[error("topic {0} was deleted or created again while it was read")]
+    Replaced(String),
+    #[error("partition {partition} has lost its records from offset {offset}, some of which had been read")]
+    Truncated { partition: TopicPartition, offset: i64 },
 }
 
 /// Fetches records from a set of partitions and tracks the position in each, like a consumer with manual assignment.
@@ -62,6 +65,13 @@ pub(crate) struct RecordReader {
     pub(crate) positions: BTreeMap<TopicPartition, i64>,
     /// The exclusive end offsets. A partition without one is read indefinitely.
     pub(crate) ends: BTreeMap<TopicPartition, i64>,
+    /// The ids of the topics that the positions belong to. For these topics, a poll fails if the topic has been
+    /// replaced or its log has been truncated.
+    pub(crate) topic_ids: BTreeMap<String, TopicId>,
+    /// The offsets from the first open transaction to the log end. Polls update it for partitions without an end offset.
+    pub(crate) unstable: BTreeMap<TopicPartition, Range<i64>>,
+    /// The position at which each partition's last poll ended. An entry does not apply if the position has been moved.
+    polled: BTreeMap<TopicPartition, FetchPosition>,
     isolation: Isolation,
     /// Partitions whose next batch was truncated because other partitions filled the response. Each of the following
     /// polls fetches one of these partitions alone.
@@ -71,15 +81,25 @@ pub(crate) struct RecordReader {
 impl RecordReader {
     /// Creates a reader without any partitions.
     pub(crate) fn new(isolation: Isolation) -> Self {
-        Self { positions: BTreeMap::new(), ends: BTreeMap::new(), isolation, truncated: BTreeSet::new() }
+        Self {
+            positions: BTreeMap::new(),
+            ends: BTreeMap::new(),
+            topic_ids: BTreeMap::new(),
+            unstable: BTreeMap::new(),
+            polled: BTreeMap::new(),
+            isolation,
+            truncated: BTreeSet::new(),
+        }
     }
 
     /// The positions of the partitions that have not reached their end offset.
-    fn unread_positions(&self) -> BTreeMap<TopicPartition, i64> {
+    fn unread_positions(&self) -> BTreeMap<TopicPartition, FetchPosition> {
         let mut unread = BTreeMap::new();
         for (partition, &position) in &self.positions {
             if self.ends.get(partition).is_none_or(|&end| position < end) {
-                unread.insert(partition.clone(), position);
+                let polled = self.polled.get(partition).filter(|polled| polled.offset == position);
+                let last_epoch = polled.and_then(|polled| polled.last_epoch);
+                unread.insert(partition.clone(), FetchPosition { offset: position, last_epoch });
             }
         }
         unread
@@ -104,33 +124,67 @@ impl RecordReader {
         {
             requested = BTreeMap::from([(partition, offset)]);
         }
-        let fetched = admin.fetch(&requested, self.isolation, wait).await?;
+        let fetched = admin.fetch(&requested, &self.topic_ids, self.isolation, wait).await?;
 
         let mut out_of_range = Vec::new();
+        let mut has_unknown_id = false;
         for (partition, data) in fetched {
+            let Some(mut polled) = requested.get(&partition).copied() else { continue };
             let data = match data {
                 Ok(data) => data,
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    self.polled.remove(&partition);
                     out_of_range.push(partition);
+                    continue;
+                }
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopicId) => {
+                    has_unknown_id = true;
                     continue;
                 }
                 Err(error) => return Err(error.into()),
             };
-            let Some(position) = self.positions.get_mut(&partition) else { continue };
-            let old_position = *position;
-            let end = self.ends.get(&partition).copied().unwrap_or(i64::MAX);
-            match visit_records(&partition, &data, position, end, &mut on_record) {
+            let epoch_end = data.diverging_epoch.end_offset;
+            if (0..polled.offset).contains(&epoch_end) {
+                self.positions.remove(&partition);
+                return Err(ReadError::Truncated { partition, offset: epoch_end });
+            }
+            if epoch_end >= 0 {
+                // Retention has deleted the epoch, so the broker cannot compare it.
+                self.polled.remove(&partition);
+                continue;
+            }
+            let end = self.ends.get(&partition).copied();
+            if end.is_none() && self.isolation == Isolation::ReadCommitted {
+                self.unstable.insert(partition.clone(), data.last_stable_offset..data.high_watermark);
+            }
+
+            let old_offset = polled.offset;
+            let visited = visit_records(&partition, &data, &mut polled, end.unwrap_or(i64::MAX), &mut on_record);
+            self.positions.insert(partition.clone(), polled.offset);
+            self.polled.insert(partition.clone(), polled);
+            match visited {
                 Ok(ControlFlow::Continue(())) => {}
                 Ok(ControlFlow::Break(())) => break,
-                Err(error) => return Err(ReadError::Batch { partition, offset: *position, error }),
+                Err(error) => return Err(ReadError::Batch { partition, offset: polled.offset, error }),
             }
             // Bytes without progress mean that the first batch was truncated.
             let has_bytes = data.records.is_some_and(|records| !records.is_empty());
-            if has_bytes && *position == old_position {
+            if has_bytes && polled.offset == old_offset {
                 self.truncated.insert(partition);
             }
         }
+        if has_unknown_id {
+            self.check_topic_ids(admin).await?;
+            // The leader does not know the new topic yet.
+            tokio::time::sleep(wait).await;
+        }
         self.reset_offsets(admin, out_of_range).await
+    }
+
+    async fn check_topic_ids(&self, admin: &mut Admin) -> Result<(), ReadError> {
+        let read: BTreeSet<&String> = self.positions.keys().map(|partition| &partition.topic).collect();
+        let replaced = replaced_topics(admin, &self.topic_ids).await?;
+        replaced.into_iter().find(|topic| read.contains(topic)).map_or(Ok(()), |topic| Err(ReadError::Replaced(topic)))
     }
 
     /// Resets each partition's position to the nearest valid offset.
@@ -156,6 +210,25 @@ impl RecordReader {
     }
 }
 
+/// Returns the topics that no longer exist with these ids.
+pub(crate) async fn replaced_topics(
+    admin: &mut Admin,
+    topic_ids: &BTreeMap<String, TopicId>,
+) -> Result<BTreeSet<String>, AdminError> {
+    let names: Vec<&str> = topic_ids.keys().map(String::as_str).collect();
+    let mut replaced = BTreeSet::new();
+    for (name, described) in admin.describe_topics(&names).await? {
+        match described {
+            Ok(topic) if topic_ids.get(&name) == Some(&topic.topic_id) => {}
+            Err(error) if !error.is_unknown_topic() => return Err(error),
+            _ => {
+                replaced.insert(name);
+            }
+        }
+    }
+    Ok(replaced)
+}
+
 /// Looks up the earliest and the latest offset of each partition with `ListOffsets`. Returns them in that order.
 pub(crate) async fn earliest_and_latest_offsets(
     admin: &mut Admin,
@@ -177,7 +250,7 @@ pub(crate) async fn earliest_and_latest_offsets(
 fn visit_records<V: Into<Visit>>(
     partition: &TopicPartition,
     data: &PartitionData,
-    position: &mut i64,
+    FetchPosition { offset: position, last_epoch }: &mut FetchPosition,
     end: i64,
     on_record: &mut impl FnMut(&FetchedRecord<'_>) -> V,
 ) -> Result<ControlFlow<()>, BatchError> {
@@ -191,6 +264,8 @@ fn visit_records<V: Into<Visit>>(
             Err(error) => return Err(error),
         };
         header.check_crc(batch)?;
+        let leader_epoch = Some(header.leader_epoch).filter(|epoch| *epoch >= 0);
+        *last_epoch = leader_epoch;
         if filter.accepts(&header) {
             let decompressed = records(&header, batch, BATCH_BYTES_MAX)?;
             for record in RecordIter::new(&header, &decompressed) {
@@ -203,11 +278,8 @@ fn visit_records<V: Into<Visit>>(
                     *position = end;
                     return Ok(ControlFlow::Continue(()));
                 }
-                let leader_epoch = Some(header.leader_epoch).filter(|epoch| *epoch >= 0);
                 let timestamp_type = header.attributes.timestamp_type();
-                let is_transactional = header.attributes.is_transactional();
-                let fetched =
-                    FetchedRecord { partition, offset, leader_epoch, timestamp_type, is_transactional, record };
+                let fetched = FetchedRecord { partition, offset, leader_epoch, timestamp_type, record };
                 let visit: Visit = on_record(&fetched).into();
                 *position = if visit == Visit::Defer { offset } else { offset + 1 };
                 if visit != Visit::Continue {

@@ -54,12 +54,7 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     let internal = topics::select(session, request, group.as_ref(), &existing).await?;
     check_permissions(&mut session.admin, request, &internal).await?;
 
-    if group.is_none() && internal.is_empty() {
-        session.output.warning(format_args!(
-            "WARN The application '{}' has no group and no internal topics. Check the application id.",
-            request.application_id
-        ));
-    }
+    check_effect(session, request, group.is_some(), &internal).await?;
     let is_dry_run = session.options.has("dry-run");
     let (removing, deleting) = if is_dry_run && session.options.style == Style::Native {
         ("Would remove", "Would delete")
@@ -94,6 +89,34 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
         session.output.object(json!({ "action": "delete", "topic": topic }));
     }
     session.output.notice("Done.");
+    Ok(())
+}
+
+/// Checks that the application exists, and that it would not lose its state without reprocessing any input.
+async fn check_effect(
+    session: &mut Session,
+    request: &ResetRequest,
+    has_group: bool,
+    internal: &[String],
+) -> Result<(), ToolError> {
+    let id = &request.application_id;
+    if !has_group && internal.is_empty() {
+        let text = format!("The application '{id}' has no group and no internal topics. Check the application id.");
+        session.output.deviate(Some(&format!("WARN {text}")), text)?;
+    }
+    if has_group && !internal.is_empty() && request.input_topics.is_empty() && request.internal_topics.is_empty() {
+        let offsets = session.current_offsets_of(id).await?;
+        let topics = offsets.into_keys().map(|partition| partition.topic);
+        let inputs: BTreeSet<String> = topics.filter(|topic| !internal.contains(topic)).collect();
+        if !inputs.is_empty() {
+            let list = Vec::from_iter(inputs).join(",");
+            let error = format!(
+                "application '{id}' would lose its state without reprocessing its input; use --input-topics {list}, or \
+                 name the topics to delete in --internal-topics"
+            );
+            session.output.deviate(None, error)?;
+        }
+    }
     Ok(())
 }
 

@@ -13,7 +13,7 @@ use crate::tools::command::Session;
 use crate::tools::csv::GroupOffsets;
 use crate::tools::error::Failure;
 use crate::tools::reset::set_offsets;
-use crate::tools::reset_plan::{PartitionOffsets, ResetTarget, only_older_records, plan};
+use crate::tools::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, only_older_records, plan};
 use crate::tools::reset_scope::OffsetsByPartition;
 use crate::tools::style::Style;
 
@@ -61,7 +61,10 @@ impl OffsetPlan {
             }
             for (partition, log) in inputs {
                 let target = target(request, &partition, log)?;
-                let offset = plan(target, &partition, log)?.offset;
+                let PlannedOffset { offset, notice: adjustment } = plan(target, &partition, log)?;
+                if let Some(Notice::Adjusted { error, .. }) = adjustment {
+                    session.output.deviate(None, error)?;
+                }
                 report.extend(notice(session.options.style, target, &partition, log));
                 offsets.insert(partition, offset);
             }
@@ -181,6 +184,7 @@ fn notice(style: Style, target: ResetTarget, partition: &TopicPartition, log: Pa
     }
     let TopicPartition { topic, partition } = partition;
     match target {
+        ResetTarget::Offset(_) if style == Style::Native => None,
         ResetTarget::Offset(offset) if offset >= log.latest => {
             Some(format!("New offset ({offset}) is higher than latest offset. Value will be set to {}", log.latest))
         }

@@ -43,7 +43,7 @@ pub(super) fn read(options: &mut Options, output: &mut Output, now: TimestampMs)
     if input_topics.is_empty()
         && let Some(name) = options.given(TARGETS).first()
     {
-        output.warning(format_args!("WARN --{name} has no effect without --input-topics."));
+        output.unused_option(name, "without --input-topics")?;
     }
 
     if let Some(path) = options.value("config-file").map(str::to_owned) {
@@ -61,7 +61,7 @@ pub(super) fn read(options: &mut Options, output: &mut Output, now: TimestampMs)
     let mut file = None;
     if let Some(path) = options.value("from-file") {
         let text = read_file(path)?;
-        let mut rows = read_offsets(path, &text, std::slice::from_ref(&application_id))?;
+        let mut rows = read_offsets(path, &text, std::slice::from_ref(&application_id), options.style)?;
         file = Some((path.to_owned(), rows.remove(&application_id).unwrap_or_default()));
     }
     let target = ResetTarget::read(options, now)?.unwrap_or(ResetTarget::Earliest);

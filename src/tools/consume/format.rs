@@ -4,14 +4,12 @@ use std::io::{self, IsTerminal};
 
 use super::decode::{Decoder, FormatError};
 use super::usage::{ConsumePlan, RecordFormat};
-use crate::client::admin::Isolation;
 use crate::client::records::FetchedRecord;
+use crate::tools::output::Omissions;
 use crate::tools::{ToolError, json_record, output};
 
-const TRANSACTION_WARNING: &str = "WARN The output may include records of aborted or open transactions. To omit them, \
-    pass --isolation-level read_committed.";
-const PROTOBUF_WARNING: &str = "WARN The output omits Protobuf fields that their schema lacks. For an exact \
-    copy, do not pass a schema registry.";
+const OMITTED_FIELDS: &str =
+    "the output omits Protobuf fields that their schema lacks; for an exact copy, do not pass a schema registry";
 
 /// What became of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,9 +25,8 @@ pub(super) struct RecordFormatter {
     format: RecordFormat,
     decoder: Option<Decoder>,
     skips_errors: bool,
-    /// The warnings that a copy through `produce --json` would not be exact. Each is printed once, when it applies.
-    transaction_warning: Option<&'static str>,
-    protobuf_warning: Option<&'static str>,
+    /// Where to report that a copy through `produce --json` would lose fields. `None` once it has been reported.
+    omissions: Option<Omissions>,
 }
 
 impl RecordFormatter {
@@ -40,9 +37,7 @@ impl RecordFormatter {
             format: plan.format.clone(),
             decoder,
             skips_errors: plan.skips_errors,
-            transaction_warning: (may_be_copy && plan.isolation == Isolation::ReadUncommitted)
-                .then_some(TRANSACTION_WARNING),
-            protobuf_warning: may_be_copy.then_some(PROTOBUF_WARNING),
+            omissions: may_be_copy.then(|| plan.omissions.clone()),
         }
     }
 
@@ -71,12 +66,8 @@ impl RecordFormatter {
             None => None,
         };
         let has_dropped_fields = self.decoder.as_ref().is_some_and(|decoder| decoder.has_dropped_fields);
-        let warnings = [
-            self.transaction_warning.take_if(|_| record.is_transactional),
-            self.protobuf_warning.take_if(|_| has_dropped_fields),
-        ];
-        for warning in warnings.into_iter().flatten() {
-            output::eprint_now(format_args!("{warning}"));
+        if let Some(omissions) = self.omissions.take_if(|_| has_dropped_fields) {
+            omissions.report(OMITTED_FIELDS);
         }
         match &self.format {
             RecordFormat::Json => {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use super::usage::ConsumePlan;
 use super::{admin_error, start};
 use crate::client::admin::{Admin, AdminError, TopicPartition, all};
-use crate::client::records::{HeartbeatOutcome, Member, RecordReader};
+use crate::client::records::{HeartbeatOutcome, Member, RecordReader, replaced_topics};
 use crate::runtime::Clock;
 use crate::tools::{ToolError, output};
-use crate::types::{CollectMap, TimestampMs};
+use crate::types::{CollectMap, TimestampMs, TopicId};
 
 const REPEAT_WARNING: &str = "WARN The group has taken back partitions. Some printed records may be read again.";
 
@@ -27,6 +27,8 @@ pub(super) struct GroupConsumer {
     /// The offsets to commit: for each partition, the offset after the last printed record.
     printed: BTreeMap<TopicPartition, i64>,
     committed: BTreeMap<TopicPartition, i64>,
+    /// The ids of the topics that `printed` belongs to.
+    topic_ids: BTreeMap<String, TopicId>,
 }
 
 impl GroupConsumer {
@@ -40,6 +42,7 @@ impl GroupConsumer {
             next_commit: now,
             printed: BTreeMap::new(),
             committed: BTreeMap::new(),
+            topic_ids: BTreeMap::new(),
         }
     }
 
@@ -47,6 +50,7 @@ impl GroupConsumer {
     pub(super) fn mark_printed(&mut self, reader: &RecordReader) {
         if self.commit_interval.is_some() {
             self.printed.clone_from(&reader.positions);
+            self.topic_ids.clone_from(&reader.topic_ids);
         }
     }
 
@@ -120,6 +124,13 @@ impl GroupConsumer {
     }
 
     async fn commit(&mut self) -> Result<(), AdminError> {
+        if self.printed != self.committed {
+            // A commit names its topics, so the group would skip the first records of a topic that was created again.
+            let replaced = replaced_topics(&mut self.admin, &self.topic_ids).await?;
+            for offsets in [&mut self.printed, &mut self.committed] {
+                offsets.retain(|partition, _| !replaced.contains(&partition.topic));
+            }
+        }
         if self.printed != self.committed && self.member.commit(&mut self.admin, &self.printed).await? {
             self.committed.clone_from(&self.printed);
         }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::format::{Formatted, RecordFormatter};
 use super::usage::ConsumePlan;
-use super::{admin_error, read_error};
+use super::{read_error, start, transactions};
 use crate::client::admin::{Admin, TopicPartition};
-use crate::client::records::{FetchedRecord, RecordReader, Visit, earliest_and_latest_offsets};
+use crate::client::records::{FetchedRecord, RecordReader, Visit};
 use crate::tools::ToolError;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
@@ -40,8 +40,8 @@ pub(super) async fn read(
     reader: &mut RecordReader,
     formatter: &mut RecordFormatter,
 ) -> Result<Vec<Vec<u8>>, ToolError> {
-    let [log_starts, ends] =
-        earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
+    start::pin_topic_ids(admin, plan, partitions, reader).await?;
+    let [log_starts, ends] = transactions::bounds(admin, plan, partitions, reader).await?;
     let mut lookback = i64::try_from(limit).unwrap_or(i64::MAX);
     loop {
         let mut starts = BTreeMap::new();

@@ -7,6 +7,7 @@ mod last;
 mod print;
 mod start;
 mod text;
+mod transactions;
 mod usage;
 
 use std::process::ExitCode;
@@ -93,6 +94,7 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
         Some(group) => group.finish().await,
         None => Ok(()),
     };
+    plan.omissions.apply_to(&mut session.output);
     if plan.is_console {
         session.output.warning(format_args!("Processed a total of {} messages", printer.count));
     }
@@ -108,11 +110,13 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     }
 }
 
-/// Reports missing topics for which the consumer would wait. It fails if it was not told to wait and has no topic.
+/// Fails for a missing topic, unless the consumer was told to wait and would not end without it.
 async fn check_topics(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
-    if !session.options.has_any(&["follow", "timeout", "timeout-ms"]) {
+    if !session.tool.follows {
         let missing = session.missing_topics().await?;
-        if let Some(name) = missing.first().filter(|_| missing.len() == session.options.values("topic").len()) {
+        let waits = session.options.has_any(&["timeout", "timeout-ms"])
+            && missing.len() == session.options.values("topic").len();
+        if let Some(name) = missing.first().filter(|_| !waits) {
             return Err(Failure::new(name).lacking(Missing::Topic(name.clone())).into());
         }
     }
@@ -131,21 +135,14 @@ async fn read(
     let Session { admin, clock, options, .. } = session;
     let ConsumerState { printer, reader, group } = state;
     if group.is_none() {
-        let partitions = start::partitions(admin, plan).await?;
-        if let StartPosition::Last(count) = plan.start {
-            let records = last::read(admin, plan, &partitions, count, reader, &mut printer.formatter).await?;
-            for record in &records {
-                printer.print_formatted(record);
-            }
-        } else {
-            start::assign(admin, plan, &partitions, &std::collections::BTreeMap::new(), reader).await?;
-        }
+        start_without_group(admin, plan, reader, printer).await?;
     }
 
     let wait = if admin.nodes().len() > 1 { MULTI_BROKER_FETCH_WAIT } else { FETCH_WAIT };
     let mut last_record_at = clock.now();
     let mut previous_count = printer.count;
     let mut refreshed_at = Instant::now();
+    let mut open_transactions = transactions::Watch::default();
     loop {
         if let Some(group) = group {
             group.poll(clock, plan, reader).await?;
@@ -156,11 +153,16 @@ async fn read(
         }
         let is_unassigned = reader.positions.is_empty();
         let expects_more = plan.follows || (is_unassigned && group.is_some());
-        if printer.stopped.is_some() || (reader.is_done() && !expects_more) {
+        if printer.stopped.is_some() {
             return Ok(());
         }
+        if reader.is_done() && !expects_more {
+            return transactions::report(admin, plan, reader).await;
+        }
+        open_transactions.poll(plan, reader);
         let idle_time = Duration::from_millis(u64::try_from(clock.now().0 - last_record_at.0).unwrap_or(0));
         if plan.idle_timeout.is_some_and(|timeout| idle_time >= timeout) {
+            transactions::report(admin, plan, reader).await?;
             return on_idle_timeout(plan, options, printer.count);
         }
 
@@ -193,6 +195,22 @@ async fn read(
             previous_count = printer.count;
         }
     }
+}
+
+async fn start_without_group(
+    admin: &mut Admin,
+    plan: &ConsumePlan,
+    reader: &mut RecordReader,
+    printer: &mut Printer,
+) -> Result<(), ToolError> {
+    let partitions = start::partitions(admin, plan).await?;
+    let StartPosition::Last(count) = plan.start else {
+        return start::assign(admin, plan, &partitions, &std::collections::BTreeMap::new(), reader).await;
+    };
+    for record in last::read(admin, plan, &partitions, count, reader, &mut printer.formatter).await? {
+        printer.print_formatted(&record);
+    }
+    Ok(())
 }
 
 /// Fetches once and prints the records.
@@ -257,6 +275,6 @@ fn admin_error(error: AdminError) -> ToolError {
 fn read_error(error: ReadError) -> ToolError {
     match error {
         ReadError::Admin(error) => admin_error(error),
-        other @ ReadError::Batch { .. } => ToolError::failed(other.to_string()),
+        other => ToolError::failed(other.to_string()),
     }
 }

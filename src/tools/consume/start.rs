@@ -1,10 +1,10 @@
 //! Selects the partitions to read and resolves their start and end offsets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::admin_error;
 use super::usage::{ConsumePlan, StartPosition};
-use crate::client::admin::{Admin, Isolation, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all};
+use super::{admin_error, transactions};
+use crate::client::admin::{Admin, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all};
 use crate::client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
 use crate::tools::scope::whole_name_regex;
 use crate::tools::{ToolError, output};
@@ -115,6 +115,8 @@ fn no_reset_policy(partition: &TopicPartition) -> ToolError {
 }
 
 /// Returns the offset that replaces `from`, which is out of range. Lowers the reader's end if the log has become shorter.
+///
+/// It is an error unless `auto.offset.reset` allows it. A group still continues, because it could never get past it.
 pub(super) async fn reset(
     admin: &mut Admin,
     plan: &ConsumePlan,
@@ -125,18 +127,27 @@ pub(super) async fn reset(
     let partitions = std::slice::from_ref(partition);
     let bounds = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
     let [first, end] = bounds.map(|offsets| offsets.get(partition).copied().unwrap_or(from));
+    let loss = if from < first {
+        format!("the records at offsets {from} to {} of {partition} were deleted before they were read", first - 1)
+    } else {
+        format!("{partition} no longer has offset {from}, so it has been truncated or created again")
+    };
     let to = match plan.reset {
+        None if plan.group.is_none() => return Err(ToolError::failed(loss)),
         Some(StartPosition::Committed) => return Err(no_reset_policy(partition)),
         Some(StartPosition::End) => end,
         Some(StartPosition::Time(ms)) => {
             offsets_at(admin, plan, partitions, ms).await?.get(partition).and_then(ListedOffset::found).unwrap_or(end)
         }
-        Some(_) => first,
-        None => from.min(end),
+        _ => first,
     }
     .max(first);
     reader.ends.entry(partition.clone()).and_modify(|old| *old = end.min(*old));
-    output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
+    if plan.reset.is_none() {
+        plan.omissions.report(format_args!("{loss}; resuming at offset {to}"));
+    } else {
+        output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
+    }
     Ok(to)
 }
 
@@ -153,6 +164,26 @@ async fn offsets_at(
     admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)
 }
 
+/// Binds the reader to the current ids of the topics that it starts to read. Kafka's console consumer reads by name.
+pub(super) async fn pin_topic_ids(
+    admin: &mut Admin,
+    plan: &ConsumePlan,
+    partitions: &[TopicPartition],
+    reader: &mut RecordReader,
+) -> Result<(), ToolError> {
+    if plan.is_console {
+        return Ok(());
+    }
+    let mut names: BTreeSet<&str> = partitions.iter().map(|partition| partition.topic.as_str()).collect();
+    for partition in reader.positions.keys() {
+        names.remove(partition.topic.as_str());
+    }
+    let described = admin.describe_topics(&Vec::from_iter(names)).await.and_then(all).map_err(admin_error)?;
+    let ids = described.into_iter().map(|(name, topic)| (name, topic.topic_id));
+    reader.topic_ids.extend(ids.filter(|(_, id)| !id.is_zero()));
+    Ok(())
+}
+
 /// Adds partitions to the reader. Each starts at its offset in `committed`, or at the plan's start position if it has
 /// none.
 pub(super) async fn assign(
@@ -162,15 +193,8 @@ pub(super) async fn assign(
     committed: &BTreeMap<TopicPartition, i64>,
     reader: &mut RecordReader,
 ) -> Result<(), ToolError> {
-    let [log_starts, ends] =
-        earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
-    // With `read_committed`, `ends` has the last stable offsets. A committed offset is valid up to the log end offset,
-    // so fetch those too.
-    let mut log_ends = BTreeMap::new();
-    if plan.isolation == Isolation::ReadCommitted && !plan.follows && !committed.is_empty() {
-        [_, log_ends] =
-            earliest_and_latest_offsets(admin, partitions, Isolation::ReadUncommitted).await.map_err(admin_error)?;
-    }
+    pin_topic_ids(admin, plan, partitions, reader).await?;
+    let [log_starts, ends] = transactions::bounds(admin, plan, partitions, reader).await?;
     let mut offsets_for_time = BTreeMap::new();
     if let StartPosition::Time(ms) = plan.start {
         offsets_for_time = offsets_at(admin, plan, partitions, ms).await?;
@@ -178,20 +202,21 @@ pub(super) async fn assign(
 
     for partition in partitions {
         let (Some(first), Some(end)) = (log_starts.get(partition), ends.get(partition)) else { continue };
-        // When following the log, assume that the offset is in the log. The first fetch detects if it is not.
-        let log_end = if plan.follows { i64::MAX } else { *log_ends.get(partition).unwrap_or(end) };
+        // With `read_committed`, `end` is the last stable offset. An offset is valid up to the log end offset.
+        let log_end = reader.unstable.get(partition).map_or(*end, |unstable| unstable.end.max(*end)).max(*first);
         let position = match (committed.get(partition).copied(), plan.start) {
-            (Some(offset), _) if (*first..=log_end).contains(&offset) => offset,
+            // When following the log, the first fetch detects an offset after its end.
+            (Some(offset), _) if offset >= *first && (plan.follows || offset <= log_end) => offset,
             (Some(offset), _) => reset(admin, plan, partition, offset, reader).await?,
             (None, StartPosition::Committed) => return Err(no_reset_policy(partition)),
             (None, StartPosition::Beginning) => *first,
             (None, StartPosition::End | StartPosition::Last(_)) => (*end).max(*first),
             (None, StartPosition::Offset(offset)) if plan.is_console => offset,
             (None, StartPosition::Offset(offset)) => {
-                let nearest = offset.clamp(*first, (*end).max(*first));
+                let nearest = offset.clamp(*first, log_end);
                 if nearest != offset {
-                    output::eprint_now(format_args!(
-                        "{partition} has offsets {first} to {end}; starting at {nearest} instead of {offset}"
+                    plan.omissions.report(format_args!(
+                        "{partition} has offsets {first} to {log_end}; starting at {nearest} instead of {offset}"
                     ));
                 }
                 nearest

@@ -12,7 +12,9 @@ use crate::config::OffsetReset;
 use crate::tools::client_properties::ClientProperties;
 use crate::tools::error::usage_error;
 use crate::tools::options::Options;
+use crate::tools::output::Omissions;
 use crate::tools::registry::{self, Part, Parts};
+use crate::tools::rules::reject_if;
 use crate::tools::time::{parse_datetime, parse_duration};
 use crate::tools::{ToolError, output};
 use crate::types::{TimestampMs, units};
@@ -33,7 +35,7 @@ pub(super) struct ConsumePlan {
     pub(super) partition: Option<i32>,
     /// The start position. In a group, it applies only to partitions without a committed offset.
     pub(super) start: StartPosition,
-    /// Where to continue if an offset is out of range, as `auto.offset.reset` selects. `None` means the nearest offset.
+    /// Where to continue if an offset is out of range, as `auto.offset.reset` selects. Without that, `None`.
     pub(super) reset: Option<StartPosition>,
     /// Whether to keep waiting for new records after reaching the end.
     pub(super) follows: bool,
@@ -51,6 +53,7 @@ pub(super) struct ConsumePlan {
     /// error.
     pub(super) is_console: bool,
     pub(super) consumer: ConsumerConfig,
+    pub(super) omissions: Omissions,
 }
 
 /// The consumer properties that have no command-line option.
@@ -106,7 +109,7 @@ pub(super) enum RecordFormat {
 pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
     let client = options.client()?;
     let reset = if options.has("group") {
-        offset_reset(client, now)?.or(Some(StartPosition::Beginning))
+        offset_reset(client, now)?
     } else {
         // Another client's properties may have a value that is invalid here.
         offset_reset(client, now).unwrap_or_default()
@@ -121,7 +124,7 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
         (None, None) => reset.unwrap_or(StartPosition::Beginning),
     };
     let (format, decoding) = native_format(options)?;
-    warn_unused(options, client, decoding.is_some());
+    check_unused(options, client, decoding.is_some())?;
 
     let group = options.value("group").map(str::to_owned);
     let follows = options.has("follow");
@@ -135,12 +138,13 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
         follows,
         max_records: limit(options, "max-messages")?,
         idle_timeout: limit(options, timeout_option)?.map(Duration::from_millis).or(default_timeout),
-        isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
+        isolation: isolation(options)?.unwrap_or(Isolation::ReadCommitted),
         group,
         format,
         decoding,
         skips_errors: options.has("skip-message-on-error"),
         is_console: false,
+        omissions: Omissions::default(),
         consumer: ConsumerConfig::read(client)?,
     })
 }
@@ -179,24 +183,21 @@ fn decoding(kind: Deserializer, is_chosen: bool) -> Decoding {
     }
 }
 
-/// Warns about options and properties that have no effect in combination with the other options.
-fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool) {
+/// Rejects options that have no effect in combination with the others. Such properties get only a warning, because
+/// they may come from an application's file.
+fn check_unused(options: &Options, client: &ClientProperties, has_registry: bool) -> Result<(), ToolError> {
     let warn = |name: &str, problem: &str| output::eprint_now(format_args!("WARN {name} {problem}"));
 
     let is_json = options.has("json");
     let uses_key_type = options.has("key-separator") || (is_json && has_registry);
-    if options.has("key-as") && !uses_key_type {
-        warn("--key-as", "has no effect without --key-separator");
-    }
-    if options.has("value-as") && is_json && !has_registry {
-        warn("--value-as", "has no effect with --json");
-    }
+    reject_if(options.has("key-as") && !uses_key_type, "--key-as has no effect without --key-separator")?;
+    reject_if(options.has("value-as") && is_json && !has_registry, "--value-as has no effect with --json")?;
     if client.text(RegistryConfig::URL).is_some() && !has_registry {
         warn(RegistryConfig::URL, "has no effect here; decode values with --value-as schema");
     }
 
     if options.has("group") {
-        return;
+        return Ok(());
     }
     // Inspecting a topic with an application's properties file must not commit offsets for that application's group.
     if client.text("group.id").is_some() {
@@ -206,6 +207,7 @@ fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool)
     if has_reset && !options.has_any(&["from", "from-beginning", "last"]) {
         warn("auto.offset.reset", "does not select the start without --group; use --from");
     }
+    Ok(())
 }
 
 /// Parses a numeric option for which -1 means no limit.
@@ -283,12 +285,13 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
         follows: true,
         max_records: limit(options, "max-messages")?,
         idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis),
-        isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
+        isolation: isolation(options)?.unwrap_or(Isolation::ReadUncommitted),
         group: group.map(str::to_owned),
         format,
         decoding,
         skips_errors: options.has("skip-message-on-error"),
         is_console: true,
+        omissions: Omissions::default(),
         consumer: ConsumerConfig::read(client)?,
     })
 }
@@ -400,10 +403,11 @@ fn deserializer(name: Option<&str>) -> Result<Deserializer, ToolError> {
     }
 }
 
-fn isolation(level: Option<&str>) -> Result<Isolation, ToolError> {
-    match level {
-        None | Some("read_uncommitted") => Ok(Isolation::ReadUncommitted),
-        Some("read_committed") => Ok(Isolation::ReadCommitted),
+fn isolation(options: &Options) -> Result<Option<Isolation>, ToolError> {
+    match options.value("isolation-level").or(options.client()?.text("isolation.level")) {
+        None => Ok(None),
+        Some("read_uncommitted") => Ok(Some(Isolation::ReadUncommitted)),
+        Some("read_committed") => Ok(Some(Isolation::ReadCommitted)),
         Some(other) => Err(usage_error(&format!(
             "Invalid value {other} for configuration isolation.level: String must be one of: read_committed, read_uncommitted"
         ))),

@@ -2,7 +2,10 @@
 //!
 //! The writer has one fixed format. The reader also accepts what spreadsheets produce, such as headers, semicolons and
 //! other line endings. Ambiguous input is rejected with an error that explains how to fix it.
+//!
+//! Native commands escape formulas. Kafka's tools do not, and would read the escape as part of the name.
 
+mod formula;
 mod layout;
 mod number;
 mod sheet;
@@ -10,9 +13,11 @@ mod sheet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use self::formula::has_formula;
 use self::layout::Layout;
 use self::sheet::SheetRow;
 use super::ToolError;
+use super::style::Style;
 use crate::client::admin::TopicPartition;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
@@ -37,31 +42,24 @@ pub(super) struct Row {
 pub(super) type Rows = BTreeMap<String, BTreeMap<TopicPartition, Row>>;
 
 /// Formats offsets as `--export` does: no header, and a trailing blank line.
-pub(super) fn write_offsets(groups: &[GroupOffsets], with_group: bool) -> String {
+pub(super) fn write_offsets(groups: &[GroupOffsets], with_group: bool, style: Style) -> String {
+    let field = |name: &str| quoted(&style.pick(name.to_owned(), formula::escape(name)));
     let mut text = String::new();
     for GroupOffsets { group_id, offsets } in groups {
-        let group = if with_group { quoted(group_id) + "," } else { String::new() };
+        let group = if with_group { field(group_id) + "," } else { String::new() };
         for (TopicPartition { topic, partition }, offset) in offsets {
             // Writing to a string cannot fail.
-            let _ = writeln!(text, "{group}{},{partition},{offset}", quoted(topic));
+            let _ = writeln!(text, "{group}{},{partition},{offset}", field(topic));
         }
     }
     text + "\n"
 }
 
-/// Returns the exported names that a spreadsheet may evaluate as formulas, so that the user can be warned. Escaping is
-/// no remedy: some spreadsheets evaluate quoted cells, and the usual `'` prefix would make Kafka's tools import a
-/// different name.
+/// Returns the exported names that a spreadsheet may evaluate as formulas if they are not escaped.
 pub(super) fn formulas(groups: &[GroupOffsets], with_group: bool) -> BTreeSet<&str> {
     let ids = groups.iter().filter(|group| with_group && !group.offsets.is_empty()).map(|group| &group.group_id);
     let topics = groups.iter().flat_map(|group| group.offsets.keys()).map(|partition| &partition.topic);
     ids.chain(topics).map(String::as_str).filter(|name| has_formula(name)).collect()
-}
-
-/// Whether a spreadsheet may evaluate part of `name` as a formula. A spreadsheet that splits at semicolons or tabs
-/// ignores the quotes, so a cell can also begin after one of those characters.
-fn has_formula(name: &str) -> bool {
-    name.split([';', '\t', '\r', '\n']).any(|cell| cell.trim_start().starts_with(['=', '+', '-', '@']))
 }
 
 /// Quotes a name if a reader could mistake part of it for CSV syntax or a formula.
@@ -72,10 +70,17 @@ fn quoted(id: &str) -> String {
 
 /// Parses the offsets for `group_ids`, or for any group if the list is empty. Rows have four columns, or three if there
 /// is exactly one group. The first invalid row is an error that gives its line and column.
-pub(super) fn read_offsets(file: &str, text: &str, group_ids: &[String]) -> Result<Rows, ToolError> {
+pub(super) fn read_offsets(file: &str, text: &str, group_ids: &[String], style: Style) -> Result<Rows, ToolError> {
     let mut sheet = sheet::rows(text);
     let (layout, header_rows) = layout::find(&sheet, group_ids.len() != 1);
     sheet.drain(..header_rows);
+    if style == Style::Native {
+        for SheetRow { fields, quoted_first_field, .. } in &mut sheet {
+            for field in fields.iter_mut().chain(quoted_first_field) {
+                *field = formula::unescape(field);
+            }
+        }
+    }
     let mut rows = Rows::new();
     for row in &sheet {
         let line = row.line;
@@ -192,6 +197,14 @@ fn group_id<'a>(
 mod tests {
     use super::*;
 
+    fn read_offsets(file: &str, text: &str, group_ids: &[String]) -> Result<Rows, ToolError> {
+        super::read_offsets(file, text, group_ids, Style::Native)
+    }
+
+    fn write_offsets(groups: &[GroupOffsets], with_group: bool) -> String {
+        super::write_offsets(groups, with_group, Style::Native)
+    }
+
     fn ids(ids: &[&str]) -> Vec<String> {
         ids.iter().map(|id| (*id).to_owned()).collect()
     }
@@ -228,6 +241,37 @@ mod tests {
         let read = read_offsets("many.csv", many, &ids(&["a,b", "tour-classic"])).unwrap();
         assert_eq!(write_offsets(&offsets(read), true), many);
         assert_eq!(write_offsets(&[], false), "\n");
+    }
+
+    #[test]
+    fn formulas_are_escaped_and_read_back() {
+        for (id, field) in [
+            ("=1+1", "'=1+1"),
+            ("+a", "'+a"),
+            ("-a", "'-a"),
+            ("@a", "'@a"),
+            (" =a", "' =a"),
+            ("\ta", "\"'\ta\""),
+            ("\r=a", "\"'\r'=a\""),
+            ("a;=b", "\"a;'=b\""),
+            ("=A(\"b\",1)", "\"'=A(\"\"b\"\",1)\""),
+            ("'=a", "''=a"),
+            ("''=a", "'''=a"),
+            ("'a", "'a"),
+            ("'", "'"),
+            ("a=b", "a=b"),
+        ] {
+            let group = GroupOffsets { group_id: id.to_owned(), offsets: [(TopicPartition::new("-t", 0), 5)].into() };
+            let groups = vec![group];
+            assert_eq!(write_offsets(&groups, true), format!("{field},'-t,0,5\n\n"));
+            for style in [Style::Native, Style::Kafka] {
+                for (with_group, selected) in [(true, ids(&[])), (true, ids(&[id])), (false, ids(&[id]))] {
+                    let text = super::write_offsets(&groups, with_group, style);
+                    let read = super::read_offsets("f", &text, &selected, style).unwrap();
+                    assert_eq!(offsets(read), groups, "{text:?}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -36,7 +36,9 @@ impl SheetRow {
     /// The fields that could be the topic: valid topic names followed by a number.
     fn topic_candidates(&self) -> impl Iterator<Item = &str> {
         let pairs = self.fields.iter().zip(self.fields.iter().skip(1));
-        pairs.filter(|(topic, partition)| is_topic(topic.trim()) && is_number(partition)).map(|(topic, _)| topic.trim())
+        pairs
+            .filter(|(topic, partition)| is_topic(topic.trim().trim_start_matches('\'')) && is_number(partition))
+            .map(|(topic, _)| topic.trim())
     }
 }
 

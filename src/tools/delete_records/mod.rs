@@ -43,6 +43,9 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
                 return Ok(output);
             }
         };
+        if offsets.is_empty() {
+            output.deviate(None, format_args!("{path} lists no partitions"))?;
+        }
         let report = |output: &mut Output, message: String| output.stderr_error("", message);
         runner.with_admin((), options, output, &report, async |session| delete(session, &offsets).await)
     })

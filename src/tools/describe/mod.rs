@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::command::Session;
 use super::group_lookup::not_found;
 use super::table::Cell;
-use super::{GroupTool, ToolError};
+use super::{GroupTool, ToolError, advice};
 use crate::client::admin::{
     ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, Node, OffsetSpec, Partitions,
     ShareOffset, TopicPartition,
@@ -111,7 +111,15 @@ async fn list_offsets(
     spec: OffsetSpec,
 ) -> Result<ByPartition<ListedOffset>, ToolError> {
     let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect_map();
-    Ok(session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?)
+    let listed = session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?;
+    // The table is still printed, without the lag of these partitions.
+    let mut errors = listed.values().filter_map(|result| result.as_ref().err());
+    if let Some(error) = errors.find(|error| !error.is_unknown_topic())
+        && let Err(error) = session.output.deviate(None, advice::admin_error(error))
+    {
+        session.output.failure(error);
+    }
+    Ok(listed)
 }
 
 fn assigned_partitions(assignment: &Partitions) -> BTreeSet<TopicPartition> {

@@ -6,6 +6,7 @@ use super::{Offsets, View, coordinator_cell, join_sorted, offset_of};
 use crate::client::admin::{GroupDetails, GroupState, Tasks, TopicPartition, TopologyDescriptionStatus};
 use crate::tools::command::Session;
 use crate::tools::output::Output;
+use crate::tools::style::Style;
 use crate::tools::table::{Cell, Table, Width};
 use crate::tools::{ToolError, topology};
 use crate::types::CollectMap;
@@ -29,7 +30,12 @@ pub(super) fn describe(
         },
         View::State => {
             if group.group.state == GroupState::Empty {
-                output.notice(format_args!("\nError: Streams group '{group_id}' has no active members."));
+                match output.style() {
+                    Style::Kafka => {
+                        output.notice(format_args!("\nError: Streams group '{group_id}' has no active members."))
+                    }
+                    Style::Native => output.warning(no_members_message(group_id)),
+                }
             }
             output.table(&state_table(group, verbose));
         }

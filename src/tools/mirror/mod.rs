@@ -26,7 +26,7 @@ use super::output::{Format, Output};
 use super::scope::{TopicArgument, parse_topics};
 use super::style::Style;
 use super::table::{Cell, Table, Width};
-use super::transfer::check_and_write;
+use super::transfer::{check_and_write, select};
 use super::{GroupTool, ToolError, connection, internal_topics};
 use crate::client::admin::{
     CommittedOffset, GroupDetails, GroupState, GroupType, OffsetChange, Offsets, TopicPartition,
@@ -56,17 +56,8 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     let mut clusters = Clusters::connect(session).await?;
     let group = clusters.check_groups().await?;
     let all_offsets = committed_offsets(clusters.source, &clusters.from).await?;
-    let mut offsets = all_offsets.clone();
-    let mut internal = BTreeSet::new();
-    if topics.is_empty() {
-        internal = clusters.internal_partitions(&group).await?;
-    } else {
-        let selected = clusters.source.partitions_of(&topics).await?;
-        offsets.retain(|partition, _| selected.contains(partition));
-    }
-    if offsets.is_empty() {
-        return Err(ToolError::failed(format!("Group {} has no offsets to copy", clusters.from)));
-    }
+    let mut offsets = select(clusters.source, &clusters.from, all_offsets.clone(), &topics).await?;
+    let internal = if topics.is_empty() { clusters.internal_partitions(&group).await? } else { BTreeSet::new() };
 
     let partitions = offsets.keys().chain(&internal).cloned().collect();
     let mut rows = Vec::new();

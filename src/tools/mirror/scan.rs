@@ -34,7 +34,7 @@ pub(super) async fn fingerprints(
         });
         let resets = polled.await.map_err(|error| match error {
             ReadError::Admin(error) => error.into(),
-            error @ ReadError::Batch { .. } => ToolError::failed(error.to_string()),
+            error => ToolError::failed(error.to_string()),
         })?;
         empty_fetches = if reader.positions == before { empty_fetches + 1 } else { 0 };
         if !resets.is_empty() || empty_fetches == EMPTY_FETCHES_MAX {

@@ -18,6 +18,7 @@ const METADATA_MAX_AGE: Duration = Duration::from_mins(5);
 
 /// How to parse the input and where to write the records.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "each flag is an independent option")]
 pub(super) struct ProducePlan {
     /// The topic for all records. `None` if each record names its own.
     pub(super) topic: Option<String>,
@@ -31,6 +32,8 @@ pub(super) struct ProducePlan {
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
     /// Whether an empty value becomes a tombstone.
     pub(super) empty_is_null: bool,
+    /// Whether to reject records that the topic's retention would delete at once.
+    pub(super) checks_retention: bool,
     /// `partitioner.ignore.keys`.
     pub(super) ignores_keys: bool,
     /// `max.request.size`.
@@ -68,6 +71,7 @@ pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
         key: options.value("key").map(bytes),
         headers,
         empty_is_null: options.has("tombstone"),
+        checks_retention: options.has("json") && !options.has("ignore-retention"),
         encoding,
         ..base
     })
@@ -88,6 +92,7 @@ fn base_plan(
         key: None,
         headers: Vec::new(),
         empty_is_null: false,
+        checks_retention: false,
         ignores_keys: client.boolean("partitioner.ignore.keys")?.unwrap_or(false) && !options.has("by-key"),
         record_bytes_max: client.parse("max.request.size", "a number of bytes", |value| value.parse().ok())?,
         metadata_max_age: metadata_max_age.or(client.millis("metadata.max.age.ms")?).unwrap_or(METADATA_MAX_AGE),

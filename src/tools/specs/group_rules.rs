@@ -3,6 +3,7 @@
 //! `--export-offsets` follows KIP-1359. So do `--by-duration` and `--shift-by` for share groups.
 
 use crate::tools::options::Options;
+use crate::tools::reset::NEEDS_DRY_RUN_OR_EXECUTE;
 use crate::tools::rules::Rule::{
     self, All, AtMostOne, Check, Conflicts, ExactlyOne, Excludes, Exclusive, Required, Requires, TakesOneOf, Unless,
     When,
@@ -235,7 +236,7 @@ pub(super) const RESET_OFFSETS: &[Rule] = &[
     Required(TARGETS, "Missing the new offset; use an option such as --to-earliest, --to-latest or --by-duration"),
     Exclusive(TARGETS),
     Exclusive(&["topic", "all-topics", "from-file"]),
-    ExactlyOne(&["dry-run", "execute"], "Use either --dry-run to preview the new offsets, or --execute to apply them"),
+    ExactlyOne(&["dry-run", "execute"], NEEDS_DRY_RUN_OR_EXECUTE),
 ];
 
 /// The rules of `streamkeeper groups copy-offsets`.

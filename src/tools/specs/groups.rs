@@ -64,7 +64,8 @@ const VERBOSE: &[OptionSpec] = &[OptionSpec::flag("verbose", "With --describe, s
 const TARGETS: Section = Section {
     title: "Target offset for a reset or export (choose one)",
     options: &[&[
-        OptionSpec::flag("to-current", "Use the current offset, or the latest offset if the group has none."),
+        OptionSpec::flag("to-current", "Use the current offset, or the latest offset if the group has none.")
+            .natively("Use the current offset. An export uses the latest offset if the group has none."),
         OptionSpec::flag("to-earliest", "Use the earliest available offset."),
         TO_LATEST,
         TO_OFFSET,

@@ -11,7 +11,8 @@ pub(super) mod topics;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
 
 const TO_LATEST: OptionSpec = OptionSpec::flag("to-latest", "Use the latest offset, skipping all existing records.");
-const TO_OFFSET: OptionSpec = OptionSpec::value("to-offset", "offset", "Use this offset, or the nearest one in range.");
+const TO_OFFSET: OptionSpec = OptionSpec::value("to-offset", "offset", "Use this offset, or the nearest one in range.")
+    .natively("Use this offset, which must be in the range of each partition.");
 const SHIFT_BY: OptionSpec =
     OptionSpec::value("shift-by", "count", "Shift the current offset by this amount. Negative values move it back.");
 const TO_DATETIME: OptionSpec = OptionSpec::value(

@@ -28,6 +28,7 @@ const PRODUCE_RULES: &[Rule] = &[
     Conflicts("key-separator", &["json"]),
     Conflicts("key", &["json", "key-separator"]),
     Conflicts("by-key", &["partition"]),
+    Requires("ignore-retention", &["json"], "--ignore-retention requires --json"),
     Required(&["topic", "json"], "Missing topic. Example: streamkeeper produce orders"),
     Check(single_topic),
     Requires("plain-key", KEYS, "--plain-key requires keys: use --key, --key-separator or --json"),
@@ -121,6 +122,10 @@ Exits with code 0 only if every record was acknowledged.",
                     "Write to this partition (default: the partition in the JSON record, or chosen by key).",
                 ),
                 OptionSpec::flag("by-key", "With --json, partition by key and ignore the partition in each record."),
+                OptionSpec::flag(
+                    "ignore-retention",
+                    "With --json, also write records that the topic's retention would delete at once.",
+                ),
                 OptionSpec::value("codec", "name", "Compress batches with gzip, snappy, lz4 or zstd."),
                 OptionSpec::new(
                     "timeout",
@@ -272,7 +277,7 @@ Exits after reading the existing records, unless --follow is given.",
                 OptionSpec::value(
                     "isolation-level",
                     "level",
-                    "read_uncommitted (default), or read_committed to skip aborted transactions.",
+                    "read_committed (default), or read_uncommitted to include aborted and open transactions.",
                 ),
                 OptionSpec::value(
                     "group",

@@ -6,7 +6,6 @@ mod usage;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use super::ToolError;
 use super::advice::Missing;
 use super::command::{self, Invocation, Runner, no_positional};
 use super::config_names::warn_if_unknown;
@@ -17,6 +16,7 @@ use super::scope::whole_name_regex;
 use super::style::Style;
 use super::suggestions::unknown_action;
 use super::table::{Table, Width};
+use super::{ToolError, operands};
 use crate::client::admin::{ByTopic, ConfigResourceType, TopicDescription};
 use crate::types::{CollectMap, ErrorCode, topic_names};
 
@@ -56,14 +56,20 @@ fn action_and_topics(options: &mut Options) -> Result<(), ToolError> {
             let text = format!("'{word}' and --{flag} are both actions; use --topic for a topic named {word}");
             return Err(ToolError::Usage(text));
         }
-        return command::positional_topics(options);
+    } else {
+        take_action(options)?;
     }
+    operands::check_topics(options, options.has("create"))?;
+    command::positional_topics(options)
+}
+
+fn take_action(options: &mut Options) -> Result<(), ToolError> {
     let first = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
     let Some(action) = ACTIONS.into_iter().find(|action| *action == first) else {
         return Err(unknown_action(&first, &[&ACTIONS[..], &["offsets", "delete-records"]].concat()));
     };
     options.add(action, []);
-    command::positional_topics(options)
+    Ok(())
 }
 
 async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError> {

@@ -9,6 +9,7 @@ use crate::tools::error::usage_error;
 use crate::tools::options::Options;
 use crate::tools::rules::reject_if;
 use crate::tools::style::Style;
+use crate::types::topic_names;
 
 /// The option of each action.
 const ACTIONS: [(&str, Action); 5] = [
@@ -46,7 +47,7 @@ pub(super) fn new_topics(options: &Options) -> Result<Vec<NewTopic>, ToolError> 
     for name in options.values("topic") {
         let mut topic = match options.style {
             Style::Kafka => NewTopic::new(name),
-            Style::Native => name.parse().map_err(|error| usage_error(&format!("{error}")))?,
+            Style::Native => native_topic(name, partitions)?,
         };
         topic.partition_count = partitions.or(topic.partition_count);
         topic.replication_factor = factor;
@@ -54,6 +55,22 @@ pub(super) fn new_topics(options: &Options) -> Result<Vec<NewTopic>, ToolError> 
         topics.push(topic);
     }
     Ok(topics)
+}
+
+/// Parses `NAME[:PARTITIONS[:KEY=VALUE,...]]`. A stray word is rejected before any topic is created without it.
+fn native_topic(text: &str, partitions: Option<i32>) -> Result<NewTopic, ToolError> {
+    let topic: NewTopic = text.parse().map_err(|error| usage_error(&format!("{error}")))?;
+    let replica_count = text.split(':').nth(2).and_then(|count| count.trim().parse::<u16>().ok());
+    let reason = if let Some(reason) = topic_names::validation_error(&topic.name) {
+        reason
+    } else if topic.partition_count.zip(partitions).is_some_and(|(own, option)| own != option) {
+        "its partition count differs from --partitions".to_owned()
+    } else if replica_count.is_some_and(|count| count > 1) {
+        "use --replication-factor for the number of replicas".to_owned()
+    } else {
+        return Ok(topic);
+    };
+    Err(usage_error(&format!("'{text}': {reason}")))
 }
 
 /// Parses `--partitions`.

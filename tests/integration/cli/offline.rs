@@ -198,7 +198,7 @@ fn restore_rolls_segments_by_the_topic_and_broker_settings() {
     for timestamp in [1000, 2000, 9000] {
         let line = |topic| format!("{{\"topic\":\"{topic}\",\"timestamp\":{timestamp},\"value\":1}}\n");
         fs::write(&records, line("own") + &line("default")).expect("a file can be written");
-        let mut produce = streamkeeper(&["produce", "--json", "-b", server.bootstrap()]);
+        let mut produce = streamkeeper(&["produce", "--json", "--ignore-retention", "-b", server.bootstrap()]);
         assert!(
             produce
                 .stdin(fs::File::open(&records).expect("the file exists"))

@@ -211,11 +211,8 @@ async fn wait_for_a_mistyped_name_suggests_the_closest_one() {
     let (_dir, server, mut client) = start().await;
     commit_offsets(&mut client, "billing", "orders", &[0]).await;
     let hint = "group biling does not exist (did you mean billing?)";
-    let output = explain(&server, &["biling", "--wait", "empty"]).output().expect("the binary starts");
-    assert_eq!((output.status.code(), &*output.stdout), (Some(0), &b"biling is Dead and has 0 members\n"[..]));
-    assert_eq!(String::from_utf8_lossy(&output.stderr), format!("streamkeeper: warning: {hint}\n"));
     assert!(explain(&server, &["billing", "--wait", "empty"]).output().expect("the binary starts").stderr.is_empty());
-    for goal in ["stable", "caught-up"] {
+    for goal in ["empty", "stable", "caught-up"] {
         assert_eq!(expect_failure(&mut explain(&server, &["biling", "--wait", goal, "--timeout", "10ms"])), hint);
     }
     let (status, response) = http::json(server.http(), "GET", "/topics/ordrs/wait?records=1&timeout_ms=10", "");

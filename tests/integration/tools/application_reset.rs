@@ -52,12 +52,23 @@ exit code 0";
 }
 
 #[tokio::test]
-async fn mistyped_application_id_gets_a_warning() {
+async fn reset_that_cannot_do_what_was_asked_changes_nothing() {
     let broker = start().await;
     let before = state(&broker);
-    let printed = broker.call("streamkeeper groups reset-application ap");
-    let warning = "err| WARN The application 'ap' has no group and no internal topics. Check the application id.";
-    assert!(printed.contains(warning) && printed.ends_with("exit code 0"), "{printed}");
+    for (arguments, error) in [
+        ("ap --input-topics tour-in", "The application 'ap' has no group and no internal topics."),
+        ("app", "would lose its state without reprocessing its input; use --input-topics tour-in,"),
+        ("app --to-latest", "--to-latest has no effect without --input-topics"),
+        ("app --input-topics tour-in --to-offset 5", "partition tour-in-1 has offsets 0 to 0, not 5"),
+    ] {
+        let printed = broker.call(&format!("streamkeeper groups reset-application {arguments}"));
+        assert!(printed.contains(error) && printed.ends_with("exit code 1"), "{printed}");
+    }
+    let printed = broker.call("kafka-streams-application-reset --application-id ap");
+    assert!(
+        printed.contains("err| WARN The application 'ap' has no group") && printed.ends_with("code 0"),
+        "{printed}"
+    );
     assert_eq!(state(&broker), before);
 }
 
@@ -132,7 +143,7 @@ async fn members_are_removed_only_with_force() {
         let dry_run = broker.call(&format!("{RESET} --force --dry-run"));
         assert!(dry_run.ends_with("exit code 0"), "{dry_run}");
         assert!(dry_run.starts_with("out| Force deleting all active members"), "{dry_run}");
-        let native = broker.call("streamkeeper groups reset-application app --force --dry-run");
+        let native = broker.call("streamkeeper groups reset-application app --input-topics tour-in --force --dry-run");
         assert!(native.starts_with("out| Would remove all") && native.contains("Would delete inferred"), "{native}");
         let rejected = broker.call(RESET);
         assert!(rejected.contains("'app' is still active and has following members: [(memberId=m1,"), "{rejected}");

@@ -1,6 +1,6 @@
 //! Tests that each client property is either applied or reported in a warning or an error.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, Write};
 use std::process::Child;
 
 use super::records::{pipe, printed, spawn};
@@ -83,29 +83,6 @@ async fn time_before_1970_selects_all_records() {
 }
 
 #[tokio::test]
-async fn consume_without_a_group_resets_and_ends_if_its_topic_is_created_again() {
-    for (option, exit_code, message) in [
-        ("", 0, "resuming at offset 1\n"),
-        ("-X auto.offset.reset=earliest", 0, "resuming at offset 0\n"),
-        ("-X auto.offset.reset=none", 1, "auto.offset.reset is none"),
-    ] {
-        let Broker { server, _dir } = Broker::start().await;
-        let run = |line: &str, input: &str| assert_eq!(pipe(&server, &format!("streamkeeper {line}"), input).0, 0);
-        // This is more than one fetch and the pipe can hold, so the consumer blocks before the end.
-        run("produce orders", &format!("{}\n", "x".repeat(100_000)).repeat(200));
-        let mut consumer = spawn(&server, format!("streamkeeper consume orders --timeout 20s {option}").trim_end());
-        let mut stdout = consumer.stdout.take().expect("stdout is piped");
-        stdout.read_exact(&mut [0]).expect("the consumer prints");
-        run("topics delete orders", "");
-        run("produce orders", "new\n");
-        std::io::copy(&mut stdout, &mut std::io::sink()).expect("stdout is readable");
-        let output = consumer.wait_with_output().expect("the consumer exits");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(exit_code) && errors.contains(message), "{option}: {errors}");
-    }
-}
-
-#[tokio::test]
 async fn consumer_follows_created_and_deleted_topics_and_new_partitions() {
     let Broker { server, _dir } = Broker::start().await;
     let run = |line: &str, input: &str| assert_eq!(pipe(&server, &format!("streamkeeper {line}"), input), printed(""));
@@ -157,7 +134,7 @@ async fn unapplied_property_or_option_is_reported() {
         (format!("{produce} max.request.size=10"), 1, "max.request.size is 10; nothing was written"),
         (format!("{produce} interceptor.classes=a.B"), 0, "interceptor.classes has no effect"),
         ("streamkeeper consume tour-in -n 0 -X group.id=g".to_owned(), 0, "group.id has no effect"),
-        ("streamkeeper consume tour-in -n 0 --json --value-as long".to_owned(), 0, "--value-as has no effect"),
+        ("streamkeeper consume tour-in -n 0 --json --value-as long".to_owned(), 1, "--value-as has no effect"),
         ("kafka-consumer-groups --list --members".to_owned(), 0, "--members has no effect without --describe"),
     ] {
         let output = pipe(&server, &line, "record\n");

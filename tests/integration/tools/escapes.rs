@@ -1,4 +1,4 @@
-//! Tests that client-chosen names cannot inject terminal escapes or forge output lines, and that exports warn about
+//! Tests that client-chosen names cannot inject terminal escapes or forge output lines, and that exports escape
 //! spreadsheet formulas.
 
 use std::process::Command;
@@ -49,7 +49,7 @@ async fn every_command_escapes_a_group_id() {
 }
 
 #[tokio::test]
-async fn export_warns_about_a_formula_and_keeps_the_id() {
+async fn kafkas_export_warns_about_a_formula_and_keeps_the_id() {
     let broker = Broker::start().await;
     commit_offsets(&mut connect(broker.server.bootstrap()).await, "=1+1", "tour-in", &[4]).await;
     let output =
@@ -61,4 +61,30 @@ async fn export_warns_about_a_formula_and_keeps_the_id() {
     let exported = write_file(dir.path(), "offsets.csv", "\"=1+1\",tour-in,0,4\n");
     let imported = broker.call(&format!("streamkeeper groups import-offsets {exported}"));
     assert!(imported.ends_with("out| =1+1            tour-in         0          4\nexit code 0"), "{imported}");
+}
+
+#[tokio::test]
+async fn native_export_escapes_a_formula_and_imports_it_again() {
+    let broker = Broker::start().await;
+    let mut client = connect(broker.server.bootstrap()).await;
+    for (group, offset) in [("'=1+1", 3), ("=1+1", 4)] {
+        commit_offsets(&mut client, group, "tour-in", &[offset]).await;
+    }
+    let export =
+        "streamkeeper groups consumer --reset-offsets --all-groups --all-topics --to-current --dry-run --export";
+    let exported = broker.call(export);
+    assert!(exported.starts_with("out| ''=1+1,tour-in,0,3\nout| '=1+1,tour-in,0,4\n"), "{exported}");
+    assert!(!exported.contains("spreadsheet"), "{exported}");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = write_file(dir.path(), "offsets.csv", "''=1+1,tour-in,0,3\n'=1+1,tour-in,0,4\n");
+    for import in ["groups import-offsets", "groups consumer --reset-offsets --all-groups --execute --from-file"] {
+        assert!(
+            broker
+                .call("streamkeeper groups consumer reset-offsets --all-groups --all-topics --to-latest --execute")
+                .ends_with("code 0")
+        );
+        assert!(broker.call(&format!("streamkeeper {import} {file}")).ends_with("exit code 0"));
+        assert_eq!(broker.call(export), exported, "{import}");
+    }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Broker, call, call_with_input, write_file};
+use super::{Broker, call, call_with_input};
 use crate::support::kafka::{Member, commit_offsets, connect};
 use crate::support::{Launcher, command_named};
 
@@ -19,6 +19,8 @@ async fn mistyped_topic_or_group_gets_the_nearest_name() {
         "topics describe tour-ni",
         "topics delete tour-ni",
         "topics offsets tour-ni",
+        "topics offsets tour-in tour-ni",
+        "consume tour-in tour-ni -g billing",
         "consume tour-ni",
         "consume tour-ni -g billing",
         "configs describe topic tour-ni",
@@ -168,15 +170,6 @@ fn argument_that_is_not_utf_8_is_rejected() {
         (output.status.code(), &*output.stderr),
         (Some(2), &b"streamkeeper: argument 6 is not valid UTF-8\n"[..])
     );
-}
-
-#[tokio::test]
-async fn reset_from_an_empty_file_warns() {
-    let broker = broker_with_group().await;
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let file = write_file(dir.path(), "empty.csv", "");
-    let printed = broker.call(&format!("streamkeeper groups reset-offsets billing --from-file {file} --execute"));
-    assert!(printed.ends_with("contains no offsets; nothing was reset.\nexit code 0"), "{printed}");
 }
 
 #[tokio::test]

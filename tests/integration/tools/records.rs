@@ -138,7 +138,11 @@ async fn unwritten_and_missing_records_are_reported() {
             "value\n",
             "streamkeeper: line 1 is not a valid JSON record: column 1: expected value; nothing was written\n",
         ),
-        ("--partition 0", &format!("1\n{oversized_value}\n"), "streamkeeper: partition tour-in-0: MESSAGE_TOO_LARGE"),
+        (
+            "--partition 0",
+            &format!("1\n{oversized_value}\n"),
+            "streamkeeper: line 2: the record does not fit in 1048588 bytes",
+        ),
     ] {
         let (exit_code, output) = pipe(&server, &format!("streamkeeper produce tour-in {options}"), input);
         assert!(exit_code == 1 && output.starts_with(expected), "{options}: {output}");
@@ -206,11 +210,15 @@ async fn read_committed_keeps_a_committed_offset_beyond_the_last_stable_offset()
     assert_eq!(producer.write("tour-in", 0, 3).await, 0);
     let mut client = connect(broker.server.bootstrap()).await;
     // The last stable offset is 9 and the log end offset is 12. Only an offset beyond the latter is out of range.
-    for (committed, expected) in [(11, 11), (12, 12), (13, 9)] {
+    for (committed, expected_code, message, expected) in [
+        (11, 0, "an open transaction stops reading tour-in-0 at offset 11", 11),
+        (12, 0, "", 12),
+        (13, 1, "tour-in-0 no longer has offset 13", 9),
+    ] {
         commit_offsets(&mut client, "g", "tour-in", &[committed]).await;
-        let (exit_code, output) =
-            pipe(&broker.server, "streamkeeper consume tour-in --group g --isolation-level read_committed", "");
-        assert_eq!((exit_code, output.is_empty()), (0, committed == expected), "{output}");
+        let (exit_code, output) = pipe(&broker.server, "streamkeeper consume tour-in --group g", "");
+        assert!(exit_code == expected_code && output.contains(message), "{committed}: {output}");
+        assert_eq!(output.is_empty(), message.is_empty(), "{output}");
         let export = "kafka-consumer-groups --export-offsets --group g --topic tour-in:0 --to-current";
         assert_eq!(broker.call(export), format!("out| tour-in,0,{expected}\nout|\nexit code 0"));
     }

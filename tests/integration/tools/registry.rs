@@ -81,12 +81,13 @@ fn records_are_encoded_and_decoded_with_the_selected_schema() {
 }
 
 #[test]
-fn json_output_warns_of_omitted_protobuf_fields() {
+fn json_output_fails_if_it_omits_protobuf_fields() {
     let broker = Broker::start();
     broker.register("shop", &json!({ "schema": PROTO, "schemaType": "PROTOBUF" }));
     // Schema 3, its first message, and the fields 1 and 2.
     assert_eq!(broker.pipe("streamkeeper produce wider", "\0\0\0\0\x03\0\x08\x01\x10\x01\n").0, 0);
-    let (_, output) = broker.consume("wider --json");
+    let (exit_code, output) = broker.consume("wider --json");
+    assert_eq!(exit_code, 1);
     assert!(output.contains(r#""value":{"id":1}"#) && output.contains("omits Protobuf fields"), "{output}");
 }
 

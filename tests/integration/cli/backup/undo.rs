@@ -86,7 +86,7 @@ fn restore_continues_a_partial_topic_but_never_mixes_with_other_records() {
     let broker = host.launcher("data").start();
     let produce = |values: &str, topic: &str| {
         format!(
-            "for n in {values}; do echo \"{{\\\"value\\\":\\\"$n\\\",\\\"timestamp\\\":1000}}\"; done | at produce {topic} --json"
+            "for n in {values}; do echo \"{{\\\"value\\\":\\\"$n\\\",\\\"timestamp\\\":1000}}\"; done | at produce {topic} --json --ignore-retention"
         )
     };
     host.run_at(&broker, &format!("{}; sk backup copies; at topics delete orders", produce("1 2 3", "orders")));
@@ -183,7 +183,10 @@ fn advance_hours(broker: &Process, hours: u64) {
 fn expired_records_are_held_for_a_day_unless_the_disk_is_nearly_full() {
     let host = Host::new();
     let broker = host.launcher("data").set("test.control.enable", "true").start();
-    host.run_at(&broker, r#"echo '{"value":"old","timestamp":1}' | at produce orders --json; sk backup copies"#);
+    host.run_at(
+        &broker,
+        r#"echo '{"value":"old","timestamp":1}' | at produce orders --json --ignore-retention; sk backup copies"#,
+    );
     host.run_at(&broker, "for name in held released; do at restore copies --topic orders --as $name; done");
     let configs = host.run_at(&broker, "at configs describe topic held");
     assert!(configs.contains("retention.hold.until") && !configs.contains("retention.ms"), "{configs}");
@@ -266,19 +269,6 @@ async fn unfinished_restore_keeps_the_segment_size_and_a_compacted_result_is_rec
     assert_eq!(http::post(broker.http(), "/test/v1/topics/prices/compact", &json!({})).0, 200);
     assert!(host.run_at(&broker, "at restore copies --group billing --number 1").ends_with("in prices-0 to 1\n"));
     host.assert_fails(&restore, "has 1 of the backup's 2 records");
-}
-
-#[tokio::test]
-async fn json_copy_warns_of_transactions_unless_it_reads_committed_records() {
-    let host = Host::new();
-    let broker = host.launcher("data").start();
-    let warnings = |options: &str| host.run_at(&broker, &format!("at consume orders --json {options} 2>&1 >/dev/null"));
-    host.write(&broker, "orders", "plain");
-    assert_eq!(warnings(""), "");
-    let mut producer = TxnProducer::new(broker.bootstrap(), "writer").await;
-    assert_eq!((producer.write("orders", 0, 2).await, producer.end(false).await), (0, 0));
-    assert_eq!(warnings("").matches("aborted").count(), 1);
-    assert_eq!(warnings("--isolation-level read_committed"), "");
 }
 
 #[test]

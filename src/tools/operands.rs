@@ -1,0 +1,69 @@
+//! Recognizes positional arguments that were meant as an action or a count, as in `backup list` and
+//! `topics create orders 3`.
+
+use super::ToolError;
+use super::options::Options;
+use super::spec::CommandSpec;
+
+/// The words that are not taken for a name or a path.
+const ACTIONS: [&str; 10] = ["alter", "create", "delete", "describe", "help", "list", "ls", "remove", "rm", "show"];
+/// The words that are not taken for a path, although they are plausible names of topics and groups.
+const PATH_ACTIONS: [&str; 16] = [
+    "check", "compact", "info", "init", "inspect", "latest", "now", "prune", "repair", "restore", "run", "start",
+    "status", "stop", "verify", "version",
+];
+/// A longer number in a path is probably a date.
+const COUNT_DIGITS_MAX: usize = 3;
+
+fn is_among(word: &str, words: &[&str]) -> bool {
+    words.iter().any(|other| other.eq_ignore_ascii_case(word))
+}
+
+fn is_number(word: &str) -> bool {
+    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Rejects a path that reads as an action or a count.
+pub(crate) fn check_path(word: &str) -> Result<(), String> {
+    let meaning = if is_among(word, &ACTIONS) || is_among(word, &PATH_ACTIONS) {
+        "an action"
+    } else if is_number(word) && word.len() <= COUNT_DIGITS_MAX {
+        "a count"
+    } else {
+        return Ok(());
+    };
+    Err(format!("it reads as {meaning}, but this command takes a path here; for that path, write ./{word}"))
+}
+
+/// Rejects a name that reads as an action.
+pub(crate) fn check_name(word: &str) -> Result<(), String> {
+    if is_among(word, &ACTIONS) {
+        return Err(format!(
+            "'{word}' reads as an action, but a name is expected here; for that name, put -- before it"
+        ));
+    }
+    Ok(())
+}
+
+/// Checks the positional arguments of a native command that precede `--`.
+pub(super) fn check(spec: &CommandSpec, options: &Options) -> Result<(), ToolError> {
+    let has_actions = spec.entries().any(|option| ["list", "describe"].contains(&option.name));
+    let starts_with_action = has_actions && !options.order.iter().any(|name| ACTIONS.contains(name));
+    let mut operands = options.unescaped().iter().skip(usize::from(starts_with_action));
+    operands.try_for_each(|word| check_name(word)).map_err(ToolError::Usage)
+}
+
+/// Rejects a number among positional topics.
+pub(super) fn check_topics(options: &Options, is_create: bool) -> Result<(), ToolError> {
+    let names = options.unescaped().iter().map(|word| word.split(':').next().unwrap_or_default());
+    let (numbers, topics): (Vec<&str>, Vec<&str>) = names.partition(|name| is_number(name));
+    let Some(number) = numbers.first() else { return Ok(()) };
+    let example = match topics.first() {
+        Some(topic) if is_create => format!(" for {number} partitions, write {topic}:{number};"),
+        _ => String::new(),
+    };
+    Err(ToolError::Usage(format!(
+        "'{number}' reads as a count, but a topic is expected here;{example} for a topic with that name, use --topic \
+         {number}"
+    )))
+}
