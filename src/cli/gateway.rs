@@ -155,12 +155,13 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
         return Err("a gateway has no schema registry: remove schema.registry.listen".into());
     }
 
-    // Parse the settings again, only for the warnings. With `--tls`, declare a TLS listener first, so that the `ssl.*`
+    // Parse the settings again, only to check them. With `--tls`, declare a TLS listener first, so that the `ssl.*`
     // settings are not reported as unused.
     if arguments.tls {
         overrides.push(("listeners".to_owned(), format!("SSL://{}", arguments.listen)));
     }
-    let (_, warnings) = Config::from_sources(&settings, &overrides)?;
+    let (with_listener, warnings) = Config::from_sources(&settings, &overrides)?;
+    with_listener.check_listener_prefixes()?;
     for warning in warnings {
         tracing::warn!("{warning}");
     }

@@ -41,20 +41,11 @@ impl Config {
 
     /// The key and message of a warning, if the authorizer settings look like a mistake.
     pub(super) fn authorizer_warning(&self) -> Option<(&'static str, String)> {
-        const NO_AUTHORIZER_ADVICE: &str = "all clients have full access; authorizer.class.name=StandardAuthorizer \
-            enforces ACLs, and by default denies requests that neither an ACL nor super.users allows";
-        let class = &self.authorizer_class_name;
         let Some(AuthorizerConfig { super_users, allows_without_acls }) = self.authorizer() else {
-            if !class.is_empty() {
-                let text = format!("no effect: the Java class {class} cannot be loaded, so {NO_AUTHORIZER_ADVICE}");
-                return Some(("authorizer.class.name", text));
-            }
-            if !self.super_users.is_empty() {
-                let text =
-                    format!("no effect: super.users is set but no authorizer is configured, so {NO_AUTHORIZER_ADVICE}");
-                return Some(("super.users", text));
-            }
-            return None;
+            let text = "no effect: super.users is set but no authorizer is configured, so all clients have full \
+                access; authorizer.class.name=StandardAuthorizer enforces ACLs, and by default denies requests that \
+                neither an ACL nor super.users allows";
+            return (!self.super_users.is_empty()).then(|| ("super.users", text.to_owned()));
         };
 
         if super_users.is_empty() && !allows_without_acls {
@@ -76,7 +67,6 @@ mod tests {
         for (class, users, is_enforced, warning) in [
             ("", "", false, ""),
             ("kafka.security.authorizer.AclAuthorizer", "User:a; User:CN=b,O=c;", true, ""),
-            ("com.example.Mine", "", false, "all clients have full access"),
             ("", "User:a", false, "all clients have full access"),
             ("StandardAuthorizer", "", true, "super.users is empty"),
             ("StandardAuthorizer", "admin", true, "admin is not a valid principal"),

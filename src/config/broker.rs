@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use super::ConfigError;
 use super::assignors::with_short_names;
 use super::key::Bounds;
-use super::security::{IP_OVERRIDES, is_security};
+use super::names::{is_broker_setting, is_security, unknown_setting};
+use super::security::IP_OVERRIDES;
 use super::table::{ClassName, config_table};
 use crate::memory::{Budget, process_limit};
 
@@ -135,7 +136,7 @@ config_table! {
 
         // ACLs and quotas
         /// Set to `StandardAuthorizer`, with or without Kafka's package name, to enforce ACLs. An empty value disables
-        /// authorization. Other Java classes cannot be loaded.
+        /// authorization.
         authorizer_class_name: String = "authorizer.class.name", "", Bounds::Any, fixed;
         /// Principals that bypass all ACLs, for example `User:admin;User:CN=ops,O=example`.
         super_users: String = "super.users", "", Bounds::Any, fixed, internal;
@@ -159,7 +160,7 @@ config_table! {
         delete_topic_enable: bool = "delete.topic.enable", "true", Bounds::Any, fixed;
         /// Default partition count for new topics.
         num_partitions: i32 = "num.partitions", "1", Bounds::AtLeast(1), fixed;
-        /// Accepted, no effect: each partition has one replica.
+        /// Accepted, no effect: each partition has one replica. A value above 1 needs `accept.any.replication.factor`.
         default_replication_factor: i32 = "default.replication.factor", "1", Bounds::AtLeast(1), fixed;
 
         // Topic defaults
@@ -187,9 +188,9 @@ config_table! {
         log_cleaner_min_compaction_lag_ms: i64 = "log.cleaner.min.compaction.lag.ms", "0", Bounds::AtLeast(0), dynamic;
         /// Fraction of uncompacted bytes at which a log becomes eligible for compaction.
         log_cleaner_min_cleanable_ratio: f64 = "log.cleaner.min.cleanable.ratio", "0.5", Bounds::BetweenDoubles(0.0, 1.0), dynamic;
-        /// Accepted, no effect: `durability` controls when writes are fsynced.
+        /// Accepted, no effect: every write is fsynced. Rejected with `durability=relaxed`.
         log_flush_interval_messages: i64 = "log.flush.interval.messages", "9223372036854775807", Bounds::AtLeast(1), dynamic;
-        /// Accepted, no effect: `durability` controls when writes are fsynced.
+        /// Accepted, no effect: every write is fsynced. Rejected with `durability=relaxed`.
         log_flush_interval_ms: Option<i64> = "log.flush.interval.ms", unset, Bounds::Any, dynamic;
         /// Accepted, no effect: this is the fallback for `log.flush.interval.ms`, which has no effect either.
         log_flush_scheduler_interval_ms: i64 = "log.flush.scheduler.interval.ms", "9223372036854775807", Bounds::Any, fixed;
@@ -486,14 +487,19 @@ impl Config {
         }
     }
 
-    /// Parses `value` and sets the key `name`. Returns `None` for an unknown key. TLS and SASL keys are not validated
-    /// until a listener uses them.
+    /// Parses `value` and sets the key `name`. Returns `None` for a Kafka setting that does not apply to this broker,
+    /// which is only stored. TLS and SASL keys are not validated until a listener uses them.
     ///
     /// # Errors
-    /// [`ConfigError`] if the value has the wrong type or is out of bounds. The configuration is then unchanged.
+    /// [`ConfigError`] if the name is unknown, or if the value has the wrong type or is out of bounds. The
+    /// configuration is then unchanged.
     pub fn set(&mut self, name: &str, value: &str) -> Option<Result<(), ConfigError>> {
+        if !is_broker_setting(name) {
+            return Some(Err(unknown_setting(name)));
+        }
         let assigned = self.assign(name, &with_short_names(name, value));
         if assigned.is_none() && !is_security(name) {
+            self.explicit.insert(name.to_owned(), value.trim().to_owned());
             return None;
         }
         // A TLS or SASL key has no field, so only its text is stored.

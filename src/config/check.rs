@@ -27,7 +27,8 @@ impl Config {
         self.new_topics()?;
         self.check_cluster_id()?;
         self.check_ip_limits()?;
-        self.check_log()
+        self.check_log()?;
+        self.check_supported()
     }
 
     /// Restricts the length and characters of `cluster.id`, because it is stored in a line-based file and sent to every

@@ -1,11 +1,10 @@
 //! Kafka broker settings that have no effect here. They are accepted and reported by `DescribeConfigs`, so that an
-//! existing `server.properties` works unchanged.
+//! existing `server.properties` works unchanged. `unsupported.rs` rejects the values that promise a protection.
 //!
 //! The exceptions are `broker.id` and `log.dir`, which are aliases of `node.id` and `log.dirs`. Once a setting is
 //! implemented, it moves to [`super::broker`].
 
 use super::key::{Bounds, Key, Kind};
-use super::{Config, security_key};
 
 macro_rules! known_keys {
     ($($update:ident $kind:ident $name:literal = $default:tt, $bounds:ident $(($($limit:literal),+))?;)+) => {
@@ -256,7 +255,7 @@ known_keys! {
 macro_rules! throttles {
     ($($name:literal: $doc:literal;)+) => {
         /// Settings that Kafka accepts only as dynamic configs. `DescribeConfigs` reports them only if they are set.
-        pub(crate) const THROTTLES: &[Key] = &[$(Key {
+        pub(super) const THROTTLES: &[Key] = &[$(Key {
             name: $name,
             kind: Kind::Long,
             default: None,
@@ -274,13 +273,6 @@ throttles! {
     "follower.replication.throttled.rate": "there is no replication to throttle.";
     "leader.replication.throttled.rate": "there is no replication to throttle.";
     "replica.alter.log.dirs.io.max.bytes.per.second": "there is only one log directory.";
-}
-
-/// Looks up `KEY` in a name of the form `listener.name.NAME.KEY`.
-pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
-    let listener_and_key = name.strip_prefix("listener.name.")?;
-    let (_, key) = listener_and_key.split_once('.')?;
-    Config::key(key).or_else(|| security_key(key)).or_else(|| find_key(key))
 }
 
 /// Settings of older Kafka releases, and of Kafka components that define their own.
@@ -311,12 +303,12 @@ const LEGACY_KEYS: &[&str] = &[
 
 /// Prefixes of keys that embed a user-defined name or belong to an unsupported component.
 const PREFIXES: &[&str] =
-    &["config.providers.", "listener.name.", "password.encoder.", "rlmm.config.", "rsm.config.", "zookeeper."];
+    &["authorizer.zookeeper.", "config.providers.", "password.encoder.", "rlmm.config.", "rsm.config.", "zookeeper."];
 
 /// Prefixes of settings that apply only to listeners with TLS or SASL.
 const SECURITY_PREFIXES: &[&str] = &["sasl.", "ssl."];
 
-pub(super) fn find_key(name: &str) -> Option<&'static Key> {
+fn find_key(name: &str) -> Option<&'static Key> {
     KNOWN_WITHOUT_EFFECT.iter().find(|key| key.name == name)
 }
 
@@ -359,7 +351,7 @@ mod tests {
 
     #[test]
     fn legacy_and_prefixed_keys_are_known() {
-        for name in ["zookeeper.connect", "listener.name.internal.ssl.keystore.location", "num.network.threads"] {
+        for name in ["zookeeper.connect", "rsm.config.bucket", "num.network.threads"] {
             assert!(is_known(name), "{name}");
         }
         assert!(!is_known("num.network.thread"));

@@ -147,6 +147,20 @@ impl Config {
         advertised.iter().find(has_same_protocol).map(|(_, address)| address)
     }
 
+    /// Fails if TLS or SASL is advertised with a protocol that no listener has.
+    pub(super) fn check_advertised_protocols(&self) -> Result<(), ConfigError> {
+        let listeners = self.client_listeners()?;
+        for (name, _) in self.advertised()? {
+            let is_served =
+                listeners.iter().any(|listener| self.protocol_of(&listener.name) == self.protocol_of(&name));
+            if !is_served && !self.is_plaintext(&name) {
+                let text = format!("advertised.listeners: {name} is not served; add it to listeners");
+                return Err(ConfigError::new("advertised.listeners", text));
+            }
+        }
+        Ok(())
+    }
+
     /// Whether any client listener uses TLS or SASL.
     pub(crate) fn has_secured_listener(&self) -> bool {
         let Ok(listeners) = self.client_listeners() else { return false };

@@ -83,7 +83,7 @@ security_keys! {
     Listener Password "sasl.jaas.config";
     /// JAAS file with the SASL/PLAIN users in its `KafkaServer` section. `--env` also reads it from `KAFKA_OPTS`.
     Own String "java.security.auth.login.config";
-    /// SCRAM users to create at startup if they do not exist, for example `admin:secret;ann:other`.
+    /// SCRAM users to create at startup unless they exist or were deleted, for example `admin:secret;ann:other`.
     Own Password "create.users";
     /// File with the token issuer's public keys (JWKS), for example `file:/etc/jwks.json`. HTTP URLs are unsupported.
     Fixed String "sasl.oauthbearer.jwks.endpoint.url";
@@ -125,17 +125,4 @@ security_keys! {
 
 pub(crate) fn security_key(name: &str) -> Option<&'static Key> {
     SECURITY_KEYS.iter().find(|key| key.name == name)
-}
-
-/// Whether `name` is a security setting, with or without a listener or `http.` prefix.
-pub(super) fn is_security(name: &str) -> bool {
-    if security_key(name).is_some() {
-        return true;
-    }
-    if !name.starts_with("listener.name.") && !name.starts_with("http.ssl.") {
-        return false;
-    }
-    // A listener's name may contain dots, so try the text after each dot.
-    let mut suffixes = name.match_indices('.').filter_map(|(at, _)| name.get(at + 1..));
-    suffixes.any(|suffix| security_key(suffix).is_some())
 }

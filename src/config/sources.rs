@@ -1,13 +1,12 @@
-//! Builds a [`Config`] from properties files and the command line. The last value of a key wins. An unknown key
-//! produces a warning that suggests the closest known key, and an invalid value produces an error with its source
-//! location.
+//! Builds a [`Config`] from properties files and the command line. The last value of a key wins, and each error has the
+//! source location of its setting.
 
 use std::fmt;
 
 use super::bounds::Adjustment;
+use super::names::{is_broker_setting, is_security, near_miss, unknown_setting};
 use super::properties::last_setting;
-use super::security::is_security;
-use super::{BROKER_KEYS, Config, ConfigError, DEV_PLACE, SECURITY_KEYS, Setting, hints, known, similar};
+use super::{Config, ConfigError, DEV_PLACE, Setting, hints, known};
 
 /// A problem in the settings that does not prevent the broker from starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,9 +38,12 @@ impl Config {
     /// Applies the settings in `file`, then the command-line `overrides` (key and value). The last value of a key wins.
     /// Settings from the environment should be appended to `file`.
     ///
+    /// A file or the environment may be shared with other software, so an unknown name in `file` is only a warning,
+    /// unless it is a near miss of a known one.
+    ///
     /// # Errors
-    /// [`ConfigError`] with the source location of the first value that has the wrong type or is out of bounds, or for
-    /// settings that conflict.
+    /// [`ConfigError`] with the source location of the first unknown name or invalid value, or for settings that
+    /// conflict or that the broker cannot honor.
     pub fn from_sources(file: &[Setting], overrides: &[(String, String)]) -> Result<(Self, Vec<Warning>), ConfigError> {
         let overrides = overrides.iter().map(|(key, value)| Setting {
             key: key.trim().to_owned(),
@@ -52,11 +54,13 @@ impl Config {
 
         let mut config = Self::default();
         let mut warnings = Vec::new();
-        for setting in &settings {
-            match config.set(&setting.key, &setting.value) {
-                Some(outcome) => outcome.map_err(|error| with_hint(error, setting))?,
-                None if known::is_known(&setting.key) => config.store_explicit(setting),
-                None => warnings.push(unknown_key_warning(setting)),
+        for (index, setting) in settings.iter().enumerate() {
+            let is_foreign =
+                index < file.len() && !is_broker_setting(&setting.key) && near_miss(&setting.key).is_none();
+            if is_foreign {
+                warnings.push(Warning::new(setting, unknown_setting(&setting.key).message));
+            } else {
+                config.set(&setting.key, &setting.value).transpose().map_err(|error| with_hint(error, setting))?;
             }
         }
         if let Some((key, text)) = config.authorizer_warning()
@@ -67,10 +71,11 @@ impl Config {
 
         config.apply_aliases(&settings, &mut warnings)?;
         warnings.extend(config.fit_to_bounds_in(&settings));
+        config.check_supported().map_err(|error| with_location(error, &settings))?;
         config.check_fitted().map_err(|error| config.with_values(error, &settings))?;
-        config.client_listeners().map_err(|error| with_location(error, &settings))?;
+        config.check_advertised_protocols().map_err(|error| with_location(error, &settings))?;
 
-        warnings.extend(config.adapt_to_single_node(&settings));
+        warnings.extend(config.single_node_warnings(&settings));
         if !config.uses_security() {
             warnings.extend(unused_security_warning(&settings));
         }
@@ -85,7 +90,7 @@ impl Config {
 
     fn has_no_effect(&self, name: &str) -> bool {
         match Self::key(name) {
-            Some(key) => key.doc.trim_start().starts_with("Accepted, no effect"),
+            Some(key) => !key.has_effect(),
             None if is_security(name) => false,
             // These keys never have an effect. If nothing uses TLS or SASL, `unused_security_warning` already reports
             // them, so they are left out here.
@@ -124,10 +129,6 @@ impl Config {
         warnings
     }
 
-    fn store_explicit(&mut self, setting: &Setting) {
-        self.explicit.insert(setting.key.clone(), setting.value.trim().to_owned());
-    }
-
     fn apply_aliases(&mut self, settings: &[Setting], warnings: &mut Vec<Warning>) -> Result<(), ConfigError> {
         for (alias, key) in ALIASES {
             let Some(setting) = last_setting(settings, alias) else { continue };
@@ -150,17 +151,10 @@ impl Config {
         Ok(())
     }
 
-    /// Adapts settings that assume a multi-node cluster, and returns a warning for each.
-    fn adapt_to_single_node(&mut self, settings: &[Setting]) -> Vec<Warning> {
+    /// Returns a warning for each setting that assumes a Kafka cluster.
+    fn single_node_warnings(&self, settings: &[Setting]) -> Vec<Warning> {
         let last = |key: &str| last_setting(settings, key);
         let mut warnings = Vec::new();
-        if self.default_replication_factor > 1
-            && let Some(setting) = last("default.replication.factor")
-        {
-            let text = "default.replication.factor is reduced to 1 because this broker is a single node".to_owned();
-            warnings.push(Warning::new(setting, text));
-            self.default_replication_factor = 1;
-        }
         if let Some(setting) = last("controller.quorum.voters")
             && setting.value.matches('@').count() > 1
         {
@@ -200,23 +194,6 @@ fn with_hint(mut error: ConfigError, setting: &Setting) -> ConfigError {
         error.message += &hints::suggestion(key, &setting.value);
     }
     error.at(&setting.place)
-}
-
-fn unknown_key_warning(setting: &Setting) -> Warning {
-    let is_base64 = setting.key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
-    // The "key" may be a line of a PEM private key, so do not show it. Such a line is parsed as a key if the previous
-    // line lacks its trailing backslash.
-    if is_base64 && setting.key.len() >= 16 {
-        let message = "unknown key, not shown because it may be part of a secret; is a \\ missing at the end of the previous \
-         line?";
-        return Warning::new(setting, message.to_owned());
-    }
-    let names = BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(known::KNOWN_WITHOUT_EFFECT).map(|key| key.name);
-    let message = match similar(&setting.key, names) {
-        Some(name) => format!("unknown key {}; the closest known key is {name}", setting.key),
-        None => format!("unknown key {}", setting.key),
-    };
-    Warning::new(setting, message)
 }
 
 /// Returns one warning for all TLS and SASL settings. Used when no listener has TLS or SASL.
@@ -305,13 +282,21 @@ mod tests {
     }
 
     #[test]
-    fn unknown_key_warning_suggests_the_closest_key() {
+    fn unknown_name_in_a_file_is_a_warning_unless_it_is_a_near_miss() {
+        assert_eq!(warnings("colour=red"), ["server.properties, line 1: unknown setting colour"]);
         assert_eq!(
-            warnings("a=1\nnum.partition=3").last().unwrap(),
-            "server.properties, line 2: unknown key num.partition; the closest known key is num.partitions"
+            read("a=1\nnum.partition=3").unwrap_err().to_string(),
+            "server.properties, line 2: unknown setting num.partition; did you mean num.partitions?"
         );
-        assert_eq!(warnings("colour=red"), ["server.properties, line 1: unknown key colour"]);
-        assert_eq!(read("num.partition=3").unwrap().0.num_partitions, 1);
+    }
+
+    #[test]
+    fn unknown_name_is_an_error_in_an_override_and_in_the_library() {
+        let overrides = [("colour".to_owned(), "red".to_owned())];
+        let error = Config::from_sources(&[], &overrides).unwrap_err();
+        assert_eq!(error.to_string(), "--override: unknown setting colour");
+        let error = Config::default().set("retention.ms", "-1").transpose().unwrap_err();
+        assert_eq!(error.to_string(), "unknown setting retention.ms; did you mean log.retention.ms?");
     }
 
     #[test]
@@ -381,13 +366,11 @@ mod tests {
     }
 
     #[test]
-    fn unused_security_and_replication_settings_produce_warnings() {
+    fn unused_security_and_cluster_settings_produce_warnings() {
         let messages = warnings("ssl.keystore.location=/k\nsuper.users=");
         assert_eq!(messages.len(), 1);
         assert!(messages[0].contains("ssl.keystore.location"), "{}", messages[0]);
-        let (config, warnings) = read("default.replication.factor=3").unwrap();
-        assert_eq!((config.default_replication_factor, warnings.len()), (1, 1));
-        assert!(self::warnings("controller.quorum.voters=1@a:9093,2@b:9093")[0].contains("joins no cluster"));
+        assert!(warnings("controller.quorum.voters=1@a:9093,2@b:9093")[0].contains("joins no cluster"));
         assert_eq!(read("listeners=SSL://:9093\nssl.keystore.location=/k").unwrap().1, []);
     }
 }

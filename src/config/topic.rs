@@ -44,9 +44,9 @@ config_table! {
         errors_deadletterqueue_group_enable: bool = "errors.deadletterqueue.group.enable", "false", Bounds::Any, dynamic;
         /// Accepted, no effect: the removal of a deleted segment's file is not delayed.
         file_delete_delay_ms: i64 = "file.delete.delay.ms", "60000", Bounds::AtLeast(0), dynamic like "log.segment.delete.delay.ms";
-        /// Accepted, no effect: the broker setting `durability` controls when writes are fsynced.
+        /// Accepted, no effect: every write is fsynced. Rejected with `durability=relaxed`.
         flush_messages: i64 = "flush.messages", "9223372036854775807", Bounds::AtLeast(1), dynamic like "log.flush.interval.messages";
-        /// Accepted, no effect: the broker setting `durability` controls when writes are fsynced.
+        /// Accepted, no effect: every write is fsynced. Rejected with `durability=relaxed`.
         flush_ms: i64 = "flush.ms", "9223372036854775807", Bounds::AtLeast(0), dynamic like "log.flush.interval.ms";
         /// Accepted, no effect: each partition has one replica.
         follower_replication_throttled_replicas: Vec<String> = "follower.replication.throttled.replicas", "", Bounds::ThrottledReplicas, dynamic;
@@ -202,7 +202,10 @@ impl TopicConfig {
                 key.check(value)?;
             }
         }
-        Self::effective(broker, dynamic, pairs(overrides)).check_conflicts()
+        let effective = Self::effective(broker, dynamic, pairs(overrides));
+        broker.check_flush("flush.messages", effective.flush_messages)?;
+        broker.check_flush("flush.ms", effective.flush_ms)?;
+        effective.check_conflicts()
     }
 
     /// Checks that every name is a topic setting.

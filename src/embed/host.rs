@@ -399,6 +399,7 @@ impl Host {
         let instance = Instance { runtime: opened.start(), dir };
         let handle = instance.runtime.handle().clone();
         let loaded = instance.runtime.loaded();
+        server::authentication::apply_stored(&listeners, &handle, &metrics).await?;
         topics::create_missing(&handle, &self.options.topics).await?;
         self.options.users.create_missing(&handle).await?;
         let ready_after = started.elapsed();

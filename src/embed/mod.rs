@@ -42,6 +42,9 @@ pub enum StartError {
     /// The data directory could not be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
+    /// A setting is invalid, or the broker cannot honor it.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     /// A listener could not be bound.
     #[error("cannot listen on {address}: {source}{}", listen_hint(source))]
     Listen {

@@ -16,7 +16,7 @@ use super::location::DataLocation;
 use super::users::Users;
 use super::{ServerFailed, StartError, commands, crashes};
 use crate::assignor::TaskAssignor;
-use crate::config::{Address, Config, Listener, NewTopic, parse_address};
+use crate::config::{Address, Config, ConfigError, Listener, NewTopic, parse_address};
 use crate::faults::Faults;
 use crate::faults::chaos::Chaos;
 use crate::http::access::{AccessRule, Deployment};
@@ -136,8 +136,8 @@ impl ServerBuilder {
 
     /// Replaces all Kafka listeners with named listeners.
     ///
-    /// Each listener uses the TLS and SASL settings that are configured for its name (see `docs/security.md`). Unless
-    /// this method is called, the Kafka listeners are plaintext and ignore those settings.
+    /// Each listener uses the TLS and SASL settings that are configured for its name (see `docs/security.md`). A
+    /// server whose `listeners` setting has TLS or SASL does not start without this call.
     ///
     /// ```
     /// use streamkeeper::{Config, Server};
@@ -164,7 +164,7 @@ impl ServerBuilder {
 
     /// Creates a user with SCRAM-SHA-256 and SCRAM-SHA-512 credentials at startup.
     ///
-    /// If the user already exists, the stored password is kept.
+    /// An existing user keeps the stored password, and a deleted one stays deleted.
     #[must_use]
     pub fn user(mut self, name: impl Into<String>, password: impl Into<String>) -> Self {
         self.users.0.insert(name.into(), password.into());
@@ -272,7 +272,7 @@ impl ServerBuilder {
     pub async fn start(self) -> Result<Server, StartError> {
         let mut builder = self;
         let dir = DataLocation::new(builder.data_dir.as_deref())?;
-        builder.config.fit_defaults_to_bounds();
+        builder.apply_config()?;
         builder.assignors.claim_names(&mut builder.config);
         builder.assignors.check(&builder.config).map_err(StartError::Assignor)?;
         let (listeners, addresses) = builder.bind_listeners().await?;
@@ -355,6 +355,21 @@ impl ServerBuilder {
         }
     }
 
+    /// Checks the settings, and adds the topics and users that they declare to those of the builder.
+    fn apply_config(&mut self) -> Result<(), ConfigError> {
+        self.config.fit_defaults_to_bounds();
+        self.config.check_supported()?;
+        if self.listen.name.is_none() && self.config.has_secured_listener() {
+            let text = "listeners: to serve TLS or SASL, pass Config::client_listeners to ServerBuilder::listeners";
+            return Err(ConfigError::new("listeners", text));
+        }
+        // The builder's topic wins, and then the last one with the same name.
+        for topic in self.config.new_topics()?.into_iter().rev() {
+            self.topics.entry(topic.name.clone()).or_insert(topic);
+        }
+        self.users.add_configured(&self.config)
+    }
+
     /// Reports the options that replace a setting to `DescribeConfigs`.
     fn report_options(&mut self, http: Option<SocketAddr>, schema_registry: Option<SocketAddr>) {
         self.config.report_in_use("http.listen", http.map(|address| address.to_string()).unwrap_or_default());
@@ -417,16 +432,7 @@ impl ServerBuilder {
                 Some(name) => ListenerSecurity::new(&self.config, name),
                 None => Ok(ListenerSecurity::default()),
             };
-            let security = match loaded {
-                Ok(security) => security,
-                // If the first listener is PLAINTEXT, a later listener that is misconfigured is only skipped. This lets
-                // the server start with an existing Kafka properties file.
-                Err(error) if listeners.first().is_some_and(|first| first.security.is_plaintext()) => {
-                    tracing::error!("{label} is not served: {error}");
-                    continue;
-                }
-                Err(source) => return Err(StartError::Security { of: label, source }),
-            };
+            let security = loaded.map_err(|source| StartError::Security { of: label.clone(), source })?;
             let socket = listen_for_clients(address).await?;
             let bound = local_address(&socket);
             let advertised_address = advertised(configured.as_deref(), address, bound)?;
@@ -450,6 +456,7 @@ impl ServerBuilder {
         }
         self.config.report_in_use("listeners", bound_texts.join(","));
         self.config.report_in_use("advertised.listeners", advertised_texts.join(","));
+        self.config.check_listener_prefixes()?;
         if !self.users.0.is_empty() && !listeners.iter().any(|listener| listener.security.has_scram()) {
             tracing::warn!(
                 "users are configured, but no listener uses SCRAM: set listeners=SASL_SSL://HOST:PORT and \

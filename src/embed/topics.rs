@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::StartError;
-use crate::config::NewTopic;
+use crate::config::{NewTopic, TopicConfig};
 use crate::http::requests::{Rejection, create_topics};
 use crate::runtime::{Handle, Unavailable};
 use crate::types::TopicImage;
@@ -13,6 +13,9 @@ pub(super) async fn create_missing(handle: &Handle, topics: &BTreeMap<String, Ne
     let image = handle.image();
     let mut missing = Vec::new();
     for topic in topics.values() {
+        // An existing topic is not validated otherwise.
+        TopicConfig::check_names(topic.configs.keys().map(String::as_str))
+            .map_err(|error| StartError::Topic { name: topic.name.clone(), reason: error.message })?;
         match image.topic(&topic.name) {
             Some(existing) => warn_if_different(topic, existing),
             None => missing.push(topic),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::StartError;
+use crate::config::{Config, ConfigError};
 use crate::protocol::messages::AlterUserScramCredentialsRequest;
 use crate::protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use crate::protocol::{Response, message};
@@ -26,11 +27,21 @@ impl fmt::Debug for Users {
 }
 
 impl Users {
-    /// Creates the users that have no credentials yet. Existing users keep their stored password.
+    /// Adds the users in `create.users`, except for those that have a password here.
+    pub(super) fn add_configured(&mut self, config: &Config) -> Result<(), ConfigError> {
+        let mut users: BTreeMap<_, _> = config.new_users()?.into_iter().collect();
+        users.append(&mut self.0);
+        self.0 = users;
+        Ok(())
+    }
+
+    /// Creates the users that have never existed. An existing user keeps its password, and a deleted one stays deleted.
     pub(super) async fn create_missing(&self, handle: &Handle) -> Result<(), StartError> {
         let access = handle.access();
         for (name, password) in &self.0 {
-            if MECHANISMS.iter().any(|mechanism| access.credential(name, *mechanism).is_some()) {
+            if access.deleted_users.contains_key(name.as_str()) {
+                tracing::warn!(user = ?name, "user was deleted and is not created again; remove it from the initial users");
+            } else if access.users.contains_key(name.as_str()) {
                 tracing::info!(user = ?name, "user already exists, keeping the stored password");
             } else {
                 let to_error = |reason| StartError::User { name: name.clone(), reason };

@@ -41,7 +41,7 @@ pub(super) fn liveness(call: &Call<'_>) -> HttpResponse {
     if state.failure().is_some() { status_response(&state) } else { text(StatusCode::OK, "ok\n") }
 }
 
-/// The readiness probe. A broker with low disk space, a blocked listener or no free connection stays ready and reports
+/// The readiness probe. A broker with low disk space or no free connection stays ready and reports
 /// the problem in the body. Consumers and administrators must still reach it, and a restart would not help.
 pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
     let state = call.state();
@@ -50,6 +50,10 @@ pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
         return response;
     }
     let Some(running) = state.running() else { return response };
+    if running.metrics.authentication.blocked_listeners.get() > 0 {
+        let reason = "a listener rejects all clients: its dynamic TLS or SASL settings are unusable\n";
+        return text(StatusCode::SERVICE_UNAVAILABLE, reason);
+    }
 
     let mut problems = Vec::new();
     if let Some(low_disk_space) = running.handle.low_disk_space() {
@@ -60,9 +64,6 @@ pub(super) fn readiness(call: &Call<'_>) -> HttpResponse {
     }
     if let Some(max) = running.metrics.requests.reached_connection_limit() {
         problems.push(limit_reached(max, configured_max(&running.handle)));
-    }
-    if running.metrics.authentication.blocked_listeners.get() > 0 {
-        problems.push("a listener rejects all clients: its dynamic TLS or SASL settings are unusable".to_owned());
     }
     if problems.is_empty() {
         return response;

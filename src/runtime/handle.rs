@@ -144,6 +144,11 @@ impl Handle {
         Arc::clone(&self.shared.access.borrow())
     }
 
+    /// A receiver that is notified of each durable change to the ACLs, credentials and quotas.
+    pub(crate) fn access_changes(&self) -> watch::Receiver<Arc<AccessImage>> {
+        self.shared.access.clone()
+    }
+
     /// The latest durable schemas and subjects.
     pub(crate) fn registry(&self) -> Arc<RegistryImage> {
         Arc::clone(&self.shared.registry.borrow())

@@ -1,12 +1,13 @@
 //! Looks up the security settings of one listener or client, and reads the files that they refer to.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use percent_encoding::percent_decode_str;
+use rustls::pki_types::UnixTime;
 
 use crate::config::{Config, ConfigError, list_elements, properties_text, security_key};
 use crate::platform;
@@ -28,6 +29,10 @@ pub(crate) struct Settings {
     /// The number of leading entries in `prefixes` that name a SASL mechanism.
     mechanism_prefix_count: usize,
     files: RefCell<Vec<(PathBuf, FileStamp)>>,
+    /// When to load again, although nothing has changed.
+    reload_at: Cell<Option<UnixTime>>,
+    /// See [`Settings::provisional`].
+    is_provisional: bool,
 }
 
 impl Settings {
@@ -44,6 +49,15 @@ impl Settings {
         }
     }
 
+    /// Marks the settings of a listener that serves no client before its stored dynamic settings have been applied.
+    pub(crate) fn provisional(self) -> Self {
+        Self { is_provisional: true, ..self }
+    }
+
+    pub(super) fn is_provisional(&self) -> bool {
+        self.is_provisional
+    }
+
     pub(crate) fn for_http(values: BTreeMap<String, String>) -> Self {
         Self::with_prefix("http.", values)
     }
@@ -54,7 +68,7 @@ impl Settings {
 
     /// Calls `read` with a view in which the settings of a SASL mechanism override those of the listener.
     pub(crate) fn with_mechanism<T>(&self, name: &str, read: impl FnOnce(&Self) -> T) -> T {
-        let names = [name.to_lowercase(), name.to_lowercase().replace('-', ".")];
+        let names = ["-", ".", "_"].map(|separator| name.to_lowercase().replace('-', separator));
         let mut prefixes = Vec::new();
         for prefix in &self.prefixes {
             prefixes.extend(names.iter().map(|name| format!("{prefix}{name}.")));
@@ -77,6 +91,7 @@ impl Settings {
         let result = read(view);
         // Keep the stamps of the files that `read` has loaded through the view.
         self.files.swap(&view.files);
+        self.reload_at.swap(&view.reload_at);
         result
     }
 
@@ -176,18 +191,33 @@ impl Settings {
         Ok(properties_text(&self.read(key, path)?).trim().to_owned())
     }
 
-    /// Stores the dynamic settings that have one of this listener's prefixes. Returns whether those settings or any
-    /// loaded file have changed since the last load.
-    pub(super) fn update(&mut self, all_dynamic: &BTreeMap<String, String>) -> bool {
+    /// Requests another load at `time`.
+    pub(super) fn reload_at(&self, time: UnixTime) {
+        self.reload_at.set(Some(time));
+    }
+
+    /// Stores the dynamic settings that have one of this listener's prefixes. Returns whether they have changed.
+    pub(super) fn set_dynamic(&mut self, all_dynamic: &BTreeMap<String, String>) -> bool {
         let mut relevant = all_dynamic.clone();
         relevant.retain(|name, _| self.prefixes.iter().any(|prefix| name.starts_with(prefix)));
-        let files = self.files.get_mut();
-        let has_changed = relevant != self.dynamic || files.iter().any(|(path, before)| stamp(path) != *before);
-        if has_changed {
-            files.clear();
-            self.dynamic = relevant;
-        }
+        let has_changed = relevant != self.dynamic;
+        self.dynamic = relevant;
+        self.is_provisional = false;
         has_changed
+    }
+
+    /// Stores the dynamic settings. Returns whether to load again: because those settings or a loaded file have
+    /// changed, or because the last load requested it.
+    pub(super) fn update(&mut self, all_dynamic: &BTreeMap<String, String>) -> bool {
+        let has_new_settings = self.set_dynamic(all_dynamic);
+        let is_due = self.reload_at.get().is_some_and(|time| time <= UnixTime::now());
+        let files = self.files.get_mut();
+        let must_load = has_new_settings || is_due || files.iter().any(|(path, before)| stamp(path) != *before);
+        if must_load {
+            files.clear();
+            self.reload_at.set(None);
+        }
+        must_load
     }
 }
 

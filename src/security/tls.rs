@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
@@ -14,7 +14,7 @@ use rustls::{
 
 use super::mapping::Rules;
 use super::trust::{ClientVerifier, ServerVerifier};
-use super::{Settings, crypto, stores, x509};
+use super::{Settings, chain, crypto, stores, x509};
 use crate::config::ConfigError;
 use crate::types::Principal;
 
@@ -55,6 +55,7 @@ pub(crate) struct ServerTls {
 impl ServerTls {
     pub(crate) fn new(settings: &Settings, client_auth: ClientAuth) -> Result<Self, ConfigError> {
         let identity = own_identity(settings)?;
+        check_validity(settings, &identity)?;
         let builder = config_builder(settings, ServerConfig::builder_with_provider)?;
         let builder = if client_auth == ClientAuth::None {
             builder.with_no_client_auth()
@@ -119,6 +120,33 @@ fn build_client_config(
 fn own_identity(settings: &Settings) -> Result<CertifiedKey, ConfigError> {
     let reason = "not set; TLS needs a key and its certificate, in a PEM, PKCS12 or JKS file";
     stores::identity(settings)?.ok_or_else(|| settings.error("ssl.keystore.location", reason))
+}
+
+/// Fails if clients would reject the server's certificate or its issuer at this time. Certificates further up the
+/// chain may be alternatives that clients do not need.
+fn check_validity(settings: &Settings, identity: &CertifiedKey) -> Result<(), ConfigError> {
+    let now = UnixTime::now();
+    for (index, certificate) in identity.cert.iter().take(2).filter_map(|der| x509::parse(der)).enumerate() {
+        // Clients use their own copy of a root certificate.
+        if index > 0 && certificate.subject() == certificate.issuer() {
+            continue;
+        }
+        let Err(error) = chain::check_validity(&certificate, now) else { continue };
+        if settings.is_provisional() {
+            // A dynamic setting may have replaced this key store, so decide once those are applied.
+            settings.reload_at(now);
+            continue;
+        }
+        let problem = if let CertificateError::NotValidYetContext { not_before, .. } = error {
+            settings.reload_at(not_before);
+            format!("is not valid before {}; check the clock", certificate.validity().not_before)
+        } else {
+            format!("expired on {}; renew it", certificate.validity().not_after)
+        };
+        let subject = x509::subject(&certificate);
+        return Err(settings.error("ssl.keystore.location", format!("the certificate of {subject} {problem}")));
+    }
+    Ok(())
 }
 
 /// Applies the configured protocol versions and cipher suites. Entries that `rustls` does not support are ignored.

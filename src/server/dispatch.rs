@@ -4,9 +4,9 @@ use super::authorization::authorize;
 use super::close_notice::CloseNotice;
 use super::context::Context;
 use super::handlers::{
-    api_versions, cluster, delegation_tokens, delete_records, fetch, find_coordinator, list_offsets, list_transactions,
-    log_dirs, metadata, offset_for_leader_epoch, produce, sasl, share, streams_heartbeat, transactions, unregister,
-    update_features,
+    alter_configs, api_versions, cluster, delegation_tokens, delete_records, fetch, find_coordinator, list_offsets,
+    list_transactions, log_dirs, metadata, offset_for_leader_epoch, produce, sasl, share, streams_heartbeat,
+    transactions, unregister, update_features,
 };
 use super::unavailable::unavailable_response;
 use crate::protocol::apis::Payload;
@@ -155,7 +155,7 @@ routes! {
             ConsumerGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat,
             StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
         Access: CreateAcls, DeleteAcls, AlterUserScramCredentials, AlterClientQuotas;
-        Metadata: CreateTopics, DeleteTopics, CreatePartitions, IncrementalAlterConfigs, AlterConfigs;
+        Metadata: CreateTopics, DeleteTopics, CreatePartitions;
         Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
     }
     checked {
@@ -172,6 +172,8 @@ routes! {
         ConsumerGroupDescribe => describe_groups;
         StreamsGroupHeartbeat => streams_heartbeat::submit;
         Produce => |context, request, slot| produce::submit(context, &request, slot);
+        IncrementalAlterConfigs => alter_configs::incremental;
+        AlterConfigs => alter_configs::legacy;
         DeleteRecords => delete_records::submit;
         TxnOffsetCommit => |context, request, slot| {
             Work::Submitted(slot.submit(|to| Input::TxnOffsetCommit(context.wrap(to, request))))

@@ -147,5 +147,7 @@ impl Shared {
 /// connections are closed when this returns. If the caller keeps the listeners open, new clients wait in the listen
 /// backlog.
 pub(crate) async fn serve(listeners: Arc<[KafkaListener]>, options: Options, stop: CancellationToken) {
-    listener::serve(listeners, Arc::new(Shared::new(options)), stop).await;
+    let mut shared = Shared::new(options);
+    shared.auth.secured_listeners = authentication::secured(&listeners);
+    listener::serve(listeners, Arc::new(shared), stop).await;
 }

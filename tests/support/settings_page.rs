@@ -22,10 +22,12 @@ stands for `_` and `___` for `-`. `CLUSTER_ID` sets `cluster.id`. By default the
 of `advertised.listeners` (or 9092), and serves HTTP on port 9464. `--dev` overrides the file, and the environment overrides `--dev`.
 
 The broker reads Kafka's properties files, but supports neither Kerberos, config providers nor custom Java classes, and `log.dirs`
-must not hold Kafka's data. An unknown name produces a warning that suggests the closest known one.
-An invalid value stops startup with an error that names the file and line, or the variable. If *Dynamic* is `yes`, `streamkeeper configs`
-or an admin client can change the setting at run time, and the change persists across restarts. Topic and group settings are
-always dynamic.
+must not hold Kafka's data. An unknown name or an invalid value stops the startup, with an error that names the file and line, or the
+variable. A file or the environment may also hold names for other software. Those only produce a warning, unless they resemble a
+setting that has an effect, as `log.retension.ms` and a topic's `retention.ms` do.
+
+If *Dynamic* is `yes`, `streamkeeper configs` or an admin client can change the setting at run time, and the change persists across
+restarts. Topic and group settings are always dynamic.
 
 A default that is outside a `group.*.min.*` or `group.*.max.*` bound that you set moves to that bound, with a warning. The heartbeat
 interval must still be less than the session timeout. A stored group setting outside a bound is limited to it without a
@@ -44,7 +46,7 @@ pub fn render() -> String {
     append_section(&mut page, "Broker", "", &kafka_keys);
 
     let text = "See [security](security.md). The prefix `listener.name.NAME.` applies a TLS or SASL setting to one \
-                listener. Connection limits ignore it. \
+                listener. \
      To change a per-listener setting at run time, use this prefix. A JAAS file takes precedence over `sasl.jaas.config`, unless that \
      setting has the prefix `listener.name.NAME.plain.`.";
     append_section(&mut page, "TLS and authentication", text, &SECURITY_KEYS.iter().collect::<Vec<_>>());
@@ -58,7 +60,7 @@ pub fn render() -> String {
      [names of the KIP-1071 draft](draft-dialect.md#settings).";
     append_section(&mut page, "Groups", text, &group_keys);
 
-    page.push_str("\n## Accepted, no effect\n\nThese Kafka settings do not apply to this broker. They are stored and reported by `DescribeConfigs`.\n\n");
+    page.push_str("\n## Accepted, no effect\n\nThese Kafka settings do not apply to this broker. They are stored and reported by `DescribeConfigs`. A value that asks for a protection, such as a policy class or tiered storage, stops the startup.\n\n");
     let is_listed = |key: &&Key| !key.is_internal && !ALIASES.contains(&key.name);
     let names: Vec<String> =
         KNOWN_WITHOUT_EFFECT.iter().filter(is_listed).map(|key| format!("`{}`", key.name)).collect();

@@ -49,7 +49,7 @@ pub(in crate::cli) struct ServeArguments {
     /// Create the topics listed in a file, one per line in the format of --topic. Comments start with #.
     #[arg(long, value_name = "FILE")]
     pub(super) topics: Vec<PathBuf>,
-    /// Create a SCRAM user at startup if it does not exist (see docs/security.md). Can be repeated. Other users of this
+    /// Create a SCRAM user at startup, unless it exists or was deleted (see docs/security.md). Can be repeated. Other users of this
     /// host can read the command line, so prefer --users for real passwords.
     #[arg(long, value_name = "NAME:PASSWORD")]
     pub(super) user: Vec<String>,

@@ -24,20 +24,7 @@ pub(super) fn listeners(arguments: &ServeArguments, config: &Config) -> Result<V
     }
 
     let host = host_name();
-    let mut resolved = Vec::<Listener>::new();
-    for listener in listeners {
-        let name = listener.name.clone();
-        // If the first listener is plaintext, a TLS or SASL listener without a usable advertised address is skipped
-        // instead of failing startup.
-        let is_optional =
-            !config.is_plaintext(&name) && resolved.first().is_some_and(|first| config.is_plaintext(&first.name));
-        match resolve_advertised(listener, &host) {
-            Ok(listener) => resolved.push(listener),
-            Err(error) if is_optional => tracing::error!("skipping listener {name}: {error}"),
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(resolved)
+    listeners.into_iter().map(|listener| resolve_advertised(listener, &host)).collect()
 }
 
 /// Fills in the advertised address. As in Kafka, a listener without a host advertises this host's name, and one bound

@@ -109,7 +109,7 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     let data_dir = arguments.data_dir.clone().or_else(|| config.data_dir().map(PathBuf::from));
 
     let mut builder = Server::builder().listeners(listeners(arguments, &config)?);
-    for (name, password) in users(arguments, &config)? {
+    for (name, password) in users(arguments)? {
         builder = builder.user(name, password);
     }
     if !http.is_empty() {
@@ -121,7 +121,7 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     if !arguments.ephemeral {
         builder = builder.data_dir(data_dir.unwrap_or_else(|| PathBuf::from("./data")));
     }
-    for topic in topics(arguments, &config)? {
+    for topic in topics(arguments)? {
         builder = builder.topic(topic);
     }
     if arguments.test_control {

@@ -2,12 +2,11 @@
 
 use super::arguments::ServeArguments;
 use super::error::ServeError;
-use crate::config::{Config, LIST_BYTES_MAX, NewTopic, properties_text, read_bounded};
+use crate::config::{LIST_BYTES_MAX, NewTopic, properties_text, read_bounded};
 
-/// Collects topics from the settings, `--topics` files and `--topic`, in that order. For a repeated name the last entry
-/// wins.
-pub(super) fn topics(arguments: &ServeArguments, config: &Config) -> Result<Vec<NewTopic>, ServeError> {
-    let mut topics = config.new_topics()?;
+/// Collects topics from `--topics` files and `--topic`, in that order. For a repeated name the last entry wins.
+pub(super) fn topics(arguments: &ServeArguments) -> Result<Vec<NewTopic>, ServeError> {
+    let mut topics = Vec::new();
     for path in &arguments.topics {
         let name = path.display().to_string();
         let bytes =

@@ -61,7 +61,7 @@ pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
         apply_sasl(image, &config, &with_sasl)?;
     }
     if !with_tls.is_empty() {
-        apply_tls(image, &with_tls)?;
+        apply_tls(image, &config, &with_tls)?;
     }
     Ok(())
 }
@@ -147,7 +147,7 @@ fn take_list(image: &mut ImageSettings<'_>, name: &str) -> Result<Vec<String>, C
     Ok(words.filter(|word| !word.is_empty()).map(str::to_owned).collect())
 }
 
-fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(), ConfigError> {
+fn apply_tls(image: &mut ImageSettings<'_>, config: &Config, listeners: &[&Listener]) -> Result<(), ConfigError> {
     if let Some(mode) = image.variables.remove(CLIENT_AUTH) {
         image.set("ssl.client.auth", &mode, CLIENT_AUTH);
     }
@@ -174,7 +174,9 @@ fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(
 
     let Some(store) = mounted(image, &format!("certs/kafka.keystore.{extension}")) else { return Ok(()) };
     // Unlike Kafka, this image requires client certificates by default.
-    image.set_default("ssl.client.auth", "required", &store);
+    if config.has_ssl_listener() {
+        image.set_default("ssl.client.auth", "required", &store);
+    }
     if has_store(image, "keystore", "key") {
         return Ok(());
     }

@@ -144,6 +144,11 @@ impl Key {
         self.kind == Kind::Password
     }
 
+    /// Whether the broker acts on the setting, as opposed to only storing it.
+    pub(crate) fn has_effect(&self) -> bool {
+        !self.doc.trim_start().starts_with("Accepted, no effect")
+    }
+
     /// Checks a value's type and bounds.
     ///
     /// # Errors

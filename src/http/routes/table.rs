@@ -53,9 +53,9 @@ pub(super) static ROUTES: &[Route] = &[
         .responses(&[
             text(
                 200,
-                "`ready`, or `ready, but` and a problem: low disk space, the connection limit or a blocked listener.",
+                "`ready`, or `ready, but` and a problem: low disk space or the connection limit.",
             ),
-            text(503, "The broker is loading, is stopping or has failed, or the gateway is on standby."),
+            text(503, "The broker is loading, is stopping, has failed or has a blocked listener, or the gateway is on standby."),
         ]),
     Route::get("/metrics", Access::Authenticated, Plain(status::metrics))
         .summary("getMetrics", "Returns the metrics.")

@@ -135,10 +135,10 @@ pub(in crate::runtime) fn log_access(state: &AccessControl, record: &access::Rec
                 if value.is_some() { "created" } else { "deleted" }
             );
         }
-        access::Record::ScramCredentials { user, value: Some(credentials) } => {
+        access::Record::ScramCredentials { user, value: Some(credentials) } if !credentials.is_empty() => {
             info!(user = truncated(user), mechanisms = ?credentials.keys(), "SCRAM credentials changed");
         }
-        access::Record::ScramCredentials { user, value: None } => {
+        access::Record::ScramCredentials { user, .. } => {
             info!(user = truncated(user), "SCRAM credentials deleted");
         }
         access::Record::ClientQuota { value: Some(value), .. } => {

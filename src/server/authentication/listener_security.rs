@@ -1,15 +1,18 @@
 //! The TLS and SASL configuration of a listener, and its periodic reload.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::sasl_mechanisms::SaslMechanisms;
 use crate::config::{Config, ConfigError};
+use crate::metrics::Metrics;
+use crate::runtime::Handle;
 use crate::runtime::blocking::run_blocking;
 use crate::security::sasl::Mechanism;
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{Reloadable, Settings};
-use crate::server::Shared;
+use crate::server::KafkaListener;
 
 /// How often key stores, other files and dynamic configs are checked for changes.
 pub(crate) const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,24 +30,16 @@ impl ListenerSecurity {
     /// Loads the configuration of the listener `name`, including the files it refers to.
     pub(crate) fn new(config: &Config, name: &str) -> Result<Self, ConfigError> {
         let protocol = config.protocol_of(name)?;
+        let settings = Settings::for_listener(config, name).provisional();
+        settings.reject_custom_class("principal.builder.class")?;
         if protocol.is_plaintext() {
             return Ok(Self::default());
-        }
-        let settings = Settings::for_listener(config, name);
-        settings.reject_custom_class("principal.builder.class")?;
-        if !config.authorizer_class_name.is_empty() && !config.has_authorizer() {
-            let reason = "a Java class cannot be loaded; use org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-            return Err(settings.error("authorizer.class.name", reason));
         }
 
         let mut tls = None;
         if protocol.has_tls {
-            let unprefixed = ClientAuth::from_settings(&settings, false).ok();
-            if unprefixed != ClientAuth::from_settings(&settings, protocol.has_sasl).ok() {
-                let name = name.to_lowercase();
-                tracing::warn!(
-                    "ssl.client.auth does not apply to a SASL_SSL listener; set listener.name.{name}.ssl.client.auth"
-                );
+            if protocol.has_sasl {
+                check_unprefixed_client_auth(config, &settings)?;
             }
             let load = move |settings: &Settings| {
                 let client_auth = ClientAuth::from_settings(settings, protocol.has_sasl)?;
@@ -84,6 +79,12 @@ impl ListenerSecurity {
             || self.sasl.as_deref().is_some_and(Reloadable::is_blocked)
     }
 
+    /// Fails if the listener could not load its configuration with these dynamic settings. This method blocks.
+    pub(in crate::server) fn try_dynamic(&self, dynamic: &BTreeMap<String, String>) -> Result<(), ConfigError> {
+        self.tls.iter().try_for_each(|tls| tls.try_dynamic(dynamic))?;
+        self.sasl.iter().try_for_each(|sasl| sasl.try_dynamic(dynamic))
+    }
+
     /// Whether a SCRAM mechanism is enabled, so that users with stored credentials can authenticate.
     pub(crate) fn has_scram(&self) -> bool {
         let Some(sasl) = &self.sasl else { return false };
@@ -106,11 +107,53 @@ impl ListenerSecurity {
     }
 }
 
+/// Without the listener's prefix, `ssl.client.auth` does not apply to a `SASL_SSL` listener (KIP-684). That is an error
+/// if the setting requires certificates and applies to no other listener either.
+fn check_unprefixed_client_auth(config: &Config, settings: &Settings) -> Result<(), ConfigError> {
+    const KEY: &str = "ssl.client.auth";
+    let client_auth = ClientAuth::from_settings(settings, false).unwrap_or(ClientAuth::None);
+    if client_auth == ClientAuth::None || settings.is_prefixed(KEY) {
+        return Ok(());
+    }
+    let reason =
+        format!("does not apply to a SASL_SSL listener; set {} to required or none", settings.prefixed_name(KEY));
+    let error = settings.error(KEY, reason);
+    if client_auth == ClientAuth::Required && !config.has_ssl_listener() {
+        return Err(error);
+    }
+    tracing::warn!("{error}");
+    Ok(())
+}
+
+/// The configurations of the listeners that have TLS or SASL.
+pub(in crate::server) fn secured(listeners: &[KafkaListener]) -> Vec<Arc<ListenerSecurity>> {
+    let all = listeners.iter().map(|listener| Arc::clone(&listener.security));
+    all.filter(|security| !security.is_plaintext()).collect()
+}
+
+/// Applies the stored dynamic configs, which must happen before any client is accepted.
+///
+/// # Errors
+/// [`ConfigError`] if a listener has only static settings, and they are unusable.
+pub(crate) async fn apply_stored(
+    listeners: &[KafkaListener],
+    handle: &Handle,
+    metrics: &Metrics,
+) -> Result<(), ConfigError> {
+    let secured = secured(listeners);
+    refresh(&secured, handle, metrics).await;
+    for security in secured {
+        security.tls.iter().try_for_each(Reloadable::check_static)?;
+        security.sasl.iter().try_for_each(|sasl| sasl.check_static())?;
+    }
+    Ok(())
+}
+
 /// Reloads the listeners' TLS and SASL configuration if their files or dynamic configs have changed.
-pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], shared: &Shared) {
+pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], handle: &Handle, metrics: &Metrics) {
     for security in listeners {
         let security = Arc::clone(security);
-        let image = shared.handle.image();
+        let image = handle.image();
         let refresh = move || {
             if let Some(tls) = &security.tls {
                 tls.refresh(&image.broker_configs);
@@ -123,7 +166,7 @@ pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], shar
         let _ = run_blocking(refresh).await;
     }
     let blocked = listeners.iter().map(|security| i64::from(security.is_blocked())).sum();
-    shared.metrics.authentication.blocked_listeners.set(blocked);
+    metrics.authentication.blocked_listeners.set(blocked);
 }
 
 #[cfg(test)]

@@ -29,9 +29,8 @@ use crate::memory::items_max;
 use crate::security::Stream;
 use crate::security::tls::{self, ServerTls};
 use backoff::AuthBackoff;
-pub(crate) use listener_security::ListenerSecurity;
-pub(crate) use listener_security::REFRESH_INTERVAL;
-pub(super) use listener_security::refresh;
+pub(crate) use listener_security::{ListenerSecurity, REFRESH_INTERVAL, apply_stored};
+pub(super) use listener_security::{refresh, secured};
 use read_ahead::ReadAhead;
 pub(super) use sasl_session::SaslSession;
 use unauthenticated::UnauthenticatedConnections;
@@ -49,6 +48,8 @@ pub(super) struct AuthState {
     backoff: AuthBackoff,
     /// The threads for TLS handshakes and token checks.
     pub(super) offload: Offload,
+    /// The listeners that have TLS or SASL.
+    pub(super) secured_listeners: Vec<Arc<ListenerSecurity>>,
 }
 
 /// An accepted connection that has not authenticated yet.

@@ -79,6 +79,12 @@ impl SaslMechanisms {
         })
     }
 
+    /// Whether `user` can authenticate with PLAIN.
+    pub(super) fn has_plain_user(&self, user: &str) -> bool {
+        let has_user = |verifier: &Verifier| matches!(verifier, Verifier::Passwords(users) if users.contains_key(user));
+        self.enabled.iter().any(|enabled| has_user(&enabled.verifier))
+    }
+
     pub(super) fn find(&self, name: &str) -> Option<&EnabledMechanism> {
         self.enabled.iter().find(|enabled| enabled.mechanism.name() == name)
     }

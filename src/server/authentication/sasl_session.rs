@@ -7,12 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::backoff::Failure;
 use super::sasl_mechanisms::{Evaluation, SaslMechanisms};
 use crate::protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use crate::protocol::{ApiKey, Request, Response, WireError, message};
+use crate::runtime::Handle;
 use crate::runtime::work::{Outcome, Work};
 use crate::security::Reloadable;
 use crate::security::sasl::Mechanism;
@@ -51,6 +53,28 @@ impl SaslSession {
 
     pub(super) fn principal(&self) -> Option<&Principal> {
         self.identity.as_ref().map(|identity| &identity.principal)
+    }
+
+    /// Completes with `true` when the authenticated user is deleted: from the SCRAM users, or from the JAAS
+    /// configuration of PLAIN. Returns `None` for a token, which expires instead.
+    pub(in crate::server) fn user_deleted(&self, handle: &Handle) -> Option<BoxFuture<'static, bool>> {
+        let Identity { principal, mechanism, .. } = self.identity.as_ref()?;
+        let user = principal.clone();
+        match mechanism {
+            Mechanism::Scram(_) => {
+                let mut access = handle.access_changes();
+                Some(Box::pin(async move {
+                    access.wait_for(|access| !access.users.contains_key(user.name())).await.is_ok()
+                }))
+            }
+            Mechanism::Plain => {
+                let mut mechanisms = self.mechanisms.subscribe();
+                Some(Box::pin(async move {
+                    mechanisms.wait_for(|loaded| !loaded.has_plain_user(user.name())).await.is_ok()
+                }))
+            }
+            Mechanism::Bearer => None,
+        }
     }
 
     /// Whether the connection must close after the last response.

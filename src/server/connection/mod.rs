@@ -221,8 +221,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     pub(super) async fn run(mut self) -> CloseReason {
         let disconnect = OptionFuture::from(self.registration.disconnect.take());
         let caller = self.context.caller.clone();
+        let user_deleted = self.sasl.as_ref().and_then(|session| session.user_deleted(self.context.handle()));
+        let stop = self.context.stop.clone();
+        // The requests in flight still get their responses, because one of them may be the deletion.
+        let stop_without_user = async move {
+            if OptionFuture::from(user_deleted).await == Some(true) {
+                stop.cancel();
+            }
+            None
+        };
         let reason = tokio::select! {
             biased;
+            Some(reason) = stop_without_user => reason,
             Some(()) = OptionFuture::from(caller.as_ref().map(Caller::cut_off)) => {
                 OptionFuture::from(caller.as_ref().map(|caller| caller.discard(&mut self.stream))).await;
                 CloseReason::Closed
@@ -592,6 +602,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         if self.throttle.poll_resumed(context).is_ready() {
             return Poll::Ready(Event::Resumed);
+        }
+        // The stop comes before reading, so that no request of a deleted user starts.
+        if !self.is_stopping && self.sasl.is_some() && self.context.stop.is_cancelled() {
+            return Poll::Ready(Event::Stop);
         }
         if self.may_read()
             && let Poll::Ready(read) = pin!(self.stream.read_buf(self.frames.read_buffer())).poll(context)

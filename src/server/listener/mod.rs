@@ -50,17 +50,11 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
     let mut overrides = IpOverrides::default();
     let mut connections = JoinSet::new();
 
-    // Apply the dynamic configs before accepting any client, since they persist across restarts.
-    let secured: Vec<_> = listeners
-        .iter()
-        .map(|listener| Arc::clone(&listener.security))
-        .filter(|security| !security.is_plaintext())
-        .collect();
-    authentication::refresh(&secured, &shared).await;
+    let secured = &shared.auth.secured_listeners;
     let mut reload = pin!(async {
         while !secured.is_empty() {
             tokio::time::sleep(authentication::REFRESH_INTERVAL).await;
-            authentication::refresh(&secured, &shared).await;
+            authentication::refresh(secured, &shared.handle, &shared.metrics).await;
         }
     });
 

@@ -33,6 +33,8 @@ const CHANGES_PER_REQUEST_MAX: usize = 10_000;
 const NAME_BYTES_MAX: usize = 1024;
 /// The memory of an ACL, a user or a quota with names of the usual length.
 const ENTRY_BYTES: usize = 1600;
+/// The memory of a deleted user's name.
+const DELETED_USER_BYTES: usize = 256;
 
 /// The hard state.
 #[derive(Debug, Default)]
@@ -83,11 +85,14 @@ impl StateMachine for AccessControl {
                     image.acls.insert(acl);
                 }
             }
-            Record::ScramCredentials { user, value: Some(value) } => {
-                image.users.insert(Arc::clone(user), value.clone());
-            }
-            Record::ScramCredentials { user, value: None } => {
+            Record::ScramCredentials { user, value } => {
                 image.users.remove(user);
+                image.deleted_users.remove(user);
+                match value {
+                    Some(credentials) if credentials.is_empty() => image.deleted_users.insert(Arc::clone(user), ()),
+                    Some(credentials) => image.users.insert(Arc::clone(user), credentials.clone()),
+                    None => {}
+                }
             }
             Record::ClientQuota { id, value } => {
                 if let Some(before) = self.quotas.set(*id, value.as_ref().map(|value| &value.entity)) {
@@ -169,7 +174,9 @@ fn check_change_count(count: usize) -> Result<(), ItemError> {
 impl AccessControl {
     /// The share of the memory for state that ACLs, users and quotas have together.
     pub(crate) fn memory(&self, env: &Env) -> StateShare {
-        env.state_share(StateKind::Access, (self.acls.len() + self.image.users.len() + self.quotas.len()) * ENTRY_BYTES)
+        let entry_count = self.acls.len() + self.image.users.len() + self.quotas.len();
+        let bytes = entry_count * ENTRY_BYTES + self.image.deleted_users.len() * DELETED_USER_BYTES;
+        env.state_share(StateKind::Access, bytes)
     }
 
     /// Fails if there is no room for another entry of a `kind` that has `stored_count` entries, and `added_count` from

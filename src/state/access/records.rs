@@ -12,7 +12,7 @@ use crate::types::access::{Acl, QuotaEntity, QuotaValues, ScramCredentials};
 pub(crate) enum Record {
     /// An ACL.
     Acl { id: i64, value: Option<Acl> },
-    /// The credentials of a user.
+    /// The credentials of a user. A deleted user keeps an empty set, so that a startup does not create it again.
     ScramCredentials { user: Arc<str>, value: Option<ScramCredentials> },
     /// The quotas of an entity.
     ClientQuota { id: i64, value: Option<ClientQuotaValue> },

@@ -81,8 +81,7 @@ impl AccessControl {
             *added_count += 1;
         }
 
-        let value = if next.is_empty() { None } else { Some(next) };
-        Ok(Record::ScramCredentials { user, value })
+        Ok(Record::ScramCredentials { user, value: Some(next) })
     }
 }
 

@@ -1,12 +1,12 @@
 //! Dynamic broker config changes, either per broker or as cluster-wide defaults.
 //!
 //! Kafka's counterpart is `DynamicBrokerConfig`. Only dynamically updatable configs are accepted. An invalid value
-//! returns `INVALID_REQUEST`, whereas for topics it returns `INVALID_CONFIG`. Unknown keys are stored, as Kafka does
-//! for plugins, but their values are never returned.
+//! returns `INVALID_REQUEST`, whereas for topics it returns `INVALID_CONFIG`. Kafka stores unknown keys for its plugins.
+//! This broker has none, so it rejects them, but a stored one can still be deleted.
 
 use super::configs::{APPEND, Configs, DELETE, SET, SUBTRACT, apply_changes, check_lengths, merged_broker_configs};
 use super::{ClusterMetadata, ConfigValue, MetadataError, Record, describe};
-use crate::config::{Config, Kind};
+use crate::config::{Config, Kind, broker_key, is_broker_setting, unknown_setting};
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::types::ErrorCode;
 
@@ -31,8 +31,9 @@ impl ClusterMetadata {
         let current = if is_default { &self.image.cluster_configs } else { &self.image.node_configs };
         let current_list = |name: &str, operation: &str| self.current_broker_list(current, name, operation, config);
         let altered = apply_changes(current, &resource.configs, ErrorCode::InvalidRequest, &current_list)?;
-        check_updates(&resource.configs, is_default)?;
         check_lengths(&altered)?;
+        check_updates(&resource.configs, is_default)?;
+        check_names(&resource.configs, config)?;
         self.check_values(&resource.configs, &altered, is_default, config)?;
         check_min_isr(&resource.configs, is_default)?;
 
@@ -51,7 +52,7 @@ impl ClusterMetadata {
         operation: &str,
         config: &Config,
     ) -> Result<String, MetadataError> {
-        let Some(key) = describe::broker_key(name) else {
+        let Some(key) = broker_key(name) else {
             return Err(MetadataError::invalid_config(format!("Unknown config name: {name}")));
         };
         if key.kind != Kind::List {
@@ -112,6 +113,18 @@ fn parse_node_id(name: &str) -> Result<i32, MetadataError> {
     name.parse().map_err(|_| MetadataError::invalid_request(format!("Node id must be an integer, but it is: {name}")))
 }
 
+/// Rejects a config that would be stored but never read.
+fn check_names(changes: &[AlterableConfig], config: &Config) -> Result<(), MetadataError> {
+    for change in changes.iter().filter(|change| change.config_operation != DELETE) {
+        let name = &*change.name;
+        if !is_broker_setting(name) {
+            return Err(MetadataError::invalid_config(unknown_setting(name).message));
+        }
+        config.check_listener_prefix(name).map_err(|error| MetadataError::invalid_config(error.message))?;
+    }
+    Ok(())
+}
+
 /// Whether a config has a listener prefix and can only be set per broker, which is true of most such configs.
 fn is_per_broker_listener_config(name: &str) -> bool {
     let Some(listener_and_key) = name.strip_prefix("listener.name.") else { return false };
@@ -124,9 +137,9 @@ fn check_updates(changes: &[AlterableConfig], is_default: bool) -> Result<(), Me
     let (mut read_only, mut per_broker, mut security) = (Vec::new(), Vec::new(), Vec::new());
     for change in changes.iter().filter(|change| change.config_operation != DELETE) {
         let name = &*change.name;
-        let key = describe::broker_key(name);
-        // The HTTP server reads only static settings, and most of its TLS settings have no definition of their own.
-        if name.starts_with("http.ssl.") || key.is_some_and(|key| !key.is_dynamic) {
+        let key = broker_key(name);
+        // A known name without a definition is an old Kafka setting or a TLS setting of the HTTP server.
+        if describe::key_definition(name).map_or_else(|| is_broker_setting(name), |key| !key.is_dynamic) {
             read_only.push(name);
         }
         if key.is_some_and(|key| key.is_per_broker) || is_per_broker_listener_config(name) {

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use super::configs::{Configs, resource, unknown_resource_type};
 use super::{ITEMS_PER_REQUEST_MAX, MetadataError, names};
 use crate::config::{
-    BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, Kind, SECURITY_KEYS, THROTTLES,
-    TOPIC_KEYS, TopicConfig, listener_key,
+    BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, Kind, SECURITY_KEYS, TOPIC_KEYS,
+    TopicConfig, broker_key, listener_key,
 };
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::{
@@ -214,12 +214,6 @@ fn describe(
 
 fn parse_node_id(name: &str) -> Result<i32, MetadataError> {
     name.parse().map_err(|_| MetadataError::invalid_request(format!("Broker id must be an integer, but it is: {name}")))
-}
-
-/// Looks up a broker config key, including keys that are accepted but have no effect.
-pub(super) fn broker_key(name: &str) -> Option<&'static Key> {
-    let mut other_keys = KNOWN_WITHOUT_EFFECT.iter().chain(SECURITY_KEYS).chain(THROTTLES);
-    Config::key(name).or_else(|| other_keys.find(|key| key.name == name))
 }
 
 /// Looks up the key definition used to validate `name`. For `listener.name.NAME.KEY`, that is `KEY`.

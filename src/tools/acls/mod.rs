@@ -1,5 +1,6 @@
 //! `kafka-acls` and `streamkeeper acls`. Kafka's counterpart is `AclCommand`.
 
+mod mistakes;
 mod text;
 mod usage;
 
@@ -175,10 +176,14 @@ async fn create(session: &mut Session, resource: &ResourcePattern, entries: &[&A
 
 /// Asks about every resource before it removes anything, so that an interrupted dialog changes nothing.
 async fn remove(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
+    let is_native = session.options.style == Style::Native;
     let mut filters = Vec::new();
     for (resource, entries) in acls {
         let is_confirmed =
             session.options.has("force") || confirm(session, &text::removal_question(resource, entries))?;
+        if !is_confirmed && is_native {
+            return Err(ToolError::failed("The removal was not confirmed with 'y'; nothing was removed."));
+        }
         if !is_confirmed {
             continue;
         }
@@ -202,13 +207,36 @@ async fn remove(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
     }
     if prints_table(session) {
         session.output.table(&text::table(&removed));
-        if removed.is_empty() && !is_retried {
-            session
-                .output
-                .warning("WARN No ACL matches. The principal, host, operation and pattern type must be equal.");
+    }
+    if is_native && !is_retried {
+        for filter in filters {
+            check_removed(session, filter, &removed).await?;
         }
     }
     Ok(())
+}
+
+/// Fails if `filter` removed nothing, because the access that it was to change is then still the same.
+async fn check_removed(session: &mut Session, filter: AclFilter<'_>, removed: &Acls) -> Result<(), ToolError> {
+    let Some(resource) = filter.resource else { return Ok(()) };
+    let is_selected = |other: &ResourcePattern| {
+        other.resource_type == resource.resource_type
+            && (other.name == resource.name || resource.pattern_type == AclFilter::MATCH)
+    };
+    let mut entries = removed.iter().filter(|(other, _)| is_selected(other)).flat_map(|(_, entries)| entries);
+    if entries.any(|entry| filter.entry.is_none_or(|wanted| wanted == entry)) {
+        return Ok(());
+    }
+
+    let pattern = text::pattern(resource);
+    let advice = "The principal, host, operation and pattern type must be equal to those in `streamkeeper acls list`.";
+    if let Some(entry) = filter.entry {
+        return Err(ToolError::failed(format!("No ACL matches {} for `{pattern}`. {advice}", text::entry(entry))));
+    }
+    // A resource that has no ACLs at all is already as requested.
+    let any_pattern = ResourcePattern { pattern_type: AclFilter::MATCH, ..resource.clone() };
+    let Some((other, _)) = session.admin.describe_acls(Some(&any_pattern)).await?.pop() else { return Ok(()) };
+    Err(ToolError::failed(format!("`{pattern}` has no ACLs, but those of `{}` apply. {advice}", text::pattern(&other))))
 }
 
 /// Prints a question immediately, and returns whether the next line of stdin is `y`.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::Acls;
 use super::text::{constant, pattern_type};
+use super::{Acls, mistakes};
 use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
 use crate::tools::ToolError;
 use crate::tools::admin_command::require_address;
@@ -16,7 +16,7 @@ use crate::types::access::Operation::{
     All, Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs, DescribeTokens,
     IdempotentWrite, Read, TwoPhaseCommit, Write,
 };
-use crate::types::access::{CLUSTER_NAME, IpRange, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use crate::types::access::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 const RESOURCE_OPTIONS: [(&str, ResourceType); 5] = [
     ("topic", ResourceType::Topic),
@@ -93,11 +93,10 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
         reject_if(options.style == Style::Native, &format!("--{option} cannot be used {reason}"))?;
         output.warning(format_args!("WARN --{option} has no effect {reason}"));
     }
-    // Brokers store any text as a host, so a mistyped address would silently deny nobody.
-    let hosts = PERMISSION_OPTIONS.iter().flat_map(|permission| options.values(permission.host));
-    for host in hosts.map(|host| host.trim()) {
-        if options.has("add") && host != WILDCARD && IpRange::parse(host).is_none() {
-            output.warning(format_args!("WARN The host '{host}' matches no client. Use an IP address or '*'."));
+    if let Action::Add(acls) = &action {
+        for mistake in mistakes::find(acls) {
+            reject_if(options.style == Style::Native, &mistake)?;
+            output.warning(format_args!("WARN {mistake}"));
         }
     }
     Ok(action)

@@ -8,6 +8,7 @@ use crate::tools::ToolError;
 use crate::tools::options::Options;
 use crate::tools::output::Output;
 use crate::tools::rules::reject_if;
+use crate::tools::style::Style;
 use crate::types::access::EntityName;
 use crate::types::{CollectMap, ScramMechanism};
 
@@ -36,7 +37,7 @@ impl Changes {
         for (name, value) in &changes {
             if let Some(mechanism) = ScramMechanism::from_name(name) {
                 let credential = match value {
-                    Some(text) => Some(credential(name, text, output)?),
+                    Some(text) => Some(credential(name, text, options.style, output)?),
                     None => None,
                 };
                 credentials.push((mechanism, credential));
@@ -183,7 +184,7 @@ fn quota((name, value): Change) -> Result<(String, Option<f64>), ToolError> {
 }
 
 /// Parses `password=…` or `iterations=…,password=…`. The password is the rest of the text.
-fn credential(mechanism: &str, text: &str, output: &mut Output) -> Result<NewCredential, ToolError> {
+fn credential(mechanism: &str, text: &str, style: Style, output: &mut Output) -> Result<NewCredential, ToolError> {
     let invalid = || {
         let expected = "expected [password=PASSWORD] or [iterations=COUNT,password=PASSWORD]";
         ToolError::Usage(format!("Invalid credential property {mechanism}: {expected}"))
@@ -201,8 +202,9 @@ fn credential(mechanism: &str, text: &str, output: &mut Output) -> Result<NewCre
         &format!("Iterations {iterations} is less than the minimum {minimum} required for {mechanism}"),
     )?;
     if password.contains(",iterations=") {
-        output
-            .warning(format_args!("WARN {mechanism}: all text after password= is the password; put iterations first"));
+        let text = format!("{mechanism}: all text after password= is the password; put iterations first");
+        reject_if(style == Style::Native, &text)?;
+        output.warning(format_args!("WARN {text}"));
     }
     Ok(NewCredential { password: password.to_owned(), iterations })
 }

@@ -119,6 +119,7 @@ fn parse_changes(options: &Options, entity: &Target, output: &mut Output) -> Res
         return Ok(None);
     }
     if options.has("all") {
+        reject_if(options.style == Style::Native, "--all can only be used with 'describe'")?;
         output.warning("WARN --all has no effect with --alter");
     }
     Changes::parse(options, entity, output).map(Some)

@@ -9,7 +9,7 @@ use crate::protocol::messages::describe_configs_response::{DescribeConfigsResour
 use crate::tools::ToolError;
 use crate::tools::admin_command::{fitted_table, prints_table};
 use crate::tools::advice::Missing;
-use crate::tools::config_names::warn_if_unknown;
+use crate::tools::config_names::check_name;
 use crate::tools::error::Failure;
 use crate::tools::style::Style;
 use crate::tools::table::Cell;
@@ -196,21 +196,12 @@ pub(super) async fn alter(
             return Ok(Some(format!("Invalid broker logger(s): {}", unknown.join(","))));
         }
     }
-    session.admin.alter_configs(resource_type, name, changes).await?;
     for (key, value) in changes {
-        // The broker has validated the other names.
+        // Every broker validates the other names.
         if value.is_none() || resource_type == ConfigResourceType::Broker {
-            warn_if_unknown(&mut session.output, resource_type, key);
+            check_name(session, resource_type, name, key).await?;
         }
     }
-    let is_security =
-        |key: &str| key.starts_with("listener.name.") && (key.contains(".ssl.") || key.contains(".sasl."));
-    if session.options.style == Style::Native && changes.iter().any(|(key, _)| is_security(key)) {
-        session.output.warning(
-            "The change is stored, but may not be in effect. A Streamkeeper broker ignores TLS and SASL settings \
-             that are not dynamic, or lack the listener's lowercase name. Check its log for \"cannot reload\": after \
-             a restart, an unusable setting can make the listener reject all clients.",
-        );
-    }
+    session.admin.alter_configs(resource_type, name, changes).await?;
     Ok(None)
 }

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use super::advice::Missing;
 use super::command::{self, Invocation, Runner, no_positional};
-use super::config_names::warn_if_unknown;
+use super::config_names::check_name;
 use super::error::{Failure, without_class};
 use super::options::Options;
 use super::output::Output;
@@ -127,10 +127,12 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
         report(session, validated, |_, _| ());
     }
 
-    let options = &session.options;
-    for name in options.values("delete-config") {
-        warn_if_unknown(&mut session.output, ConfigResourceType::Topic, name.trim());
+    if let Some(topic) = topics.first() {
+        for name in session.options.values("delete-config").to_vec() {
+            check_name(session, ConfigResourceType::Topic, &topic.name, name.trim()).await?;
+        }
     }
+    let options = &session.options;
     let values = usage::configs(options)?;
     let set = values.iter().map(|(name, value)| (*name, Some(value.as_str())));
     let unset = options.values("delete-config").iter().map(|name| (name.trim(), None));

@@ -153,8 +153,10 @@ async fn set_password(session: &mut Session, selection: &Selection) -> Result<()
 
 async fn delete(session: &mut Session, selection: &Selection) -> Result<(), ToolError> {
     let user = selection.user.as_str();
+    // Send no request after the last deletion, which closes the connection of a user who deletes itself.
+    let current = session.admin.describe_credentials(Some(user)).await?.remove(user).unwrap_or_default();
     let mut deleted = Vec::new();
-    for mechanism in ScramMechanism::ALL {
+    for mechanism in current.into_keys() {
         if selection.mechanism.is_some_and(|only| only != mechanism) {
             continue;
         }

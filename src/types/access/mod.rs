@@ -60,6 +60,8 @@ pub(crate) struct AccessImage {
     pub(crate) acls: Acls,
     /// SCRAM credentials by user name.
     pub(crate) users: PersistentMap<Arc<str>, ScramCredentials>,
+    /// The users that were deleted and not created again. A startup does not create them.
+    pub(crate) deleted_users: PersistentMap<Arc<str>, ()>,
     pub(crate) quotas: PersistentMap<QuotaEntity, QuotaValues>,
 }
 

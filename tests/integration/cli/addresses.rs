@@ -31,9 +31,9 @@ async fn advertised_at(address: &str) -> String {
 async fn each_listener_advertises_its_own_address() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("server.properties");
-    let text = "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0,SSL://127.0.0.1:0\n\
+    let text = "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0\n\
         advertised.listeners=OUTSIDE://localhost:0,INSIDE://127.0.0.1:0\n\
-        listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,SSL:SSL\nhttp.listen=\n";
+        listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT\nhttp.listen=\n";
     fs::write(&file, text).expect("a file can be written");
     let server = Process::spawn(serve(&dir.path().join("data")).arg("--config").arg(&file));
     let listeners = server.ready["listeners"].as_array().expect("a list of listeners").clone();

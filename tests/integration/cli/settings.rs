@@ -42,7 +42,7 @@ async fn command_line_overrides_dev_and_dev_overrides_the_file() {
         group.streams.session.timeout.ms=45000
         offsets.retention.minutes=\\
             60
-        num.partition=7
+        confluent.balancer.enable=false
         zookeeper.connect=localhost:2181";
     fs::write(&file, text).expect("a file can be written");
     let log = dir.path().join("log");
@@ -65,7 +65,7 @@ async fn command_line_overrides_dev_and_dev_overrides_the_file() {
     let log = fs::read_to_string(log).expect("the log is readable");
     let warnings: Vec<&str> = log.lines().filter(|line| line.contains("WARN") && !line.contains("--dev")).collect();
     assert_eq!(warnings.len(), 1, "{log}");
-    let warning = "server.properties, line 8: unknown key num.partition; the closest known key is num.partitions";
+    let warning = "server.properties, line 8: unknown setting confluent.balancer.enable";
     assert!(warnings[0].ends_with(warning), "{}", warnings[0]);
 }
 
@@ -168,6 +168,23 @@ fn invalid_setting_is_rejected_with_its_source() {
         expect_failure(&mut launcher().set("num.partitions", "0").command()),
         "--override: Invalid value 0 for configuration num.partitions: Value must be at least 1"
     );
+    assert!(!dir.path().join("data").exists());
+}
+
+#[test]
+fn misspelled_setting_stops_the_startup_in_every_source() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("server.properties");
+    fs::write(&file, "log.retension.ms=-1").expect("a file can be written");
+    let launcher = || Launcher::on(&dir.path().join("data"));
+    let errors = [
+        expect_failure(&mut launcher().argument("--config").argument(&file).command()),
+        expect_failure(launcher().argument("--env").command().env("KAFKA_LOG_RETENTION_DAYS", "365")),
+        expect_failure(&mut launcher().set("retention.ms", "-1").command()),
+    ];
+    for (error, source) in errors.iter().zip(["line 1: ", "KAFKA_LOG_RETENTION_DAYS: ", "--override: "]) {
+        assert!(error.contains(source) && error.ends_with("did you mean log.retention.ms?"), "{error}");
+    }
     assert!(!dir.path().join("data").exists());
 }
 

@@ -9,7 +9,7 @@ use streamkeeper::client::Client;
 use streamkeeper::protocol::messages::{DescribedStreamsGroup, ListGroupsRequest, StreamsGroupDescribeRequest};
 use streamkeeper::protocol::{ApiKey, message};
 use streamkeeper::types::ErrorCode;
-use streamkeeper::{Fault, GroupGoal, NewTopic, Server, WaitError};
+use streamkeeper::{Config, Fault, GroupGoal, NewTopic, Server, WaitError};
 use tokio::net::TcpSocket;
 
 use crate::support::http;
@@ -175,4 +175,20 @@ async fn client_that_connects_during_startup_waits_and_finds_the_declared_topics
     let (produce_result, server) = tokio::join!(biased; produce(&mut early_client, "orders", 5, 1), starting);
     assert_eq!(produce_result, (0, 0));
     server.expect("the server starts").stop().await.expect("a clean shutdown");
+}
+
+#[tokio::test]
+async fn setting_that_the_server_cannot_honor_stops_the_startup() {
+    for (name, value, expected) in [
+        ("authorizer.class.name", "com.example.Rights", "cannot be loaded"),
+        ("create.topic.policy.class.name", "com.example.Policy", "cannot be loaded"),
+        ("listeners", "SASL_PLAINTEXT://127.0.0.1:0", "ServerBuilder::listeners"),
+        ("listener.name.outside.ssl.client.auth", "required", "names no listener"),
+        ("create.users", "ann", "expected NAME:PASSWORD"),
+    ] {
+        let mut config = Config::default();
+        config.set(name, value).transpose().expect("a known setting");
+        let error = Server::builder().config(config).start().await.err().expect(name).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
 }

@@ -170,7 +170,7 @@ fn failed_command_reports_the_changes_that_it_made() {
         ),
         ("topics delete orders own", "Deleted topic own."),
         (
-            "acls allow ann --topic orders --operation read --allow-host * --allow-host ::/999",
+            &format!("acls allow ann --topic orders --operation read --group {}", "g".repeat(2000)),
             &format!("Added {READ} for `{ORDERS}`."),
         ),
     ] {
@@ -180,12 +180,62 @@ fn failed_command_reports_the_changes_that_it_made() {
 }
 
 #[test]
-fn acl_for_a_host_that_matches_no_client_gets_a_warning() {
+fn acl_that_matches_nothing_is_rejected_but_kafka_acls_only_warns() {
     let broker = Broker::with_authorizer();
-    for (host, warns) in [("10.0.0.256", true), ("db1", true), ("10.0.0.0/8", false), ("::1", false), ("*", false)] {
-        let output = broker.call(&format!("streamkeeper acls deny ann --topic orders --deny-host {host}"));
+    for (options, mistake) in [
+        ("User:ann --topic orders --deny-host 10.0.0.256", Some("The host '10.0.0.256' matches no client")),
+        ("User:ann --topic orders --deny-host localhost", Some("The host 'localhost' matches no client")),
+        ("user:ann --topic orders", Some("The principal 'user:ann' matches no client")),
+        ("User:ann,bob --topic orders", Some("Give each user separately")),
+        ("User:ann --group app-*", Some("The '*' in 'app-*' is no wildcard")),
+        ("User:ann --topic orders,payments", Some("The name 'orders,payments' matches no topic")),
+        ("User:CN=*.a,O=b --topic * --deny-host 10.0.0.0/8 --deny-host ::1", None),
+        ("User:* --topic orders --deny-host *", None),
+    ] {
+        let before = broker.call("streamkeeper acls");
+        let native = broker.call(&format!("streamkeeper acls deny {options}"));
+        assert_eq!(native.ends_with("exit code 1"), mistake.is_some(), "{native}");
+        assert_eq!(broker.call("streamkeeper acls") == before, mistake.is_some(), "{options}");
+        let kafka = broker.call(&format!("kafka-acls --add --deny-principal {options}"));
+        assert!(kafka.ends_with("exit code 0") && kafka.contains("WARN") == mistake.is_some(), "{kafka}");
+        assert!([native, kafka].iter().all(|output| output.contains(mistake.unwrap_or_default())), "{options}");
+    }
+}
+
+#[test]
+fn removal_that_leaves_the_access_unchanged_fails() {
+    let broker = Broker::with_authorizer();
+    broker.call("streamkeeper acls allow ann --topic orders --operation read");
+    broker.call("streamkeeper acls allow ann --topic pay- --resource-pattern-type prefixed");
+    let before = broker.call("streamkeeper acls");
+    for (options, expected) in [
+        ("--allow-principal ann --topic orders --force", "No ACL matches (principal=User:ann, host=*, operation=ALL"),
+        ("--allow-principal an --topic orders --operation read --force", "No ACL matches (principal=User:an,"),
+        ("--topic pay- --force", "name=pay-, patternType=PREFIXED)` apply"),
+        ("--topic orders", "The removal was not confirmed"),
+    ] {
+        let output = broker.call_with_input(&format!("streamkeeper acls remove {options}"), b"yes\n");
+        assert!(output.contains(expected) && output.ends_with("exit code 1"), "{output}");
+    }
+    assert_eq!(broker.call("streamkeeper acls"), before);
+    assert!(broker.call("streamkeeper acls remove --topic without-acls --force").ends_with("exit code 0"));
+    let partial =
+        broker.call("streamkeeper acls remove --allow-principal ann --topic orders --operation read,write --force");
+    assert!(
+        partial.contains("READ") && partial.contains("operation=WRITE") && partial.ends_with("exit code 1"),
+        "{partial}"
+    );
+}
+
+#[test]
+fn user_can_delete_itself() {
+    let broker = Broker::with_authorizer();
+    broker.call("streamkeeper acls allow ann --cluster --operation alter");
+    for create in ["create ann", "create ann --mechanism SCRAM-SHA-256"] {
+        broker.call_with_input(&format!("streamkeeper users {create}"), b"secret\n");
+        let output = broker.call_as_ann("streamkeeper users delete ann", "SCRAM-SHA-256", "secret");
         assert!(output.ends_with("exit code 0"), "{output}");
-        assert_eq!(output.contains("matches no client"), warns, "{output}");
+        assert_eq!(broker.call("streamkeeper users --output json"), "out| []\nexit code 0");
     }
 }
 

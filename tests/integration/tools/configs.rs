@@ -101,12 +101,14 @@ async fn kafka_configs_alters_and_describes_quotas_and_credentials() {
 }
 
 #[tokio::test]
-async fn misspelled_names_that_the_broker_accepts_get_a_warning() {
+async fn misspelled_name_fails_a_native_command_and_changes_nothing() {
     let broker = Broker::start().await;
-    for (command, warning) in [
-        ("configs unset topic tour-in retenton.ms", Some("'retenton.ms' (did you mean retention.ms?)")),
+    broker.call("streamkeeper configs set topic tour-in segment.ms=7");
+    for (command, error) in [
+        ("configs unset topic tour-in segment.ms retenton.ms", Some("'retenton.ms' (did you mean retention.ms?)")),
         ("topics alter tour-in --delete-config retenton.ms", Some("'retenton.ms' (did you mean retention.ms?)")),
         ("configs set broker 1 log.retenton.ms=1", Some("'log.retenton.ms' (did you mean log.retention.ms?)")),
+        ("configs set --broker-defaults retention.ms=1", Some("'retention.ms' (did you mean log.retention.ms?)")),
         ("configs set broker 1 listener.name.a.max.conections=9", Some("'listener.name.a.max.conections'")),
         ("configs unset group g nonsense", Some("'nonsense'")),
         ("configs unset client-metrics m nonsense", Some("'nonsense'")),
@@ -115,11 +117,25 @@ async fn misspelled_names_that_the_broker_accepts_get_a_warning() {
         ("configs unset broker 1 listener.name.a.plain.sasl.jaas.config leader.replication.throttled.rate", None),
     ] {
         let printed = broker.call(&format!("streamkeeper {command}"));
-        let found = printed.lines().find_map(|line| line.strip_prefix("err| WARN Unrecognized config "));
-        let expected = warning.map(|name| format!("{name}; changing it may have no effect"));
-        assert_eq!(found, expected.as_deref(), "{command}");
-        assert!(printed.ends_with("exit code 0"), "{printed}");
+        let expected = match error {
+            Some(name) => format!("Unrecognized config {name}; nothing was changed\nexit code 1"),
+            None => "exit code 0".to_owned(),
+        };
+        assert!(printed.ends_with(&expected), "{command}: {printed}");
     }
+    assert!(broker.call("streamkeeper configs describe topic tour-in").contains("segment.ms"));
+}
+
+#[tokio::test]
+async fn kafka_configs_warns_about_a_misspelled_name_and_leaves_it_to_the_broker() {
+    let broker = Broker::start().await;
+    let deleted = broker.call("kafka-configs --alter --topic tour-in --delete-config retenton.ms");
+    assert!(
+        deleted.contains("WARN Unrecognized config 'retenton.ms'") && deleted.ends_with("exit code 0"),
+        "{deleted}"
+    );
+    let added = broker.call("kafka-configs --alter --broker-defaults --add-config log.retenton.ms=1");
+    assert!(added.contains("unknown setting log.retenton.ms") && added.ends_with("exit code 1"), "{added}");
 }
 
 #[tokio::test]
@@ -161,7 +177,7 @@ async fn configs_has_short_forms_and_prints_tables() {
         ),
     ]);
     let printed = broker.call("streamkeeper configs set broker 1 listener.name.ssl.ssl.keystore.location=gone");
-    assert!(printed.contains("err| The change is stored, but may not be in effect."), "{printed}");
+    assert!(printed.contains("'ssl' names no listener") && printed.ends_with("exit code 1"), "{printed}");
     let printed = broker.call("streamkeeper configs set broker 1 http.ssl.keystore.location=new.pem");
     assert!(printed.contains("Cannot update these configs dynamically: [http.ssl.keystore.location]"), "{printed}");
     let printed = broker.call("streamkeeper configs describe users --output json").replace("out| ", "");

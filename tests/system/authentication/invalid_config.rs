@@ -33,7 +33,12 @@ http.token= => 16 or more
 http.token=${env:hush_and_more} => is a placeholder
 http.ssl.keystore.key=hush => http.ssl.enable: it must be true
 http.ssl.client.auth=requested => does not enforce authentication
-authorizer.class.name=com.example.Rights => a Java class cannot be loaded
+authorizer.class.name=com.example.Rights & listeners=PLAINTEXT://127.0.0.1:0 => com.example.Rights cannot be loaded
+authoriser.class.name=StandardAuthorizer => did you mean authorizer.class.name?
+listener.name.outside.ssl.client.auth=required => 'outside' names no listener
+listeners=SASL_SSL://127.0.0.1:0 => set listener.name.sasl_ssl.ssl.client.auth to required or none
+listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0 & ssl.keystore.location=gone => listener SSL://127.0.0.1:0: ssl.keystore
+listeners=PLAINTEXT://127.0.0.1:0,SSL://0.0.0.0:0 => clients cannot connect to 0.0.0.0
 listener.name.ssl.ssl.truststore.filename=gone => listener.name.ssl.ssl.truststore.filename: cannot read
 http.ssl.client.auth=required => http.ssl.enable: it must be true
 http.ssl.client.auth=required & http.ssl.enable=true => http.ssl.truststore.location: it must be set";
@@ -51,18 +56,10 @@ fn invalid_setting_fails_startup_without_leaking_secrets_or_creating_a_data_dire
 }
 
 #[test]
-fn misconfigured_tls_listener_after_a_plaintext_listener_stays_closed() {
-    let secrets = SecretsDir::new();
-    let server = secrets.start("listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location=gone");
-    assert!(server.ready["listeners"].is_null());
-    assert!(secrets.read("log").contains("listener SSL://127.0.0.1:0 is not served: ssl.keystore.location"));
-}
-
-#[test]
 fn scram_user_without_a_scram_listener_logs_a_warning() {
     let secrets = SecretsDir::new();
     for (listener, is_logged) in [("SSL", true), ("SASL_SSL", false)] {
-        secrets.start(&format!("listeners={listener}://127.0.0.1:0")).kill();
+        secrets.start(&format!("listeners={listener}://127.0.0.1:0\nssl.client.auth=none")).kill();
         assert_eq!(secrets.read("log").contains("no listener uses SCRAM"), is_logged);
     }
 }

@@ -103,6 +103,50 @@ fn initial_users_are_persisted_and_not_overwritten() {
 }
 
 #[test]
+fn deleted_initial_user_stays_deleted_until_it_is_created_again() {
+    let secrets = SecretsDir::new();
+    let users = |server: &Process, action: &str| {
+        secrets.run(&mut secrets.cli(&format!("users {action} -b {}", server.listener("PLAINTEXT")))).unwrap()
+    };
+    let list_with = |server: &Process, password| {
+        list_topics(&secrets, server.bootstrap(), &sasl_config("SCRAM-SHA-512", "ann", password))
+    };
+    let mut server = secrets.start("");
+    users(&server, "delete ann");
+    // The first restart replays the journal, and the second reads the KV store.
+    server.kill();
+    assert_eq!(secrets.start("").terminate(), Some(0));
+    server = secrets.start("");
+    assert_rejected(list_with(&server, PASSWORD), "is wrong");
+    assert!(!users(&server, "list").contains("ann"));
+
+    secrets.write("password", "another");
+    users(&server, "create ann --password-file password");
+    server.kill();
+    server = secrets.start("");
+    assert_accepted(list_with(&server, "another"));
+    assert_rejected(list_with(&server, PASSWORD), "is wrong");
+}
+
+#[tokio::test]
+async fn connections_of_a_deleted_scram_user_close() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("create.users=ann:a;cy:c");
+    let connect = async |user, password| {
+        let settings = sasl_config("SCRAM-SHA-256", user, password).replace("SASL_SSL", "SASL_PLAINTEXT");
+        let settings = settings.lines().filter(|line| !line.starts_with("ssl."));
+        let security = Security::from_settings(settings.filter_map(|line| line.split_once('='))).unwrap();
+        Admin::connect_with(&[server.listener("SASL_PLAINTEXT")], AdminOptions::default(), security).await.unwrap()
+    };
+    let (mut ann, mut cy) = (connect("ann", "a").await, connect("cy", "c").await);
+    let options = ListGroupsOptions::default();
+    ann.list_groups(&options).await.unwrap();
+    secrets.run(&mut secrets.cli(&format!("users delete ann -b {}", server.listener("PLAINTEXT")))).unwrap();
+    ann.list_groups(&options).await.expect_err("the user is deleted");
+    cy.list_groups(&options).await.unwrap();
+}
+
+#[test]
 fn environment_variables_and_jaas_file_of_the_kafka_docker_image_work() {
     let secrets = SecretsDir::new();
     secrets.write(

@@ -102,6 +102,79 @@ fn changed_certificate_file_is_reloaded_unless_it_is_invalid() {
     });
 }
 
+/// Writes the key store `NAME.pem`, with a certificate that is valid between two dates in the syntax of `date -d`.
+fn issue(secrets: &SecretsDir, name: &str, from: &str, to: &str) {
+    secrets.write(
+        "ca.cnf",
+        "[ca]\ndefault_ca=c\n[c]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=p\n\
+         unique_subject=no\ncopy_extensions=copy\n[p]\ncommonName=supplied\n",
+    );
+    secrets.shell(&format!(
+        "touch index; format=+%Y%m%d%H%M%SZ
+         openssl req -new -key next.key -subj /CN=server -addext subjectAltName=IP:127.0.0.1 -out request
+         openssl ca -batch -notext -config ca.cnf -cert ca.crt -keyfile ca.key -in request -out issued.crt \
+           -startdate $(date -ud '{from}' $format) -enddate $(date -ud '{to}' $format)
+         cat next.key issued.crt >issued.pem; mv issued.pem {name}.pem"
+    ));
+}
+
+#[test]
+fn certificate_outside_its_validity_does_not_replace_a_valid_one() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("http.ssl.enable=true");
+    secrets.write("http", "ssl.truststore.location=ca.crt");
+    let health = format!("health --http https://{} --command-config http", server.http());
+    for (from, to, problem) in [("-2 days", "-1 day", "expired on"), ("1 day", "2 days", "is not valid before")] {
+        issue(&secrets, "server", from, to);
+        // The broker has two TLS listeners and the HTTP server.
+        wait_until(|| secrets.read("log").matches(problem).count() == 3);
+        assert_accepted(list_topics(&secrets, server.listener("SSL"), MTLS_CONFIG));
+        secrets.run(&mut secrets.cli(&health)).unwrap();
+    }
+}
+
+#[test]
+fn certificate_is_loaded_when_it_becomes_valid() {
+    let secrets = SecretsDir::new();
+    let _server = secrets.start("");
+    issue(&secrets, "server", "4 seconds", "1 day");
+    wait_until(|| secrets.read("log").contains("reloaded TLS of listener SSL"));
+}
+
+#[test]
+fn expired_certificate_stops_the_startup_unless_a_dynamic_key_store_replaces_it() {
+    let secrets = SecretsDir::new();
+    issue(&secrets, "old", "-2 days", "-1 day");
+    let listeners = "listeners=SSL://127.0.0.1:0";
+    let with_old = format!("{listeners}\nssl.keystore.location=old.pem");
+    assert_rejected(secrets.run(&mut secrets.serve(&with_old)), "the certificate of CN=server expired on");
+
+    let server = secrets.start(listeners);
+    secrets.write("c", MTLS_CONFIG);
+    let set = "configs set broker 1 listener.name.ssl.ssl.keystore.location=server.pem --command-config c";
+    secrets.run(&mut secrets.cli(&format!("{set} -b {}", server.bootstrap()))).unwrap();
+    server.kill();
+    assert_accepted(list_topics(&secrets, secrets.start(&with_old).bootstrap(), MTLS_CONFIG));
+}
+
+#[test]
+fn unusable_dynamic_setting_is_rejected_and_not_stored() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("");
+    issue(&secrets, "old", "-2 days", "-1 day");
+    let configs =
+        |action: &str| secrets.run(&mut secrets.cli(&format!("configs {action} -b {}", server.listener("PLAINTEXT"))));
+    for (setting, expected) in [
+        ("ssl.ssl.keystore.location=gone", "cannot read gone"),
+        ("ssl.ssl.keystore.location=old.pem", "expired on"),
+        ("ssl.ssl.client.auth=yes", "'yes' is not one of required"),
+        ("sasl_ssl.sasl.enabled.mechanisms=PLAINN", "'PLAINN' is not one of PLAIN"),
+    ] {
+        assert_rejected(configs(&format!("set broker 1 listener.name.{setting}")), expected);
+    }
+    assert!(!configs("describe broker 1").unwrap().contains("listener.name."));
+}
+
 #[tokio::test]
 async fn dynamically_configured_trust_store_survives_a_restart() {
     let secrets = SecretsDir::new();
@@ -130,11 +203,12 @@ fn assert_blocked(secrets: &SecretsDir, address: &str, client: &str) {
 fn unusable_dynamic_setting_does_not_restore_a_replaced_trust_store_at_a_restart() {
     let secrets = SecretsDir::new();
     let server = secrets.start("");
-    secrets.write("new-ca.crt", &secrets.read("other-ca.crt"));
+    secrets.shell("cp other-ca.crt new-ca.crt; cp server.pem gone");
     let prefix = "listener.name.ssl.ssl";
     let set = format!("configs set broker 1 {prefix}.keystore.location=gone {prefix}.truststore.location=new-ca.crt");
     secrets.run(&mut secrets.cli(&format!("{set} -b {}", server.listener("PLAINTEXT")))).unwrap();
     server.kill();
+    secrets.shell("rm gone");
     let of_new_ca = MTLS_CONFIG.replace("ann", "forged");
 
     let server = secrets.start("");
@@ -157,17 +231,18 @@ fn unusable_dynamic_sasl_setting_blocks_the_listener_after_a_restart_until_it_is
     let name = "listener.name.sasl_ssl.sasl.enabled.mechanisms";
     let configs =
         |action: &str, bootstrap: &str| secrets.run(&mut secrets.cli(&format!("configs {action} -b {bootstrap}")));
-    configs(&format!("set broker 1 {name}=PLAINN"), server.listener("PLAINTEXT")).unwrap();
+    configs(&format!("set broker 1 {name}=PLAIN"), server.listener("PLAINTEXT")).unwrap();
     server.kill();
 
-    let server = secrets.start("");
-    let client = sasl_config("PLAIN", "ann", PASSWORD);
+    let server = secrets.start("sasl.enabled.mechanisms=SCRAM-SHA-256\nsasl.jaas.config=");
+    let readiness = || http::get(server.http(), "/readyz").unwrap();
+    let (status, reason) = readiness();
+    assert!(status == 503 && reason.starts_with("a listener rejects all clients"), "{status} {reason}");
+    let client = sasl_config("SCRAM-SHA-256", "ann", PASSWORD);
     assert_blocked(&secrets, server.listener("SASL_SSL"), &client);
-    let readiness = || http::get(server.http(), "/readyz").unwrap().1;
-    assert!(readiness().starts_with("ready, but a listener rejects all clients"), "{}", readiness());
     assert!(http::get(server.http(), "/metrics").unwrap().1.contains("\nstreamkeeper_listeners_blocked 1\n"));
     configs(&format!("unset broker 1 {name}"), server.listener("PLAINTEXT")).unwrap();
-    wait_until(|| readiness() == "ready\n");
+    wait_until(|| readiness().0 == 200);
     wait_until(|| list_topics(&secrets, server.listener("SASL_SSL"), &client).is_ok());
 }
 

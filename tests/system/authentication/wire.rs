@@ -110,6 +110,20 @@ async fn session_expires_and_only_the_same_user_can_reauthenticate() {
 }
 
 #[tokio::test]
+async fn idle_connection_closes_when_its_plain_user_is_removed() {
+    let secrets = SecretsDir::new();
+    let jaas = |users: &str| secrets.write("jaas", &format!("KafkaServer {{ PlainLoginModule required {users}; }};"));
+    jaas("user_bob=other user_cy=c");
+    let server = secrets.start("java.security.auth.login.config=jaas");
+    let (mut bob, mut cy) = (new_client(&server).await, new_client(&server).await);
+    assert_eq!(authenticate_plain(&mut bob, BOB_PLAIN).await.error_code, 0);
+    assert_eq!(authenticate_plain(&mut cy, "\0cy\0c").await.error_code, 0);
+    jaas("user_cy=c");
+    assert!(tokio::time::timeout(Duration::from_mins(1), is_closed(&mut bob)).await.unwrap());
+    assert!(is_served(&mut cy).await);
+}
+
+#[tokio::test]
 async fn delay_doubles_with_each_failed_authentication() {
     let secrets = SecretsDir::new();
     let server = secrets.start("connection.failed.authentication.delay.ms=100");

@@ -444,12 +444,38 @@ fn broker_list_append_starts_from_effective_value() {
 }
 
 #[test]
-fn no_effect_and_unknown_keys_are_stored_as_in_kafka() {
+fn keys_without_effect_are_validated_and_stored() {
     let mut fixture = Fixture::new();
     fixture.set(BROKER, "", "num.io.threads", "16");
-    fixture.set(BROKER, "1", "my.plugin.key", "secret");
-    assert_eq!(*fixture.image().broker_configs, configs(&[("my.plugin.key", "secret"), ("num.io.threads", "16")]));
+    assert_eq!(*fixture.image().broker_configs, configs(&[("num.io.threads", "16")]));
     assert_eq!(alter_one(&mut fixture, BROKER, "", &[set("num.io.threads", "0")]).0, InvalidRequest.code());
+}
+
+#[test]
+fn broker_config_that_would_never_be_read_is_rejected() {
+    let mut fixture = Fixture::new();
+    for (name, expected) in [
+        ("log.retension.ms", "unknown setting log.retension.ms; did you mean log.retention.ms?"),
+        ("retention.ms", "unknown setting retention.ms; did you mean log.retention.ms?"),
+        ("my.plugin.key", "unknown setting my.plugin.key"),
+        ("zookeeper.connect", "Cannot update these configs dynamically"),
+        ("listener.name.plaintext.ssl.principal.mapping.rules", "Cannot update these configs dynamically"),
+        ("listener.name.other.ssl.client.auth", "'other' names no listener"),
+        ("listener.name.plaintext.max.connections", "only TLS and SASL settings can be set per listener"),
+    ] {
+        let (code, message) = alter_one(&mut fixture, BROKER, "1", &[set(name, "1")]);
+        assert!(code != 0 && message.contains(expected), "{name}: {message}");
+    }
+    assert_eq!(*fixture.image().broker_configs, BTreeMap::new());
+}
+
+#[test]
+fn stored_unknown_key_does_not_block_other_changes_and_can_be_deleted() {
+    let mut fixture = Fixture::new();
+    fixture.store_broker_configs(&[("log.retension.ms", "-1")]);
+    fixture.set(BROKER, "1", "log.retention.ms", "-1");
+    assert_eq!(alter_one(&mut fixture, BROKER, "1", &[unset("log.retension.ms")]).0, 0);
+    assert_eq!(*fixture.image().broker_configs, configs(&[("log.retention.ms", "-1")]));
 }
 
 // Loggers and client metrics

@@ -330,7 +330,7 @@ fn empty_broker_name_describes_cluster_wide_configs() {
 #[test]
 fn unknown_key_is_treated_as_sensitive() {
     let mut fixture = Fixture::new();
-    fixture.set(BROKER, "1", "my.plugin.password", "secret");
+    fixture.store_broker_configs(&[("my.plugin.password", "secret")]);
     let config = describe(&fixture, BROKER, "1", &["my.plugin.password"]).remove(0);
     assert_eq!(show(&config), "my.plugin.password=null from 2: my.plugin.password=null@2");
     assert!(config.is_sensitive && config.read_only && config.config_type == 0);
@@ -351,7 +351,7 @@ fn throttle_and_listener_keys_are_described_when_set() {
         "an unset throttle is not listed"
     );
 
-    fixture.set(BROKER, "1", "listener.name.external.max.connections", "7");
+    fixture.store_broker_configs(&[("listener.name.external.max.connections", "7")]);
     let config = describe(&fixture, BROKER, "1", &["listener.name.external.max.connections"]).remove(0);
     assert_eq!(
         show(&config),
@@ -359,8 +359,8 @@ fn throttle_and_listener_keys_are_described_when_set() {
          max.connections=2147483647@5"
     );
     assert!(!config.is_sensitive && config.read_only);
-    fixture.set(BROKER, "1", "listener.name.external.ssl.keystore.password", "secret");
-    let config = describe(&fixture, BROKER, "1", &["listener.name.external.ssl.keystore.password"]).remove(0);
+    fixture.set(BROKER, "1", "listener.name.plaintext.ssl.keystore.password", "secret");
+    let config = describe(&fixture, BROKER, "1", &["listener.name.plaintext.ssl.keystore.password"]).remove(0);
     assert!(config.is_sensitive && config.value.is_none() && !format!("{config:?}").contains("secret"));
 }
 

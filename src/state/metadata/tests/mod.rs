@@ -137,6 +137,12 @@ impl Fixture {
         let outcome = self.alter(vec![resource(resource_type, name, &[set(key, value)])]);
         assert_eq!(outcome, [(0, None)], "{key}={value}");
     }
+
+    /// Stores this broker's configs without validation, as an earlier version may have done.
+    fn store_broker_configs(&mut self, pairs: &[(&str, &str)]) {
+        let value = Some(ConfigValue { configs: configs(pairs) });
+        self.replay(vec![Record::BrokerConfig { default: false, value }]);
+    }
 }
 
 fn request_context<R>(version: i16, request: R) -> RequestContext<R> {
