@@ -71,6 +71,7 @@ mod faults;
 #[cfg(feature = "cli")]
 mod gateway;
 mod http;
+mod line_queue;
 mod memory;
 mod metrics;
 #[cfg(feature = "cli")]

@@ -12,6 +12,7 @@ use streamkeeper::protocol::ApiKey;
 /// that it starts with, so the state machines cannot import each other, and neither can the journal, the store and the log.
 const LAYERS: &[(&str, u8)] = &[
     ("types", 0),
+    ("line_queue", 0),
     ("memory", 0),
     ("platform", 0),
     ("stdout", 0),

@@ -13,7 +13,6 @@ use tokio::process::Command;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::print;
 use super::serve::{parse_host_port, parse_key_value, read_settings};
 use crate::client::Security;
 use crate::config::{Address, Config, Setting, parse_address};
@@ -137,6 +136,7 @@ fn check_broker_ports(arguments: &GatewayArguments) -> Result<(), String> {
 
 /// Runs the gateway, active or on standby, until it receives a stop signal.
 pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
+    super::logging::start_queue()?;
     if arguments.run_watchdog {
         return watchdog::run().map_err(|error| format!("the gateway's watchdog failed: {error}").into());
     }
@@ -308,7 +308,7 @@ fn report_role(role: &Role, http: &str) {
         }
     };
     // Keep serving even if stdout is redirected to a full disk.
-    if let Err(error) = print(format_args!("{line}\n")) {
+    if let Err(error) = super::notify::print_status(line.to_string()) {
         tracing::warn!("{error}");
     }
 }

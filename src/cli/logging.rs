@@ -1,9 +1,13 @@
 //! Logging to stderr.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, Write};
+use std::panic::PanicHookInfo;
 
 use tracing_subscriber::EnvFilter;
 
+use crate::line_queue::STDERR;
+use crate::platform::fs::stderr_file;
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
 /// Starts logging. `STREAMKEEPER_LOG` is the filter (default `info`).
@@ -11,28 +15,46 @@ pub(super) fn start() {
     let filter = EnvFilter::try_from_env("STREAMKEEPER_LOG").unwrap_or_else(|_| EnvFilter::new("info"));
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(|| EscapedLines(io::stderr()))
-        // Reporting a write error would panic when stderr is closed.
-        .log_internal_errors(false)
+        .with_writer(|| EscapedLines(|line| STDERR.write(line)))
         .with_target(false);
     // This fails only if a subscriber is already set, as in a test. The existing subscriber then stays in use.
     let _ = subscriber.try_init();
 }
 
+/// Keeps the log and panic messages from blocking a server whose stderr is not read.
+pub(super) fn start_queue() -> io::Result<()> {
+    // A file has no reader to wait for, and direct writes lose nothing if the process is killed.
+    if stderr_file().and_then(|file| file.metadata()).is_ok_and(|metadata| metadata.is_file()) {
+        return Ok(());
+    }
+    STDERR.start()?;
+    std::panic::set_hook(Box::new(print_panic));
+    Ok(())
+}
+
+fn print_panic(panic: &PanicHookInfo<'_>) {
+    let thread = std::thread::current();
+    let _ = STDERR.write_and_flush(format!("thread '{}' {panic}\n", thread.name().unwrap_or("<unnamed>")));
+    let backtrace = Backtrace::capture();
+    if backtrace.status() == BacktraceStatus::Captured {
+        let _ = STDERR.write_and_flush(format!("stack backtrace:\n{backtrace}"));
+    }
+}
+
 /// Writes each event as one line of bounded length without control characters, because events contain names chosen by
 /// clients. Relies on the subscriber passing each event in a single write.
-struct EscapedLines<W>(W);
+struct EscapedLines<F>(F);
 
-impl<W: Write> Write for EscapedLines<W> {
+impl<F: FnMut(String)> Write for EscapedLines<F> {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
         let line = printable(&abbreviated(text.strip_suffix('\n').unwrap_or(&text), MESSAGE_BYTES_MAX)) + "\n";
-        self.0.write_all(line.as_bytes())?;
+        (self.0)(line);
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
+        Ok(())
     }
 }
 
@@ -42,13 +64,11 @@ mod tests {
 
     #[test]
     fn event_is_one_line_without_control_characters() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        #[expect(clippy::disallowed_types, reason = "`MakeWriter` is implemented for this lock")]
-        let log = std::sync::Mutex::new(EscapedLines(file.reopen().unwrap()));
+        static LOGGED: parking_lot::Mutex<String> = parking_lot::Mutex::new(String::new());
+        let log = || EscapedLines(|line: String| LOGGED.lock().push_str(&line));
         let subscriber = tracing_subscriber::fmt().with_writer(log).without_time().with_target(false).finish();
         let group = "g\x1b[2J\nFORGED";
         tracing::subscriber::with_default(subscriber, || tracing::info!(%group, "member {} left", "a\rb"));
-        let logged = std::fs::read_to_string(file.path()).unwrap();
-        assert_eq!(logged, " INFO member a\\rb left group=g\\u{1b}[2J\\nFORGED\n");
+        assert_eq!(*LOGGED.lock(), " INFO member a\\rb left group=g\\u{1b}[2J\\nFORGED\n");
     }
 }

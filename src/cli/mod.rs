@@ -30,6 +30,7 @@ use clap::{Parser, Subcommand};
 
 use self::help::{completions, man};
 use crate::config::{Setting, environment_settings};
+use crate::line_queue::STDERR;
 use crate::stdout::print;
 use crate::tools;
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_lines};
@@ -87,7 +88,9 @@ enum Command {
 /// Runs the CLI. When invoked under the name of one of Kafka's tools, the binary acts as that tool.
 #[must_use]
 pub fn main() -> ExitCode {
-    crate::platform::process::run_main(run)
+    let code = crate::platform::process::run_main(run);
+    STDERR.flush();
+    code
 }
 
 fn run() -> ExitCode {
@@ -158,13 +161,14 @@ fn exit_code(outcome: Result<(), impl Display>) -> ExitCode {
 
 /// Prints a warning, whatever the log level.
 fn warn(message: &str) {
-    let _ = writeln!(io::stderr(), "streamkeeper: warning: {message}");
+    STDERR.write(format!("streamkeeper: warning: {message}\n"));
 }
 
 /// Prints the error of a failed command.
 fn fail(error: &dyn Display) -> ExitCode {
+    let message = printable(&abbreviated(&error.to_string(), MESSAGE_BYTES_MAX));
     // If stderr is closed, the exit code still reports the failure.
-    let _ = writeln!(io::stderr(), "streamkeeper: {}", printable(&abbreviated(&error.to_string(), MESSAGE_BYTES_MAX)));
+    let _ = STDERR.write_and_flush(format!("streamkeeper: {message}\n"));
     ExitCode::FAILURE
 }
 

@@ -178,13 +178,14 @@ async fn detect_hang(
 fn kill(gateway: &Parent, instructions: Instructions) -> io::Result<()> {
     let pid = instructions.gateway_pid;
     let (finished, wait) = mpsc::sync_channel::<()>(0);
-    // Log and release on another thread, because logging can block: a full stderr pipe may be why the gateway hangs.
+    // Log and release on another thread, because either can block: a log on a hung disk may be why the gateway hangs.
     let _ = thread::Builder::new().spawn(move || {
         let timeout = instructions.timeout;
         tracing::error!(pid, ?timeout, "the gateway is hung and its watchdog is killing it; see --watchdog-timeout-ms");
         if let Err(error) = release_lease(&instructions) {
             tracing::warn!(%error, "cannot release the lease; the next gateway takes over when it expires");
         }
+        crate::line_queue::STDERR.flush();
         drop(finished);
     });
     let _ = wait.recv_timeout(RELEASE_TIMEOUT);

@@ -1,9 +1,10 @@
-//! The standard Prometheus process metrics, read on each scrape.
+//! The metrics of the whole process, read on each scrape.
 
 use parking_lot::Mutex;
-use prometheus::{Counter, Gauge, IntGauge, Registry};
+use prometheus::{Counter, Gauge, IntCounter, IntGauge, Registry};
 
-use super::instruments::{float_counter, float_gauge, gauge, set_saturating};
+use super::instruments::{counter, float_counter, float_gauge, gauge, set_saturating};
+use crate::line_queue::STDERR;
 use crate::platform;
 
 pub(super) struct ProcessMetrics {
@@ -14,6 +15,7 @@ pub(super) struct ProcessMetrics {
     max_fds: IntGauge,
     threads: IntGauge,
     start_time_seconds: Gauge,
+    dropped_log_lines: IntCounter,
     /// Serializes refreshes. Two concurrent scrapes would otherwise add the same CPU time twice.
     refreshing: Mutex<()>,
 }
@@ -36,6 +38,11 @@ impl ProcessMetrics {
                 "process_start_time_seconds",
                 "Start time of the process since the unix epoch in seconds",
             )?,
+            dropped_log_lines: counter(
+                registry,
+                "streamkeeper_log_lines_dropped_total",
+                "Log lines that were dropped because stderr was not being read",
+            )?,
             refreshing: Mutex::new(()),
         };
         metrics.refresh();
@@ -51,6 +58,7 @@ impl ProcessMetrics {
         set(&self.resident_bytes, usage.resident_bytes);
         set(&self.virtual_bytes, usage.virtual_bytes);
         set(&self.threads, usage.threads);
+        self.dropped_log_lines.inc_by(STDERR.dropped_count() - self.dropped_log_lines.get());
         if let Some(time) = usage.cpu_time {
             // A counter cannot be set, so add the difference.
             self.cpu_seconds.inc_by((time.as_secs_f64() - self.cpu_seconds.get()).max(0.0));

@@ -3,7 +3,7 @@
 //! A panic in `replay` may leave hard state half changed, and a broker without one of its threads would hang. The
 //! process must exit instead of appearing healthy.
 
-use std::io::{self, Write};
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -12,6 +12,7 @@ use futures_util::FutureExt;
 use tokio::sync::watch;
 
 use super::{Failure, Status};
+use crate::line_queue::STDERR;
 
 /// Spawns a task whose panic fails the runtime.
 pub(super) fn spawn_task(
@@ -52,8 +53,8 @@ pub(super) fn spawn_thread(
 pub(super) fn started_or_abort<T>(name: &str, spawned: io::Result<T>) -> T {
     spawned.unwrap_or_else(|error| {
         let advice = "raise the limits on memory and threads";
-        let _ =
-            writeln!(io::stderr(), "streamkeeper: aborting, because the {name} thread cannot start: {error}; {advice}");
+        let line = format!("streamkeeper: aborting, because the {name} thread cannot start: {error}; {advice}\n");
+        let _ = STDERR.write_and_flush(line);
         std::process::abort()
     })
 }

@@ -18,8 +18,7 @@ use self::error::ServeError;
 use self::listeners::listeners;
 use self::topics::topics;
 use self::users::users;
-use super::notify::{log_if_unoptimized, notify_started};
-use super::print;
+use super::notify::{log_if_unoptimized, notify_started, print_status};
 use crate::config::{
     Config, DEV_PLACE, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
 };
@@ -38,6 +37,7 @@ const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Runs the broker until it receives a stop signal or fails.
 pub(super) fn run(arguments: ServeArguments) -> Result<(), ServeError> {
     super::small_memory::tune_allocator();
+    super::logging::start_queue().map_err(ServeError::System)?;
     let config = load_config(&arguments)?;
     raise_open_file_limit();
     let runtime = super::small_memory::runtime().map_err(ServeError::System)?;
@@ -191,7 +191,7 @@ fn print_ready_line(server: &Server) -> std::io::Result<()> {
         ready_ms: u64::try_from(server.ready_after().as_millis()).unwrap_or(u64::MAX),
         loaded: LoadedCounts { groups: loaded.groups, records: loaded.records },
     };
-    print(serde_json::to_string(&line)? + "\n")
+    print_status(serde_json::to_string(&line)?)
 }
 
 /// Reads the settings in a `.properties` file, if a path is given.

@@ -132,6 +132,10 @@ pub(crate) fn stdout_file() -> io::Result<File> {
     io::stdout().as_fd().try_clone_to_owned().map(File::from)
 }
 
+pub(crate) fn stderr_file() -> io::Result<File> {
+    io::stderr().as_fd().try_clone_to_owned().map(File::from)
+}
+
 /// The path that the decoded path of a `file:` URL stands for.
 pub(crate) fn path_from_url(path: &str) -> PathBuf {
     path.into()

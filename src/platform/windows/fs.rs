@@ -249,6 +249,10 @@ pub(crate) fn stdout_file() -> io::Result<File> {
     io::stdout().as_handle().try_clone_to_owned().map(File::from)
 }
 
+pub(crate) fn stderr_file() -> io::Result<File> {
+    io::stderr().as_handle().try_clone_to_owned().map(File::from)
+}
+
 /// In a URL, a slash precedes the drive letter.
 pub(crate) fn path_from_url(path: &str) -> PathBuf {
     path.strip_prefix('/').filter(|rest| rest.get(1..2) == Some(":")).unwrap_or(path).into()

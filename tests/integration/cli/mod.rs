@@ -30,6 +30,8 @@ mod snapshots;
 mod startup_errors;
 mod top;
 mod topics;
+#[cfg(unix)]
+mod unread_output;
 mod waits;
 mod warnings;
 mod web_ui;

@@ -9,9 +9,10 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
+
+use crate::line_queue::STDERR;
 
 /// The message of sled's panic when it is out of memory.
 const OUT_OF_MEMORY: &str = "failed to allocate critical IO buffer";
@@ -29,7 +30,7 @@ pub(super) fn install_panic_hook() {
         std::panic::set_hook(Box::new(move |panic| {
             let message = panic.payload().downcast_ref::<&str>();
             if MUST_NOT_UNWIND.get() || message == Some(&OUT_OF_MEMORY) {
-                let _ = writeln!(std::io::stderr(), "streamkeeper: aborting, because the KV store {panic}");
+                let _ = STDERR.write_and_flush(format!("streamkeeper: aborting, because the KV store {panic}\n"));
                 std::process::abort();
             }
             if !IS_SILENT.get() {
@@ -63,6 +64,7 @@ pub(super) fn panic_message(panic: &(dyn Any + Send)) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
     use std::process::Command;
 
     use super::*;
