@@ -14,6 +14,7 @@ use crate::cli::warn;
 use crate::config::Config;
 use crate::offline::OwnerKeeper;
 use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
+use crate::platform::permissions::restrict_stdout;
 use crate::stdout::{self, print};
 
 /// The offline subcommands and their arguments.
@@ -193,9 +194,11 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         OfflineCommand::Inspect { group, topic, output, .. } => {
             let is_json = matches!(output, Output::Json);
             let options = InspectOptions { group: group.clone(), topic: topic.clone(), is_json };
+            restrict_stdout();
             stdout::stream(|out| inspect(dir, &options, out))?;
         }
         OfflineCommand::Dump { state_only, .. } => stdout::stream(|out| -> Result<(), OfflineError> {
+            restrict_stdout();
             dump(dir, !state_only, out)?;
             Ok(())
         })?,

@@ -19,6 +19,7 @@ use crate::cli::values::{Output, path_operand};
 use crate::config::{Config, Setting};
 use crate::platform::fs::{stdout_file, sync_as_supported};
 use crate::platform::permissions::owner_other_than_root;
+use crate::platform::permissions::restrict_stdout;
 use crate::platform::system::missing_mount;
 use crate::runtime::Clock;
 use crate::storage::disk::shell_path;
@@ -299,6 +300,7 @@ fn scrub_destination(
 fn to_stdout(broker: Broker, progress: &mut ProgressBar) -> Result<(), BackupError> {
     let mut session = BackupSession::begin(broker, &progress.has_progressed)?;
     let error = |error| BackupError::io("write to", Path::new("stdout"))(error);
+    restrict_stdout();
     // `io::stdout` would search the data for line ends, and cannot be synced.
     let stdout = stdout_file().map_err(error)?;
     let summary = backup::write_archive(&session.listing, &mut session.reader, &mut BufWriter::new(&stdout), progress)?;

@@ -49,6 +49,19 @@ pub(crate) fn restrict(path: &Path) {
     }
 }
 
+/// Removes group and other permissions from stdout if it is a regular file. Call this before writing records or
+/// credentials to it. A failure is only a warning, because the file may belong to another user, as under `sudo -u`.
+pub(crate) fn restrict_stdout() {
+    let Ok(file) = super::fs::stdout_file() else { return };
+    if let Ok(metadata) = file.metadata()
+        && metadata.is_file()
+        && metadata.mode() & GROUP_AND_OTHERS != 0
+        && let Err(error) = file.set_permissions(Permissions::from_mode(metadata.mode() & !GROUP_AND_OTHERS))
+    {
+        tracing::warn!(%error, "cannot make the output file private; run `chmod go= FILE` as its owner");
+    }
+}
+
 pub(super) fn is_own(metadata: &Metadata) -> bool {
     metadata.uid() == geteuid().as_raw()
 }

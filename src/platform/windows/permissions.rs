@@ -21,6 +21,8 @@ pub(crate) fn private_file() -> OpenOptions {
 
 pub(crate) fn restrict(_path: &Path) {}
 
+pub(crate) fn restrict_stdout() {}
+
 pub(crate) fn check_writable(dir: &Path) -> io::Result<()> {
     super::fs::check_can_add_entries(dir)
 }

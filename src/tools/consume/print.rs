@@ -42,6 +42,10 @@ pub(super) struct Printer {
 
 impl Printer {
     pub(super) fn new(plan: &ConsumePlan) -> Self {
+        // Kafka's console consumer leaves the permissions to the shell.
+        if !plan.is_console {
+            crate::platform::permissions::restrict_stdout();
+        }
         Self {
             formatter: RecordFormatter::new(plan),
             count_max: plan.max_records,

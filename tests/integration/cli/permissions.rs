@@ -56,7 +56,29 @@ async fn new_temporary_and_restored_data_directories_are_private() {
         let output = streamkeeper(dir, arguments).output().expect("the binary starts");
         assert!(output.status.success(), "{output:?}");
     }
-    assert_eq!(exposed_paths(dir), [dir.join("dump")], "only the file that the shell created is accessible");
+    assert_eq!(exposed_paths(dir), Vec::<PathBuf>::new());
+}
+
+#[tokio::test]
+async fn files_that_receive_records_or_credentials_are_private() {
+    let parent = tempfile::tempdir().expect("a temporary directory");
+    let dir = parent.path();
+    let server = Launcher::on(&dir.join("data")).quiet().start();
+    create_topic(&mut connect(server.bootstrap()).await, "orders", 1).await;
+    produce_record(server.bootstrap(), "orders").await;
+    let run = |arguments: &str| {
+        let output = streamkeeper(dir, arguments).output().expect("the binary starts");
+        assert!(output.status.success(), "{output:?}");
+    };
+    run(&format!("consume orders -b {} >records", server.bootstrap()));
+    run(&format!("topics -b {} >topics", server.bootstrap()));
+    run("backup - --data-dir data >archive");
+    run("backup backups --data-dir data");
+    server.kill();
+    run("inspect data >state");
+    run("dump data >>dump");
+    run("restore archive restored");
+    assert_eq!(exposed_paths(dir), [dir.join("topics")]);
 }
 
 #[test]
