@@ -10,6 +10,8 @@ COPY --chown=1000:1000 scripts /etc/confluent/docker/
 ENV PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin:/opt/kafka/bin KAFKA_HOME=/opt/kafka
 WORKDIR /var/lib/kafka
 USER 1000:1000
+# As in Kafka's images. Compose keeps the volume when it re-creates the container.
+VOLUME /var/lib/kafka/data
 # There is no EXPOSE. On Podman, Testcontainers for Node.js waits until every exposed port is published, and times out.
 # SIGKILL is safe because acknowledged writes survive it. Under Testcontainers, PID 1 is a shell, which ignores SIGTERM.
 STOPSIGNAL SIGKILL

@@ -16,6 +16,8 @@ mod events;
 mod explain;
 mod faults;
 mod http_access;
+#[cfg(target_os = "linux")]
+mod image;
 mod imports;
 mod lag;
 mod lifecycle;
