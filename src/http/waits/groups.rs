@@ -208,8 +208,8 @@ async fn describe_lag(
     Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &descriptions))))
 }
 
-/// Returns the partitions that have records after their committed offset, among the committed ones, the assigned ones
-/// and `partitions`.
+/// Returns the partitions that have records after their committed offset or end before it, among the committed ones,
+/// the assigned ones and `partitions`.
 pub(super) async fn lagging(
     handle: &Handle,
     group: &str,
@@ -233,7 +233,7 @@ pub(super) async fn lagging(
         }
         let committed = committed.get(&key).copied().unwrap_or(Committed::Nothing);
         let from = if let Committed::At(offset) = committed { offset } else { Offset(0) };
-        if has_records_from(&log, from).await {
+        if from > log.bounds().high_watermark || has_records_from(&log, from).await {
             lagging.push(Lagging { key, log, committed });
         }
     }

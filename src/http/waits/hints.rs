@@ -16,6 +16,7 @@ use crate::state::coordinator::stats::StatsQuery;
 use crate::storage::log::PartitionLog;
 
 const OPEN_TRANSACTION: &str = "A transaction is still open, which holds back its own records and all later ones.";
+const BEYOND_END: &str = "The committed offset is beyond the log end, so consumers fall back to auto.offset.reset.";
 const PENDING_COMMIT: &str = "The offset is in a transaction that is still open.";
 const UNASSIGNED: &str = "No member has this partition. The group's offset counts until it expires or is deleted. \
     Keep it if the group may read the topic again, as after a rollback.";
@@ -130,6 +131,7 @@ async fn lag_cause(
     };
     let cause = match members.iter().find(|member| member.partitions.contains(key)) {
         _ if *committed == Committed::Pending => PENDING_COMMIT,
+        _ if matches!(*committed, Committed::At(offset) if offset > log.bounds().high_watermark) => BEYOND_END,
         None => rebalance.as_deref().unwrap_or(UNASSIGNED),
         Some(_) if has_open_transaction(log) => OPEN_TRANSACTION,
         Some(owner) if has_left(explained, &owner.id) => OWNER_LEFT,

@@ -109,6 +109,9 @@ async fn group_is_caught_up_when_no_readable_records_remain() {
         "billing has not caught up on partition orders-0 (committed offset 3, end offset 5). The group has no \
          members. Its consumers may not be running, may be unable to join, or may use assign()."
     );
+    commit(0, 6).await;
+    let reason = timeout_reason(&server, caught_up);
+    assert!(reason.contains("orders-0 (committed offset 6, end offset 5)"), "{reason}");
     let pending_wait = spawn_wait(&server, caught_up).await;
     commit(0, 5).await;
     let reached = json!({"reached": true, "group": "billing", "state": "Empty", "members": 0});
