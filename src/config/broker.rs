@@ -94,7 +94,7 @@ config_table! {
         unstable_api_keys_from: i16 = "unstable.api.keys.from", "20000", Bounds::Between(1000, 32_000), fixed, internal;
 
         // Node and listeners
-        /// Cluster id for a new data directory. Random by default. An existing data directory keeps its id.
+        /// Cluster id. Random by default. If set, an existing data directory must have this id.
         cluster_id: Option<String> = "cluster.id", unset, Bounds::Any, fixed;
         /// This node's id in `Metadata` responses.
         node_id: i32 = "node.id", "1", Bounds::AtLeast(0), fixed;

@@ -8,7 +8,7 @@ use crate::storage::disk::shell_path;
 use crate::storage::journal::JournalError;
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
-use crate::types::{ErrorCode, Lsn, TopicName};
+use crate::types::{ClusterId, ErrorCode, Lsn, TopicName};
 
 /// The runtime's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,6 +127,13 @@ pub(super) enum OpenFailure {
     Journal(#[from] JournalError),
     #[error(transparent)]
     Log(#[from] LogError),
+    /// `cluster.id` names another cluster than the data directory's.
+    #[error(
+        "cluster.id is {configured}, but the data in {} belongs to cluster {stored}. Use the right data directory, set \
+         cluster.id (CLUSTER_ID) to {stored}, or remove the setting",
+        dir.display()
+    )]
+    OtherCluster { dir: PathBuf, stored: ClusterId, configured: String },
     /// Only the partition logs are left.
     #[error(
         "{} contains partition logs, but there is no journal file and the KV store is missing or empty. Put the \

@@ -39,7 +39,8 @@ impl Recovered {
     }
 
     /// Takes the precautions if the previous run may have lost writes, and sets up the [`LossMarker`] for this run.
-    pub(super) fn check_for_lost_writes(&mut self, options: &Options) -> Result<(), OpenError> {
+    /// Returns whether the data was rolled back.
+    pub(super) fn check_for_lost_writes(&mut self, options: &Options) -> Result<bool, OpenError> {
         // A journal always keeps its newest entry. If the journal is blank although the KV store has a checkpoint, the
         // store comes from a dump or has outlived its journal.
         let is_journal_new = self.journal.is_blank() && self.checkpoint_lsn > Lsn(0);
@@ -64,7 +65,7 @@ impl Recovered {
                 "recent changes may be missing after a power loss or a rollback; transactional producers are fenced"
             );
         } else if last_run == LastRun::Synced && options.durability != Durability::Relaxed {
-            return Ok(());
+            return Ok(false);
         }
 
         self.journal.sync()?;
@@ -74,7 +75,7 @@ impl Recovered {
         } else {
             marker.remove()?;
         }
-        Ok(())
+        Ok(origin == Some(DataOrigin::Restored))
     }
 
     /// Journals the precautions, without syncing them. Returns the number of transactions that it aborted.

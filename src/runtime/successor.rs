@@ -13,7 +13,7 @@ impl Recovered {
     /// Starts a new leader epoch and guards against lost writes. In a successor, also clears the producer state and takes
     /// over the schema ids. All changes are durable before any request is served.
     pub(super) fn prepare_to_serve(&mut self, options: &mut Options) -> Result<(), OpenError> {
-        self.check_for_lost_writes(options)?;
+        let is_rollback = self.check_for_lost_writes(options)?;
 
         let predecessor = options.predecessor.take();
         let previous_epoch = predecessor.as_ref().map_or(0, |predecessor| predecessor.leader_epoch);
@@ -29,7 +29,7 @@ impl Recovered {
             self.step(Input::Registry(registry::Input::Inherit(predecessor.registry)))?;
         }
 
-        self.step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: previous_epoch }))?;
+        self.step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: previous_epoch, is_rollback }))?;
         if self.engine.env.config.schema_registry_listen.is_some() {
             self.step(Input::Registry(registry::Input::Enable))?;
         }

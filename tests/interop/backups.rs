@@ -1,6 +1,5 @@
 //! A real consumer keeps reading while the broker is restored from an older backup.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 

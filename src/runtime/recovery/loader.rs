@@ -112,8 +112,9 @@ pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataD
     let dir = DataDir::open_with(&options.durability.disk(), &options.data_dir, cluster_id)?;
     if dir.is_new() {
         tracing::info!(dir = %options.data_dir.display(), "created a new data directory");
-    } else if configured_id.is_some_and(|id| *id != *dir.cluster_id().as_str()) {
-        tracing::warn!(cluster_id = %dir.cluster_id(), "cluster.id is ignored: the data directory already has a cluster id");
+    } else if let Some(configured) = configured_id.filter(|id| **id != *dir.cluster_id().as_str()) {
+        let (dir, stored, configured) = (options.data_dir.clone(), dir.cluster_id().clone(), configured.to_owned());
+        return Err(OpenFailure::OtherCluster { dir, stored, configured }.into());
     }
 
     let mut store = open_store(&dir, options.durability, &*disk)?;

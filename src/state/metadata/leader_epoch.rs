@@ -14,11 +14,14 @@ use crate::types::TimestampMs;
 
 /// 2020-01-01 in Unix time. Epochs count seconds from this date, which fits an `i32` until 2088.
 const EPOCH_ORIGIN_S: i64 = 1_577_836_800;
+/// The epochs that a rollback skips. Several startups in one second take the epoch ahead of the clock.
+const ROLLBACK_SKIP: i32 = 60;
 
 impl ClusterMetadata {
     /// Starts a new leader epoch, greater than both the stored epoch and `last_seen`.
-    pub(super) fn begin_leader_epoch(&self, env: &Env, last_seen: i32) -> Decision<Self> {
-        let leader_epoch = next_epoch(self.image.leader_epoch.max(last_seen), env.wall());
+    pub(super) fn begin_leader_epoch(&self, env: &Env, last_seen: i32, is_rollback: bool) -> Decision<Self> {
+        let next = next_epoch(self.image.leader_epoch.max(last_seen), env.wall());
+        let leader_epoch = if is_rollback { next.saturating_add(ROLLBACK_SKIP) } else { next };
         let record = Record::Cluster { value: Some(ClusterValue { leader_epoch }) };
         Decision { records: vec![record], required_lsn: self.image.lsn, ..Decision::empty() }
     }

@@ -104,6 +104,7 @@ pub(crate) enum Input {
     BeginLeaderEpoch {
         /// The highest epoch that clients may have seen, even if it is not stored here. The new epoch must exceed it.
         last_seen: i32,
+        is_rollback: bool,
     },
 }
 
@@ -133,7 +134,7 @@ impl StateMachine for ClusterMetadata {
             Input::AlterConfigs(context) => self.alter_configs(env, &context),
             Input::CreateInternalTopics { group, topics } => self.create_internal_topics(env, group, &topics),
             Input::AutoCreateTopics { to, topics } => self.auto_create_topics(env, to, &topics),
-            Input::BeginLeaderEpoch { last_seen } => self.begin_leader_epoch(env, last_seen),
+            Input::BeginLeaderEpoch { last_seen, is_rollback } => self.begin_leader_epoch(env, last_seen, is_rollback),
         };
         self.assert_valid_changes(&decision.records);
         decision

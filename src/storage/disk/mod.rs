@@ -103,9 +103,9 @@ pub(crate) trait Disk: Send + Sync + 'static {
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
     /// The total and free space of the file system that contains `dir`.
     fn volume(&self, dir: &Path) -> io::Result<Volume>;
-    /// Identifies the cache that holds the unsynced writes. A power loss changes the id, and the death of a
+    /// Identifies the cache that holds the unsynced writes in `dir`. A power loss changes the id, and the death of a
     /// process does not. `None` if it is unknown.
-    fn cache_id(&self) -> Option<String>;
+    fn cache_id(&self, dir: &Path) -> Option<String>;
     /// How many files are worth syncing at the same time. The default of 1 keeps simulated disks deterministic.
     fn concurrent_syncs_max(&self) -> usize {
         1

@@ -128,8 +128,12 @@ impl Disk for RealDisk {
         volume(dir)
     }
 
-    fn cache_id(&self) -> Option<String> {
-        platform::system::boot_id()
+    fn cache_id(&self, dir: &Path) -> Option<String> {
+        // The boot id detects a power loss. The creation time, if the file system stores one, detects a copy of the
+        // directory, which may also lack writes.
+        let created = fs::metadata(dir).ok()?.created().unwrap_or(UNIX_EPOCH);
+        let created_ns = created.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+        Some(format!("{} {created_ns}", platform::system::boot_id()?))
     }
 
     fn concurrent_syncs_max(&self) -> usize {

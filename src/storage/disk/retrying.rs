@@ -66,8 +66,8 @@ impl<P: RetryPolicy> Disk for RetryingDisk<P> {
         self.disk.volume(dir)
     }
 
-    fn cache_id(&self) -> Option<String> {
-        self.disk.cache_id()
+    fn cache_id(&self, dir: &Path) -> Option<String> {
+        self.disk.cache_id(dir)
     }
 
     fn concurrent_syncs_max(&self) -> usize {

@@ -49,7 +49,7 @@ impl LossMarker {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(LastRun::Synced),
             opened => opened.map_err(StoreError::io("open", &path))?,
         };
-        let cache_id = disk.cache_id();
+        let cache_id = disk.cache_id(data_dir);
         // The extra byte distinguishes this cache id from a longer one.
         let bytes_max = LSN_BYTES + cache_id.as_ref().map_or(0, String::len) + 1;
         let contents = read_start(&*file, bytes_max).map_err(StoreError::io("read", &path))?;
@@ -68,7 +68,7 @@ impl LossMarker {
     /// Creates or overwrites the marker, durably.
     pub(crate) fn create(disk: &Arc<dyn Disk>, data_dir: &Path, acknowledged: Lsn) -> Result<Self, StoreError> {
         let path = data_dir.join(FILE_NAME);
-        let cache_id = disk.cache_id().unwrap_or_default();
+        let cache_id = disk.cache_id(data_dir).unwrap_or_default();
         let contents = [&acknowledged.0.to_be_bytes(), cache_id.as_bytes()].concat();
         let file = write_durably(&**disk, data_dir, &contents).map_err(StoreError::io("write", &path))?;
         Ok(Self { disk: Arc::clone(disk), data_dir: data_dir.to_owned(), file })

@@ -37,7 +37,8 @@ fn stop_and_read_log(server: Process, dir: &Path) -> String {
     let lines = log.lines().skip_while(|line| !line.contains(&startup_line)).skip(1);
     let is_event = |line: &&str| !["unoptimized", "web UI", "stdin was closed"].iter().any(|text| line.contains(text));
     let lines: Vec<_> = lines.filter(is_event).collect();
-    let timestamps_and_ids = regex::Regex::new(r"(?m)^\S+ +INFO | id=\S{22}|-[0-9a-f-]{36}").expect("a valid regex");
+    let timestamps_and_ids =
+        regex::Regex::new(r"(?m)^\S+ +INFO | id=\S{22}| producer_id=\d+|-[0-9a-f-]{36}").expect("a valid regex");
     timestamps_and_ids.replace_all(&(lines.join("\n") + "\n"), "").into_owned()
 }
 
@@ -79,8 +80,8 @@ async fn changes_to_topics_configs_and_transactions_are_logged() {
         request{client_id="ops" host="127.0.0.1"}: topic config changed topic="orders" changes="retention.ms=100000"
         request{client_id="ops" host="127.0.0.1"}: broker config changed scope="cluster" changes="log.retention.ms=200000"
         request{client_id="ops" host="127.0.0.1"}: group config changed group_id="billing" changes="consumer.session.timeout.ms=50000"
-        transaction aborted transactional_id="payments" producer_id=0 reason="producer initialized again"
-        transaction aborted transactional_id="payments" producer_id=0 reason="transaction.timeout.ms exceeded"
+        transaction aborted transactional_id="payments" reason="producer initialized again"
+        transaction aborted transactional_id="payments" reason="transaction.timeout.ms exceeded"
         records deleted topic="orders" partition=0 from_offset=0 to_offset=9 reason="retention"
         request{client_id="ops" host="127.0.0.1"}: topic deleted topic="orders"
         committed offsets deleted group_id="billing" partitions=1 reason="topic deleted"

@@ -12,7 +12,7 @@ use streamkeeper::protocol::messages::{InitProducerIdRequest, MetadataRequest};
 use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{TxnProducer, call, connect, create_topic};
-use crate::support::{Launcher, copy_dir, http};
+use crate::support::{Launcher, copy_dir, expect_failure, http};
 
 /// Opens a transaction, kills the broker and calls `change` on its data directory. Returns the commit's error code.
 async fn commit_after(durability: &str, change: impl FnOnce(&Path)) -> i16 {
@@ -140,4 +140,14 @@ async fn a_rollback_to_a_copy_reuses_no_id_and_holds_retention() {
     assert!(after.0 > lost.0 && after.1 > lost.1 && after.2 > lost.2, "{lost:?} {after:?}");
     assert!(renamed.join("RETENTION_HOLD").exists());
     assert_eq!(ids_of_a_run(&renamed, "next").await.2, after.2 + 1, "the copy has become the original");
+}
+
+#[test]
+fn the_data_of_another_cluster_stops_the_startup() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = |id| Launcher::on(dir.path()).quiet().set("cluster.id", id);
+    launcher("shop").start().kill();
+    let error = expect_failure(&mut launcher("bank").command());
+    assert!(error.contains("cluster.id is bank") && error.contains("belongs to cluster shop"), "{error}");
+    launcher("shop").start().kill();
 }

@@ -19,6 +19,7 @@ use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, To
 use streamkeeper::protocol::messages::{FetchRequest, MetadataRequest, OffsetForLeaderEpochRequest, ProduceRequest};
 use streamkeeper::types::ErrorCode;
 
+use crate::support::copy_dir;
 use crate::support::http;
 use crate::support::kafka::{call, connect, create_topic};
 
@@ -65,19 +66,6 @@ async fn leader_epoch(client: &mut Client) -> i32 {
     call!(client, Metadata 9, request).topics[0].partitions[0].leader_epoch
 }
 
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).expect("a directory can be created");
-    for entry in fs::read_dir(from).expect("the directory is readable") {
-        let from = entry.expect("the directory is readable").path();
-        let to = to.join(from.file_name().expect("a name"));
-        if from.is_dir() {
-            copy(&from, &to);
-        } else {
-            fs::copy(&from, &to).expect("a file can be copied");
-        }
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn consumer_detects_truncation_after_an_older_backup_is_restored() {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -86,9 +74,9 @@ async fn consumer_detects_truncation_after_an_older_backup_is_restored() {
     let (server, mut client) = start(&data).await;
     create_topic(&mut client, TOPIC, 1).await;
     produce(&mut client, 2).await;
-    assert_eq!(leader_epoch(&mut client).await, 0, "the first epoch is 0, as in Kafka");
+    let first_epoch = leader_epoch(&mut client).await;
     server.stop().await.expect("a clean shutdown");
-    copy(&data, &backup);
+    copy_dir(&data, &backup);
 
     let (server, mut client) = start(&data).await;
     let old_epoch = leader_epoch(&mut client).await;
@@ -98,10 +86,7 @@ async fn consumer_detects_truncation_after_an_older_backup_is_restored() {
     assert_eq!((header.last_offset().0, header.leader_epoch), (4, old_epoch));
     server.stop().await.expect("a clean shutdown");
 
-    // Start twice. Leader epochs are derived from the startup time in seconds, so a single start could repeat the epoch
-    // that the consumer has seen.
-    let server = start(&backup).await.0.crash_and_restart().await.expect("the server restarts");
-    let mut client = connect(server.bootstrap()).await;
+    let (server, mut client) = start(&backup).await;
     let new_epoch = leader_epoch(&mut client).await;
     assert!(new_epoch > old_epoch, "{new_epoch} after {old_epoch}");
     assert_eq!(produce(&mut client, 4).await, 2, "offsets that were already read are reused");
@@ -113,7 +98,7 @@ async fn consumer_detects_truncation_after_an_older_backup_is_restored() {
     let topic = message!(OffsetForLeaderTopic { topic: TOPIC.into(), partitions: vec![partition] });
     let request = message!(OffsetForLeaderEpochRequest { topics: vec![topic] });
     let end = &call!(client, OffsetForLeaderEpoch 4, request).topics[0].partitions[0];
-    assert_eq!((end.error_code, end.leader_epoch, end.end_offset), (0, 0, 2));
+    assert_eq!((end.error_code, end.leader_epoch, end.end_offset), (0, first_epoch, 2));
     server.stop().await.expect("a clean shutdown");
 }
 

@@ -177,7 +177,7 @@ fn input(step: &Step) -> Input {
             Input::CreateInternalTopics { group: "app".into(), topics: vec![topic] }
         }
         Step::AutoCreate { name } => Input::AutoCreateTopics { to: ReplyTo(1), topics: vec![name.as_str().into()] },
-        Step::BeginLeaderEpoch => Input::BeginLeaderEpoch { last_seen: 0 },
+        Step::BeginLeaderEpoch => Input::BeginLeaderEpoch { last_seen: 0, is_rollback: false },
     }
 }
 

@@ -471,7 +471,7 @@ impl Disk for SimDisk {
         Ok(())
     }
 
-    fn cache_id(&self) -> Option<String> {
+    fn cache_id(&self, _dir: &Path) -> Option<String> {
         Some(self.state().power_losses.to_string())
     }
 

@@ -268,8 +268,8 @@ impl Disk for CountingDisk {
         self.inner.sync_dir(dir)
     }
 
-    fn cache_id(&self) -> Option<String> {
-        self.inner.cache_id()
+    fn cache_id(&self, dir: &Path) -> Option<String> {
+        self.inner.cache_id(dir)
     }
 
     fn volume(&self, dir: &Path) -> std::io::Result<Volume> {

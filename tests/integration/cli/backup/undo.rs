@@ -219,7 +219,7 @@ fn restore_is_refused_before_the_first_write() {
 
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let target = launcher("other").set("socket.request.max.bytes", "50000").set("authorizer.class.name", authorizer);
-    let target = target.set("allow.everyone.if.no.acl.found", "true").start();
+    let target = target.set("allow.everyone.if.no.acl.found", "true").set("http.anonymous.enable", "true").start();
     write(&target, "long");
     host.run_at(&target, "at topics create locked; at acls --add --allow-principal 'User:*' --topic locked --operation Read --operation AlterConfigs");
     host.run_at(&target, "at acls --add --allow-principal User:other --topic hidden --operation All");
