@@ -68,7 +68,7 @@ pub(crate) struct RecordReader {
     /// The ids of the topics that the positions belong to. For these topics, a poll fails if the topic has been
     /// replaced or its log has been truncated.
     pub(crate) topic_ids: BTreeMap<String, TopicId>,
-    /// The offsets from the first open transaction to the log end. Polls update it for partitions without an end offset.
+    /// The offsets from the first open transaction to the log end. Polls update it unless the partition has an end.
     pub(crate) unstable: BTreeMap<TopicPartition, Range<i64>>,
     /// The position at which each partition's last poll ended. An entry does not apply if the position has been moved.
     polled: BTreeMap<TopicPartition, FetchPosition>,

@@ -134,7 +134,8 @@ fn read_row(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<Pars
         (None, [only]) => only,
         (None, _) => return Err("column 1: there is no group column; specify the group with --group".to_owned()),
     };
-    let topic = row.field(layout.topic).trim();
+    // No topic has an apostrophe, so an escape is also recognized after padding.
+    let topic = formula::unescape(row.field(layout.topic).trim());
     if topic.is_empty() {
         return Err(invalid(layout.topic, "topic", "is not a valid topic"));
     }
@@ -278,6 +279,8 @@ mod tests {
     fn single_group_may_have_a_group_column() {
         let read = read_offsets("f", "\r\n a ,\"t\", 1 , 7 \r\n\r\n", &ids(&["a"])).unwrap();
         assert_eq!(write_offsets(&offsets(read), false), "t,1,7\n\n");
+        let read = read_offsets("f", "a, '-t, 1, 7", &ids(&["a"])).unwrap();
+        assert_eq!(write_offsets(&offsets(read), false), "'-t,1,7\n\n");
     }
 
     const CLEAN: &str = "a,orders,0,3\na,orders,1,1234567\nb,orders,0,0\n\n";

@@ -52,7 +52,7 @@ async fn deleting_all_internal_topics_keeps_inputs_and_topics_of_other_applicati
         // The previous command deleted the group's offsets, so there are none to reset.
         &format!("{RESET} --all-input-topics --delete-all-internal-topics"),
         "kafka-streams-application-reset --application-id app --input-topics customers",
-        "streamkeeper groups reset-application app",
+        "streamkeeper groups reset-application app --input-topics customers",
     ] {
         // With `topology.optimization`, the source topic of a table is also its changelog.
         let sources = ["customers", "app-prices-changelog"];

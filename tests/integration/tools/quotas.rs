@@ -29,7 +29,8 @@ fn one_record_fetch_response() -> Response {
 async fn throttled_fetch_is_retried() {
     let spec = MockSpec::new(&[(ApiKey::ListOffsets, 7), (ApiKey::Fetch, 12)], |request, _, attempt| {
         match (request, attempt) {
-            (Request::ListOffsets(_), _) => Some(list_offsets_response(i64::from(attempt > 0))),
+            // The lookups alternate between the earliest and the latest offset.
+            (Request::ListOffsets(_), _) => Some(list_offsets_response(i64::from(attempt % 2 == 1))),
             (_, 0 | 1) => Some(message!(FetchResponse { throttle_time_ms: 50 }).into()),
             _ => Some(one_record_fetch_response()),
         }

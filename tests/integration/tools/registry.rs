@@ -28,7 +28,7 @@ impl Broker {
     fn start() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--schema-registry=127.0.0.1:0");
-        let server = launcher.quiet().start();
+        let server = launcher.set("log.retention.ms", "-1").quiet().start();
         let registry = server.schema_registry().to_owned();
         let broker = Self { server, registry, dir };
         for fields in [ID_FIELD.to_owned(), format!(r#"{ID_FIELD},{{"name":"note","type":"string","default":""}}"#)] {
