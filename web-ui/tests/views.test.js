@@ -159,7 +159,7 @@ test('the topic view shows configs, consumer groups and producers, and the recor
   await expectText(page, 'dl > div', /^segment.bytes [\d.]+ [MG]iB \(\d+\) default$/m);
   await page.getByRole('link', { name: 'Show newest' }).nth(2).click();
   await expectText(page, rows('Records'), /^1,499 2 .* null {"order":1499}(\n.*){49}$/);
-  await page.goto(`${url}#/topic?name=orders&partition=2&before=1480`);
+  await page.goto(`${url}#/topic?name=orders&partition=2&cursor=1480`);
   await expectText(page, rows('Records'), /^1,479 /);
   // This server has no schema registry.
   assert.doesNotMatch(await page.locator('body').innerText(), /Subjects/);

@@ -21,8 +21,7 @@ import { Scan, isComplete, recordId } from './scan.js';
  * @type {(props: TopicProps, generation: number) => Scan}
  */
 function useScan({ topic, parameters }, generation) {
-  // Links from earlier versions have `before` instead of `cursor`.
-  const { partition, q, from, at, before, cursor = before, direction = from ? 'newer' : 'older', tail } = parameters;
+  const { partition, q, from, at, cursor, direction = from ? 'newer' : 'older', tail } = parameters;
   const selection = { topic, partition, direction, q, in: parameters.in, ...formatsOf(parameters) };
   const start = cursor ? { cursor } : from === 'offset' || from === 'time' ? { [from]: at } : {};
   const [, redraw] = useState({});

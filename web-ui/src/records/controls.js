@@ -31,7 +31,7 @@ const KEY_LAYOUTS = {
 const VALUE_LAYOUTS = { '': 'Detect', plain: 'No timestamp', timestamped: 'Timestamped' };
 
 /** Changes parameters and returns to the first page. @param {Parameters} changes */
-export const restart = (changes) => change({ cursor: null, direction: null, before: null, ...changes });
+export const restart = (changes) => change({ cursor: null, direction: null, ...changes });
 
 /**
  * An input that reports its value when the user pauses or presses Enter.
