@@ -63,6 +63,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn backlog_and_panic_message_reach_a_pipe_before_the_process_ends() {
+        const CHILD_VARIABLE: &str = "STREAMKEEPER_TEST_PANICKING_CHILD";
+        const LINE: &str = "a line before the panic\n";
+        const LINE_COUNT: usize = 50_000;
+        if std::env::var_os(CHILD_VARIABLE).is_some() {
+            start_queue().unwrap();
+            (0..LINE_COUNT).for_each(|_| STDERR.write(LINE.to_owned()));
+            let _ = std::panic::catch_unwind(|| panic!("a bug"));
+            std::process::exit(1);
+        }
+        let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+        child.arg("backlog_and_panic_message").env(CHILD_VARIABLE, "1");
+        let stderr = String::from_utf8(child.output().unwrap().stderr).unwrap();
+        let rest = stderr.strip_prefix(&LINE.repeat(LINE_COUNT)).expect("no line is lost");
+        assert!(rest.contains("panicked at") && rest.contains("a bug"), "{rest}");
+    }
+
+    #[test]
     fn event_is_one_line_without_control_characters() {
         static LOGGED: parking_lot::Mutex<String> = parking_lot::Mutex::new(String::new());
         let log = || EscapedLines(|line: String| LOGGED.lock().push_str(&line));
