@@ -6,11 +6,10 @@ use super::survey::Survey;
 use super::warn;
 use crate::backup::console::format_bytes;
 use crate::backup::{BackupError, rejected};
-use crate::client::admin::{Admin, ConfigResourceType, OffsetChange};
+use crate::client::admin::{Admin, OffsetChange};
 use crate::protocol::message;
 use crate::protocol::messages::DescribeLogDirsRequest;
 use crate::runtime::default_floor_bytes;
-use crate::types::CollectMap;
 
 /// Enough for the fields of a Produce request around its batch.
 const REQUEST_OVERHEAD_BYTES: u64 = 400;
@@ -22,9 +21,7 @@ pub(super) struct BrokerSettings(pub(super) Configs);
 
 impl BrokerSettings {
     pub(super) async fn read(admin: &mut Admin) -> Result<Self, BackupError> {
-        let ids: Vec<_> = admin.nodes().keys().take(1).map(i32::to_string).collect();
-        let entries = admin.describe_configs(ConfigResourceType::Broker, &ids).await?.into_values().flatten().flatten();
-        Ok(Self(entries.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect_map()))
+        Ok(Self(admin.broker_settings().await?))
     }
 
     fn number(&self, key: &str) -> Option<u64> {

@@ -69,6 +69,13 @@ impl Admin {
         Ok(response.config_resources.iter().map(|resource| resource.resource_name.to_string()).collect())
     }
 
+    /// Returns the settings of one broker. They are empty if the client may not read them.
+    pub(crate) async fn broker_settings(&mut self) -> Result<BTreeMap<String, String>, AdminError> {
+        let ids: Vec<_> = self.nodes().keys().take(1).map(i32::to_string).collect();
+        let entries = self.describe_configs(ConfigResourceType::Broker, &ids).await?.into_values().flatten().flatten();
+        Ok(entries.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect_map())
+    }
+
     /// Returns all configs of the named resources, with their synonyms. The empty broker name stands for the
     /// cluster-wide defaults.
     pub(crate) async fn describe_configs(

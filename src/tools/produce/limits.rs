@@ -6,17 +6,19 @@ use crate::client::Admin;
 use crate::client::admin::all;
 use crate::client::records::Record;
 use crate::config::NewTopic;
+use crate::tools::output::eprint_now;
 use crate::types::{CollectMap, TimestampMs};
 
 const HOUR_MS: i64 = 3_600_000;
 /// Kafka's defaults, which are assumed for a topic whose configs cannot be read.
 const DEFAULT_RETENTION_MS: i64 = 7 * 24 * HOUR_MS;
 const DEFAULT_BATCH_BYTES_MAX: usize = 1_048_588;
+const UNLIMITED: &str = "-1";
 const BATCH_HEADER_BYTES: usize = 61;
 /// The size limit is not looked up for a record of at most this size, because the client may lack that permission.
 const SMALL_RECORD_BYTES: usize = 1024;
 
-/// Looks up the configs of each topic once, when they are first needed. It creates no topic.
+/// Looks up the configs of each topic once, when they are first needed.
 pub(super) struct Limits {
     topics: BTreeMap<String, Topic>,
     /// A record from before this time is a copy that brings its own timestamp.
@@ -28,6 +30,8 @@ struct Topic {
     /// Empty if the configs cannot be read.
     configs: BTreeMap<String, String>,
     partition_count: usize,
+    /// Whether the topic was missing at the lookup.
+    is_new: bool,
     /// The size of the copied records, by the partition that they name.
     copied_bytes: BTreeMap<Option<i32>, usize>,
 }
@@ -57,6 +61,7 @@ impl Limits {
     }
 
     /// Rejects a copied record if the topic's retention would at once delete it, or the records copied before it.
+    /// If the record would create the topic, creates it without that limit instead.
     pub(super) async fn check_retention(
         &mut self,
         admin: &mut Admin,
@@ -73,11 +78,27 @@ impl Limits {
         let Some((problem, config)) = topic.exceeded_limit(started_at.0 - record.timestamp.0, partition, record) else {
             return Ok(());
         };
+        if topic.is_new && create_unlimited(admin, name, config).await == Some(()) {
+            eprint_now(format_args!(
+                "Created topic {name} with {config}={UNLIMITED}, because its records would expire at once."
+            ));
+            topic.configs.insert(config.to_owned(), UNLIMITED.to_owned());
+            return Ok(());
+        }
         Err(format!(
             "the retention of topic {name} would delete records at once, because {problem}; create or alter the topic \
              with a higher {config}, or use --ignore-retention"
         ))
     }
+}
+
+/// Creates a topic in place of the broker, with no limit in `config`. Returns `None` if the broker would not create the
+/// topic, or has done so already.
+async fn create_unlimited(admin: &mut Admin, name: &str, config: &str) -> Option<()> {
+    admin.broker_settings().await.ok()?.get("auto.create.topics.enable").filter(|value| *value == "true")?;
+    let topic =
+        NewTopic { configs: BTreeMap::from([(config.to_owned(), UNLIMITED.to_owned())]), ..NewTopic::new(name) };
+    admin.create_topics(&[topic]).await.and_then(all).ok().map(drop)
 }
 
 impl Topic {
@@ -91,7 +112,7 @@ impl Topic {
             }
             Err(error) if error.is_unknown_topic() => {
                 let configs = admin.validate_topic(&NewTopic::new(name)).await.ok()?;
-                Some(Self { configs, ..Self::default() })
+                Some(Self { configs, is_new: true, ..Self::default() })
             }
             Err(_) => None,
         }

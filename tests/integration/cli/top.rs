@@ -42,6 +42,7 @@ async fn piped_top_prints_everything_once_as_plain_text() {
     expect![[r"
         audit (streams) is Stable. Its only member has all tasks.
         1 member; lag 36
+        The committed offset is beyond the log end in 1 partition.
 
         TASK  STORES  ROLE    PHASE     RESTORED  CLIENT
         0_0   -       active  assigned         -  streamkeeper@127.0.0.1

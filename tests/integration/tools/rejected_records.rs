@@ -57,6 +57,22 @@ fn invalid_record_is_named_with_the_later_lines_that_were_written() {
 }
 
 #[test]
+fn copy_of_old_records_creates_a_topic_that_keeps_them() {
+    let broker = start();
+    let produced = pipe(&broker.server, "streamkeeper produce new --json", OLD_RECORD.repeat(2));
+    assert_eq!(
+        produced,
+        printed("Created topic new with retention.ms=-1, because its records would expire at once.\n")
+    );
+    assert!(broker.call("streamkeeper topics describe new").contains("retention.ms=-1"));
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let strict = Launcher::ephemeral(dir.path()).set("auto.create.topics.enable", "false").quiet().start();
+    assert_eq!(pipe(&strict, "streamkeeper produce new --json", OLD_RECORD).0, 1);
+    assert!(!pipe(&strict, "streamkeeper topics list", "").1.contains("new"));
+}
+
+#[test]
 fn copy_that_retention_would_delete_is_rejected() {
     let broker = start();
     broker.call(
@@ -68,7 +84,6 @@ fn copy_that_retention_would_delete_is_rejected() {
     let input = OLD_RECORD.replace('{', "{\"key\":\"k\",").repeat(3);
     let produce = |arguments: &str| pipe(&broker.server, &format!("streamkeeper produce --json {arguments}"), &input);
     for (topic, reason, written) in [
-        ("missing", "retention.ms is 604800000", "nothing was written"),
         ("default", "retention.ms is 604800000", "nothing was written"),
         ("hidden", "retention.ms cannot be read", "nothing was written"),
         ("short", "exceeds its retention.bytes of 12", "the 2 record(s) before it were written"),
@@ -76,7 +91,6 @@ fn copy_that_retention_would_delete_is_rejected() {
         let (exit_code, error) = produce(topic);
         assert!(exit_code == 1 && error.contains(reason) && error.contains(written), "{topic}: {error}");
     }
-    assert!(!broker.call("streamkeeper topics").contains("missing"));
     for arguments in ["forever", "table", "stamped", "default --ignore-retention"] {
         assert_eq!(produce(arguments), printed(""), "{arguments}");
     }
