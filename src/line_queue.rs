@@ -165,7 +165,9 @@ mod tests {
             Ok(())
         });
         QUEUE.start().unwrap();
-        many_lines().into_iter().for_each(|line| QUEUE.write(line));
+        for line in many_lines() {
+            QUEUE.write(line);
+        }
         assert!(QUEUE.flush());
         assert_eq!(*READ.lock(), many_lines());
         assert_eq!(QUEUE.dropped_count(), 0);
@@ -180,7 +182,9 @@ mod tests {
         });
         QUEUE.start().unwrap();
         let stall = READ.lock();
-        many_lines().into_iter().for_each(|line| QUEUE.write(line));
+        for line in many_lines() {
+            QUEUE.write(line);
+        }
         assert!(!QUEUE.flush());
         drop(stall);
         QUEUE.write_and_flush("last\n".to_owned()).unwrap();

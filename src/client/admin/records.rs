@@ -154,9 +154,12 @@ impl Admin {
                     partition_max_bytes: to_i32(partition_bytes)
                 })
             });
-            let topics = entries.map(|(name, partitions)| match topic_ids.get(&*name).filter(|_| is_by_id) {
-                Some(id) => message!(FetchTopic { topic_id: wire_uuid(*id), partitions: partitions }),
-                None => message!(FetchTopic { topic: name, partitions: partitions }),
+            let topics = entries.map(|(name, partitions)| {
+                if let Some(id) = topic_ids.get(&*name).filter(|_| is_by_id) {
+                    message!(FetchTopic { topic_id: wire_uuid(*id), partitions: partitions })
+                } else {
+                    message!(FetchTopic { topic: name, partitions: partitions })
+                }
             });
             Ok(message!(FetchRequest {
                 max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),

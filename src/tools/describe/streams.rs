@@ -32,7 +32,7 @@ pub(super) fn describe(
             if group.group.state == GroupState::Empty {
                 match output.style() {
                     Style::Kafka => {
-                        output.notice(format_args!("\nError: Streams group '{group_id}' has no active members."))
+                        output.notice(format_args!("\nError: Streams group '{group_id}' has no active members."));
                     }
                     Style::Native => output.warning(no_members_message(group_id)),
                 }

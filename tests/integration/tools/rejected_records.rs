@@ -36,7 +36,7 @@ fn oversized_line_is_named_and_nothing_after_it_is_written() {
              record(s) before it were written\n"
         );
         assert_eq!(pipe(&broker.server, &format!("streamkeeper produce {topic} -K :"), input), (1, error));
-        assert_eq!(numbers(&broker, topic), Vec::from_iter(1..42));
+        assert_eq!(numbers(&broker, topic), (1..42).collect::<Vec<_>>());
     }
     assert_eq!(pipe(&broker.server, "streamkeeper produce small --codec zstd", "x".repeat(5000)), printed(""));
 }
