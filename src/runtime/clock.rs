@@ -16,8 +16,8 @@ use tokio::sync::Notify;
 
 use crate::types::TimestampMs;
 
-/// The largest adjustment of the wall-clock time that does not count as a jump.
-const JUMP_MIN_MS: u64 = 60_000;
+/// The largest forward adjustment of the wall-clock time that does not count as a jump.
+const JUMP_MIN_MS: i64 = 60_000;
 /// How long a jump must last before it is accepted.
 const JUMP_WAIT_HOURS: i64 = 24;
 
@@ -40,7 +40,8 @@ struct Jumps {
 impl Jumps {
     /// Takes a reading, and returns the part of it that is not accepted yet.
     fn observe(&mut self, now: TimestampMs, ahead_ms: i64) -> i64 {
-        if ahead_ms.abs_diff(self.accepted_ms) <= JUMP_MIN_MS {
+        // A backward jump counts at once. Its correction is then a jump too, which protects the records in between.
+        if ahead_ms.saturating_sub(self.accepted_ms) <= JUMP_MIN_MS {
             *self = Self { accepted_ms: ahead_ms, pending: None };
             return 0;
         }
@@ -58,7 +59,7 @@ impl Jumps {
         } else {
             self.pending = Some((lowest_ms, since));
         }
-        ahead_ms.saturating_sub(self.accepted_ms).max(0)
+        ahead_ms.saturating_sub(self.accepted_ms)
     }
 }
 
@@ -285,9 +286,10 @@ mod tests {
         assert_eq!(hour_after(700, 1), 1);
         assert_eq!(hour_after(-700, 30), 31, "the jump was corrected");
         assert_eq!(hour_after(-20, 1), 12, "a backward jump counts at once");
-        assert_eq!(hour_after(20, 1), 33, "its correction is no forward jump");
-        assert_eq!(hour_after(100, 23), 56);
-        assert_eq!(hour_after(1000, 1), 157, "a later jump neither delays the first one nor counts with it");
-        assert_eq!(hour_after(0, 24), 1181);
+        assert_eq!(hour_after(20, 1), 13, "its correction is a forward jump");
+        assert_eq!(hour_after(0, 23), 56);
+        assert_eq!(hour_after(100, 23), 79);
+        assert_eq!(hour_after(1000, 1), 180, "a later jump neither delays the first one nor counts with it");
+        assert_eq!(hour_after(0, 24), 1204);
     }
 }

@@ -73,7 +73,9 @@ async fn disk_error_stops_the_broker_with_a_message_and_loses_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn kv_store_write_failure_stops_the_broker_and_the_journal_recovers_everything() {
     for store_failure in [Lost::Applied, Lost::NotApplied] {
-        let harness = Harness::new(1, Durability::Synced);
+        // The first checkpoint starts when the journal fills, so it does not precede the topic's creation.
+        let harness =
+            Harness::new(1, Durability::Synced).with(Clock::system(), &[("checkpoint.interval.ms", "86400000")]);
         let disk = harness.disk();
         let mut loaded = LoadedRuntime::load(harness.options(), Arc::new(disk.clone())).unwrap();
         let store = MemStore::default();

@@ -148,7 +148,8 @@ pub(super) fn prepare(
 
 /// Rejects a first topology that would process its input again on top of the state of a deleted or expired group.
 ///
-/// A group with offsets comes from the classic protocol, and continues where its state ends.
+/// A group with offsets comes from the classic protocol, and continues where its state ends. Only changelogs count:
+/// an application that is killed before its first commit leaves records in its repartition topics.
 fn check_first(
     offered: &StreamsGroupTopologyValue,
     env: &Env,
@@ -159,7 +160,10 @@ fn check_first(
         return Ok(());
     }
     let diff = TopologyDiff::new(&StreamsGroupTopologyValue::default(), offered, &env.image, offsets, 0);
-    let (Some(Hazard { topic, .. }), Some(code)) = (diff.hazards.first.first(), &diff.override_code) else {
+    let changelogs = || offered.subtopologies.iter().flat_map(|subtopology| &subtopology.state_changelog_topics);
+    let leftover =
+        diff.hazards.first.iter().find(|hazard| changelogs().any(|changelog| changelog.name == hazard.topic));
+    let (Some(Hazard { topic, .. }), Some(code)) = (leftover, &diff.override_code) else {
         return Ok(());
     };
     if override_matches(&diff, env, group_id) == Some(true) {
@@ -167,8 +171,8 @@ fn check_first(
     }
     let text = format!(
         "The group has no committed offsets, but its internal topic {topic} has records, so the input may be counted \
-         twice. To start over, delete the application's internal topics and its directory in state.dir. To keep the \
-         state, set the group's offsets, or set {}={code} on the group.",
+         twice. To start over, run `streamkeeper groups reset-application` with the group and its --input-topics, and \
+         delete the application's directory in state.dir. To keep the state, set {}={code} on the group.",
         TopologyUpdates::OVERRIDE_KEY
     );
     Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))

@@ -128,6 +128,14 @@ fn first_topology_is_rejected_if_it_would_add_its_input_to_leftover_state() {
 }
 
 #[test]
+fn first_topology_is_accepted_with_leftover_repartition_records() {
+    let mut script = Script::new();
+    run(&mut script, "topic in 1\ntopic r 1\ntopic a 1\ntopology 0: source=in sink=r 1: repartition=r changelog=a");
+    join(&mut script, "in 0 none 9 r 0 none 9 a 0 none 0");
+    assert!(script.harness.coordinator.streams_group("g").is_some());
+}
+
+#[test]
 fn override_accepts_a_first_topology_on_one_state() {
     let mut script = without_group();
     let rejection = join(&mut script, "in 0 none 9 a 0 none 9");
