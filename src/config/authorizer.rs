@@ -39,15 +39,22 @@ impl Config {
         self.authorizer().is_some_and(|authorizer| !authorizer.super_users.contains("User:ANONYMOUS"))
     }
 
+    /// A setting that restricts clients, but is not enforced because there is no authorizer.
+    pub(super) fn unenforced_restriction(&self) -> Option<&'static str> {
+        const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+        if self.has_authorizer() {
+            return None;
+        }
+        if !self.super_users.is_empty() {
+            return Some("super.users");
+        }
+        let allows = self.explicit_text(ALLOW_EVERYONE)?;
+        (!allows.is_empty() && !allows.eq_ignore_ascii_case("true")).then_some(ALLOW_EVERYONE)
+    }
+
     /// The key and message of a warning, if the authorizer settings look like a mistake.
     pub(super) fn authorizer_warning(&self) -> Option<(&'static str, String)> {
-        let Some(AuthorizerConfig { super_users, allows_without_acls }) = self.authorizer() else {
-            let text = "no effect: super.users is set but no authorizer is configured, so all clients have full \
-                access; authorizer.class.name=StandardAuthorizer enforces ACLs, and by default denies requests that \
-                neither an ACL nor super.users allows";
-            return (!self.super_users.is_empty()).then(|| ("super.users", text.to_owned()));
-        };
-
+        let AuthorizerConfig { super_users, allows_without_acls } = self.authorizer()?;
         if super_users.is_empty() && !allows_without_acls {
             let text = "super.users is empty: clients can only do what the existing ACLs allow";
             return Some(("authorizer.class.name", text.to_owned()));
@@ -67,7 +74,6 @@ mod tests {
         for (class, users, is_enforced, warning) in [
             ("", "", false, ""),
             ("kafka.security.authorizer.AclAuthorizer", "User:a; User:CN=b,O=c;", true, ""),
-            ("", "User:a", false, "all clients have full access"),
             ("StandardAuthorizer", "", true, "super.users is empty"),
             ("StandardAuthorizer", "admin", true, "admin is not a valid principal"),
             ("StandardAuthorizer", "User:a,User:b", true, "is not a valid principal"),

@@ -439,8 +439,8 @@ pub(super) struct VolumeDefaults {
 }
 
 /// Groups of synonymous keys in order of precedence. The first key that is set applies.
-const RETENTION: [&str; 3] = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
-const ROLL: [&str; 2] = ["log.roll.ms", "log.roll.hours"];
+pub(super) const RETENTION: [&str; 3] = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
+pub(super) const ROLL: [&str; 2] = ["log.roll.ms", "log.roll.hours"];
 const ROLL_JITTER: [&str; 2] = ["log.roll.jitter.ms", "log.roll.jitter.hours"];
 const FLUSH: [&str; 2] = ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"];
 

@@ -10,12 +10,14 @@ const LONG_NAME_BYTES: usize = 12;
 
 /// An unknown name that begins like this was meant to keep or to protect data, however it goes on. Each beginning is
 /// paired with the setting to suggest.
-const STEMS: [(&str, &str); 5] = [
+const STEMS: [(&str, &str); 7] = [
     ("authoris", "authorizer.class.name"),
     ("authoriz", "authorizer.class.name"),
     ("log.retention", "log.retention.ms"),
     ("offsets.retention", "offsets.retention.minutes"),
     ("retention", "log.retention.ms"),
+    ("ssl.client.auth", "ssl.client.auth"),
+    ("topic.retention", "log.retention.ms"),
 ];
 
 /// Names that only resemble a broker setting. Container configurations often have them, for clients or for scripts.
@@ -85,8 +87,7 @@ pub(super) fn near_miss(name: &str) -> Option<String> {
     let broker_keys = BROKER_KEYS.iter().chain(SECURITY_KEYS).map(|key| (key, key.name));
     // The name of a topic or group setting stands for the broker setting that supplies its default.
     let misplaced_keys = TOPIC_KEYS.iter().chain(GROUP_KEYS).filter_map(|key| Some((key, key.synonym?)));
-    let stem = || STEMS.iter().find(|(stem, _)| name.starts_with(stem)).map(|(_, meant)| *meant);
-    if let Some(meant) = closest(name, broker_keys.chain(misplaced_keys)).or_else(stem) {
+    if let Some(meant) = closest(name, broker_keys.chain(misplaced_keys)).or_else(|| by_stem(name)) {
         return Some(meant.to_owned());
     }
 
@@ -97,8 +98,16 @@ pub(super) fn near_miss(name: &str) -> Option<String> {
         _ => return None,
     };
     let mut suffixes = name.match_indices('.').filter_map(|(at, _)| name.get(at + 1..));
-    let meant = suffixes.find_map(|suffix| closest(suffix, SECURITY_KEYS.iter().map(|key| (key, key.name))))?;
+    let meant = suffixes.find_map(|suffix| {
+        let close = closest(suffix, SECURITY_KEYS.iter().map(|key| (key, key.name)));
+        close.or_else(|| by_stem(suffix).filter(|meant| security_key(meant).is_some()))
+    })?;
     Some(format!("{prefix}{meant}"))
+}
+
+/// The setting to suggest for a name that begins with one of the [`STEMS`].
+fn by_stem(name: &str) -> Option<&'static str> {
+    STEMS.iter().find(|(stem, _)| name.starts_with(stem)).map(|(_, meant)| *meant)
 }
 
 /// Finds the key with an effect that is closest to `name`, if only typing errors separate them. Returns the name that
@@ -135,6 +144,9 @@ mod tests {
             ("authoriser.class.name", "authorizer.class.name"),
             ("authorizer.class", "authorizer.class.name"),
             ("super.user", "super.users"),
+            ("topic.retention.ms", "log.retention.ms"),
+            ("ssl.client.authentication", "ssl.client.auth"),
+            ("listener.name.out.ssl.client.authentication", "listener.name.NAME.ssl.client.auth"),
             ("listener", "listeners"),
             ("http.tokn", "http.token"),
             ("http.ssl.keystore.locaton", "http.ssl.keystore.location"),
@@ -154,7 +166,7 @@ mod tests {
             confluent.support.metrics.enable fetch.min.bytes group.id group.share.max.groups log.level \
             listener.name.out.confluent.metadata.server.urls max.message.bytes max.partition.fetch.bytes \
             max.request.size node.ip offset.topic.replication.factor rest.listeners sasl.mechanism \
-            schema.registry.url security.protocol ssl.client.authentication";
+            schema.registry.url security.protocol";
         for name in names.split(' ') {
             assert_eq!(near_miss(name), None, "{name}");
         }

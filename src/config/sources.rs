@@ -4,6 +4,7 @@
 use std::fmt;
 
 use super::bounds::Adjustment;
+use super::broker::{RETENTION, ROLL};
 use super::names::{is_broker_setting, is_security, near_miss, unknown_setting};
 use super::properties::last_setting;
 use super::{Config, ConfigError, DEV_PLACE, Setting, hints, known};
@@ -31,6 +32,9 @@ impl fmt::Display for Warning {
     }
 }
 
+/// The source location of a command-line override.
+const OVERRIDE_PLACE: &str = "--override";
+
 /// Pairs of alias and key, as in Kafka. The alias applies only if the key is not set.
 const ALIASES: &[(&str, &str)] = &[("broker.id", "node.id"), ("log.dir", "log.dirs")];
 
@@ -48,7 +52,7 @@ impl Config {
         let overrides = overrides.iter().map(|(key, value)| Setting {
             key: key.trim().to_owned(),
             value: value.clone(),
-            place: "--override".to_owned(),
+            place: OVERRIDE_PLACE.to_owned(),
         });
         let settings: Vec<Setting> = file.iter().cloned().chain(overrides).collect();
 
@@ -69,6 +73,8 @@ impl Config {
             warnings.push(Warning::new(setting, text));
         }
 
+        check_synonyms(&settings, &RETENTION)?;
+        check_synonyms(&settings, &ROLL)?;
         config.apply_aliases(&settings, &mut warnings)?;
         warnings.extend(config.fit_to_bounds_in(&settings));
         config.check_supported().map_err(|error| with_location(error, &settings))?;
@@ -180,6 +186,28 @@ impl Config {
     }
 }
 
+/// Fails if a setting has no effect because of a synonym from a source that it should override. `synonyms` are in order
+/// of precedence, which alone decides within one source.
+fn check_synonyms(settings: &[Setting], synonyms: &[&str]) -> Result<(), ConfigError> {
+    let Some(winner) = synonyms.iter().find_map(|key| last_setting(settings, key)) else { return Ok(()) };
+    let last = settings.iter().rfind(|setting| synonyms.contains(&setting.key.as_str()));
+    let Some(loser) = last.filter(|last| source(last) != source(winner)) else { return Ok(()) };
+    let message = format!(
+        "{} has no effect, because {} is set ({}); override that setting instead, or remove one of the two",
+        loser.key, winner.key, winner.place
+    );
+    Err(ConfigError::new(&loser.key, message).at(&loser.place))
+}
+
+/// The file of a setting, or the option that supplied it.
+fn source(setting: &Setting) -> &str {
+    match setting.place.rsplit_once(", line ") {
+        Some((file, _)) => file,
+        None if setting.place == OVERRIDE_PLACE => OVERRIDE_PLACE,
+        None => "--env",
+    }
+}
+
 /// Adds the source location of the error's key, unless the error already has a location.
 fn with_location(error: ConfigError, settings: &[Setting]) -> ConfigError {
     match last_setting(settings, &error.key) {
@@ -214,7 +242,7 @@ fn unused_security_warning(settings: &[Setting]) -> Option<Warning> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::parse_properties;
+    use crate::config::{environment_settings, parse_properties};
 
     fn read(text: &str) -> Result<(Config, Vec<Warning>), ConfigError> {
         Config::from_sources(&parse_properties("server.properties", text)?, &[])
@@ -351,6 +379,31 @@ mod tests {
         assert_eq!(Config::from_sources(&file, &[]).unwrap().0.num_partitions, 3);
         let overrides = [("num.partitions".to_owned(), "4".to_owned())];
         assert_eq!(Config::from_sources(&file, &overrides).unwrap().0.num_partitions, 4);
+    }
+
+    #[test]
+    fn setting_must_not_lose_to_a_synonym_from_an_earlier_source() {
+        let retention = |file: &str, variables: &[(&str, &str)], overrides: &[(&str, &str)]| {
+            let owned = |&(key, value): &(&str, &str)| (key.to_owned(), value.to_owned());
+            let mut settings = parse_properties("f", file).unwrap();
+            settings.extend(environment_settings(variables.iter().map(owned)));
+            let outcome = Config::from_sources(&settings, &overrides.iter().map(owned).collect::<Vec<_>>());
+            outcome.map(|(config, _)| config.retention_ms()).map_err(|error| error.to_string())
+        };
+        let (ms, minutes) = (("KAFKA_LOG_RETENTION_MS", "5"), ("KAFKA_LOG_RETENTION_MINUTES", "1"));
+        let hours = ("log.retention.hours", "-1");
+        for (outcome, expected) in [
+            (retention("log.retention.ms=2", &[], &[hours]), "--override: log.retention.hours has no effect"),
+            (retention("log.retention.ms=2", &[minutes], &[]), "because log.retention.ms is set (f, line 1)"),
+            (retention("", &[minutes], &[hours]), "is set (KAFKA_LOG_RETENTION_MINUTES)"),
+            (retention("log.roll.ms=2", &[], &[("log.roll.hours", "1")]), "log.roll.hours has no effect"),
+        ] {
+            let error = outcome.unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+        assert_eq!(retention("log.retention.ms=2\nlog.retention.hours=168", &[], &[]), Ok(2));
+        assert_eq!(retention("log.retention.hours=168", &[ms, minutes], &[]), Ok(5));
+        assert_eq!(retention("log.retention.ms=2", &[minutes], &[("log.retention.ms", "7"), hours]), Ok(7));
     }
 
     #[test]

@@ -23,6 +23,11 @@ impl Config {
             let reason = format!("the Java class {class} cannot be loaded; use StandardAuthorizer to enforce ACLs");
             return unsupported("authorizer.class.name", &reason);
         }
+        if let Some(key) = self.unenforced_restriction() {
+            let reason = "without an authorizer, all clients have full access; set \
+                          authorizer.class.name=StandardAuthorizer, or remove the setting";
+            return unsupported(key, reason);
+        }
         for key in GUARD_CLASSES {
             if let Some(class) = self.explicit_text(key).filter(|class| !class.is_empty()) {
                 return unsupported(key, &format!("the Java class {class} cannot be loaded; remove the setting"));
@@ -122,6 +127,8 @@ mod tests {
         for (text, expected) in [
             ("authorizer.class.name=StandardAuthoriser", "f, line 1: authorizer.class.name: the Java class"),
             ("create.topic.policy.class.name=a.B", "f, line 1: create.topic.policy.class.name: the Java class a.B"),
+            ("super.users=User:admin", "f, line 1: super.users: without an authorizer"),
+            ("allow.everyone.if.no.acl.found=false", "set authorizer.class.name=StandardAuthorizer, or remove"),
             ("remote.log.storage.system.enable=true", "tiered storage is not supported"),
             ("advertised.listeners=SSL://broker:9093", "f, line 1: advertised.listeners: SSL is not served"),
             ("default.replication.factor=3", "keeps one copy"),
@@ -133,6 +140,8 @@ mod tests {
         }
         for text in [
             "create.topic.policy.class.name=",
+            "super.users=\nallow.everyone.if.no.acl.found=true",
+            "super.users=User:admin\nallow.everyone.if.no.acl.found=false\nauthorizer.class.name=StandardAuthorizer",
             "remote.log.storage.system.enable=false",
             "default.replication.factor=3\naccept.any.replication.factor=true",
             "log.flush.interval.messages=1",

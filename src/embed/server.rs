@@ -27,6 +27,7 @@ use crate::http::ui::WebUi;
 use crate::http::{self, HttpAuth};
 use crate::platform;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
+use crate::server::limits::has_allowlist;
 use crate::server::{ConnectionRegistry, Endpoint, KafkaListener, ListenerSecurity, ServerState};
 use crate::state::coordinator::Assignors;
 use crate::types::TimestampMs;
@@ -300,9 +301,9 @@ impl ServerBuilder {
             });
         }
         let backup_access = http.as_mut().and_then(|http| http.auth.grant_local_access(http.address));
-        let deployment = builder.deployment(&listeners, &addresses);
 
         let (state_tx, state_rx) = watch::channel(ServerState::Loading);
+        let deployment = builder.deployment(&listeners, &addresses, state_rx.clone());
         let stop = CancellationToken::new();
         let mut http_tasks = Vec::new();
         #[cfg(feature = "registry")]
@@ -342,12 +343,21 @@ impl ServerBuilder {
     }
 
     /// Describes the broker to the access rule of its HTTP listeners. `advertised` has the addresses of `listeners`.
-    fn deployment(&self, listeners: &[KafkaListener], advertised: &[String]) -> Deployment {
+    fn deployment(
+        &self,
+        listeners: &[KafkaListener],
+        advertised: &[String],
+        state: watch::Receiver<ServerState>,
+    ) -> Deployment {
         let addresses = advertised.iter().chain(&self.http).chain(&self.config.schema_registry_listen);
         let restricts_anonymous = self.config.restricts_anonymous();
         let securities: Vec<_> = listeners.iter().map(|listener| Arc::clone(&listener.security)).collect();
+        let has_static_allowlist = self.config.max_connections_per_ip == 0;
+        let restricts_hosts =
+            move || state.borrow().running().map_or(has_static_allowlist, |it| has_allowlist(&it.handle));
         // One listener is enough. A plaintext listener beside it is often unreachable for those who can reach HTTP.
-        let is_secured = move || restricts_anonymous || securities.iter().any(|it| it.requires_credentials());
+        let is_secured =
+            move || restricts_anonymous || restricts_hosts() || securities.iter().any(|it| it.requires_credentials());
         Deployment {
             addresses: addresses.cloned().collect(),
             is_kafka_secured: Arc::new(is_secured),

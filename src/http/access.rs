@@ -30,7 +30,8 @@ const CLOSED: &str = "Kafka clients must authenticate, so HTTP clients must too,
 pub(crate) struct Deployment {
     /// The server's own addresses, as `host` or `host:port`.
     pub(crate) addresses: Vec<String>,
-    /// Whether any Kafka client needs credentials or is limited by ACLs. A dynamic setting can change the result.
+    /// Whether any Kafka client needs credentials, or is limited by ACLs or a host allowlist. A dynamic setting can
+    /// change the result.
     pub(crate) is_kafka_secured: Arc<dyn Fn() -> bool + Send + Sync>,
     pub(crate) has_test_control: bool,
 }

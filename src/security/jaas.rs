@@ -38,19 +38,20 @@ pub(crate) fn client_options(settings: &Settings) -> Result<Options, ConfigError
     Ok(options(entries.unwrap_or_default(), any_module))
 }
 
-/// The `user_NAME` options of a listener's `PlainLoginModule`, by name. `None` if the listener has no JAAS configuration.
+/// The `user_NAME` options of a listener's `PlainLoginModule`, by name, and the key that supplies them. `None` if the
+/// listener has no JAAS configuration.
 ///
 /// As in Kafka, an inline configuration with the mechanism's prefix takes precedence over the file. Kafka ignores an
 /// inline configuration without that prefix, but here it is used if the file has no users.
-pub(crate) fn plain_users(settings: &Settings, listener: &str) -> Result<Option<Options>, ConfigError> {
+pub(crate) fn plain_users(settings: &Settings, listener: &str) -> Result<Option<(Options, &'static str)>, ConfigError> {
+    let inline_users = || Ok(inline_entries(settings)?.map(|entries| (users(entries), INLINE_CONFIG)));
     let has_inline = settings.text(INLINE_CONFIG).is_some();
     if has_inline && settings.has_mechanism_prefix(INLINE_CONFIG) {
-        return Ok(inline_entries(settings)?.map(users));
+        return inline_users();
     }
-    let file_users = server_section(settings, listener)?.map(users);
-    if file_users.as_ref().is_none_or(Options::is_empty) {
-        let inline_users = inline_entries(settings)?.map(users);
-        return Ok(inline_users.or(file_users));
+    let file_users = server_section(settings, listener)?.map(|entries| (users(entries), JAAS_FILE));
+    if file_users.as_ref().is_none_or(|(users, _)| users.is_empty()) {
+        return Ok(inline_users()?.or(file_users));
     }
     if has_inline {
         let reason = format!(
@@ -211,7 +212,7 @@ mod tests {
             let settings = Settings::for_listener(&config, "PLAIN");
             format!(
                 "{:?}",
-                settings.with_mechanism("PLAIN", |settings| plain_users(settings, "plain")).unwrap().unwrap()
+                settings.with_mechanism("PLAIN", |settings| plain_users(settings, "plain")).unwrap().unwrap().0
             )
         };
         let two = "PlainLoginModule required user_file=1; PlainLoginModule required user_file=2;";

@@ -173,9 +173,14 @@ impl Settings {
         Ok(())
     }
 
+    /// The full name under which a key was set, or the key itself if it is unset.
+    pub(crate) fn full_name<'a>(&'a self, key: &'a str) -> &'a str {
+        self.find(key).map_or(key, |(name, _)| name)
+    }
+
     /// Creates an error for a key, using the full name under which the key was set.
     pub(crate) fn error(&self, key: &str, reason: impl Display) -> ConfigError {
-        let name = self.find(key).map_or(key, |(name, _)| name);
+        let name = self.full_name(key);
         ConfigError::new(name, format!("{name}: {reason}"))
     }
 

@@ -4,9 +4,9 @@ use super::authorization::authorize;
 use super::close_notice::CloseNotice;
 use super::context::Context;
 use super::handlers::{
-    alter_configs, api_versions, cluster, delegation_tokens, delete_records, fetch, find_coordinator, list_offsets,
-    list_transactions, log_dirs, metadata, offset_for_leader_epoch, produce, sasl, share, streams_heartbeat,
-    transactions, unregister, update_features,
+    alter_configs, alter_credentials, api_versions, cluster, delegation_tokens, delete_records, fetch,
+    find_coordinator, list_offsets, list_transactions, log_dirs, metadata, offset_for_leader_epoch, produce, sasl,
+    share, streams_heartbeat, transactions, unregister, update_features,
 };
 use super::unavailable::unavailable_response;
 use crate::protocol::apis::Payload;
@@ -154,7 +154,7 @@ routes! {
         Coordinator: OffsetCommit, OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
             ConsumerGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat,
             StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
-        Access: CreateAcls, DeleteAcls, AlterUserScramCredentials, AlterClientQuotas;
+        Access: CreateAcls, DeleteAcls, AlterClientQuotas;
         Metadata: CreateTopics, DeleteTopics, CreatePartitions;
         Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
     }
@@ -174,6 +174,7 @@ routes! {
         Produce => |context, request, slot| produce::submit(context, &request, slot);
         IncrementalAlterConfigs => alter_configs::incremental;
         AlterConfigs => alter_configs::legacy;
+        AlterUserScramCredentials => alter_credentials::submit;
         DeleteRecords => delete_records::submit;
         TxnOffsetCommit => |context, request, slot| {
             Work::Submitted(slot.submit(|to| Input::TxnOffsetCommit(context.wrap(to, request))))

@@ -22,6 +22,8 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// memory budget.
 const MEMORY_BYTES_PER_CONNECTION: usize = 192 * 1024;
 
+pub(super) const PER_IP_LIMIT: &str = "max.connections.per.ip";
+
 /// The limits of `max.connections.per.ip.overrides`, by address.
 #[derive(Debug, Default)]
 pub(super) struct IpOverrides {
@@ -71,6 +73,11 @@ pub(super) fn effective_limit(handle: &Handle, key: &str, static_value: i32) -> 
     let image = handle.image();
     let dynamic_value = image.broker_configs.get(key).and_then(|text| text.trim().parse().ok());
     usize::try_from(dynamic_value.unwrap_or(static_value)).unwrap_or(0)
+}
+
+/// Whether only the hosts in `max.connections.per.ip.overrides` may connect.
+pub(crate) fn has_allowlist(handle: &Handle) -> bool {
+    effective_limit(handle, PER_IP_LIMIT, handle.config().max_connections_per_ip) == 0
 }
 
 /// The value of `max.connections`. Its default is lowered to fit the memory limit.

@@ -91,6 +91,11 @@ impl ListenerSecurity {
         sasl.get().enabled.iter().any(|enabled| matches!(enabled.mechanism, Mechanism::Scram(_)))
     }
 
+    /// The setting that lets `user` authenticate with PLAIN, if there is one.
+    pub(in crate::server) fn plain_user_setting(&self, user: &str) -> Option<String> {
+        self.sasl.as_ref()?.get().plain_user_setting(user).map(str::to_owned)
+    }
+
     /// The warning to log if the listener is reachable from other hosts. `None` if it both encrypts and authenticates.
     pub(crate) fn warning(&self) -> Option<&'static str> {
         match (&self.tls, &self.sasl) {

@@ -28,7 +28,8 @@ pub(super) struct EnabledMechanism {
 }
 
 enum Verifier {
-    Passwords(BTreeMap<String, String>),
+    /// The passwords by user, and the name of the setting that defines them.
+    Passwords(BTreeMap<String, String>, String),
     Scram(ScramMechanism),
     Tokens(Issuer),
 }
@@ -79,10 +80,12 @@ impl SaslMechanisms {
         })
     }
 
-    /// Whether `user` can authenticate with PLAIN.
-    pub(super) fn has_plain_user(&self, user: &str) -> bool {
-        let has_user = |verifier: &Verifier| matches!(verifier, Verifier::Passwords(users) if users.contains_key(user));
-        self.enabled.iter().any(|enabled| has_user(&enabled.verifier))
+    /// The setting that lets `user` authenticate with PLAIN, if there is one.
+    pub(super) fn plain_user_setting(&self, user: &str) -> Option<&str> {
+        self.enabled.iter().find_map(|enabled| match &enabled.verifier {
+            Verifier::Passwords(users, setting) => users.contains_key(user).then_some(setting.as_str()),
+            Verifier::Scram(_) | Verifier::Tokens(_) => None,
+        })
     }
 
     pub(super) fn find(&self, name: &str) -> Option<&EnabledMechanism> {
@@ -96,7 +99,7 @@ impl EnabledMechanism {
     fn new(settings: &Settings, mechanism: Mechanism, listener: &str) -> Result<Option<Self>, ConfigError> {
         settings.reject_custom_class("sasl.server.callback.handler.class")?;
         let verifier = match mechanism {
-            Mechanism::Plain => Verifier::Passwords(passwords(settings, listener)?),
+            Mechanism::Plain => plain_verifier(settings, listener)?,
             Mechanism::Scram(scram) => Verifier::Scram(scram),
             Mechanism::Bearer => {
                 let is_unconfigured = settings.text(JWKS_URL).is_none()
@@ -123,7 +126,7 @@ impl EnabledMechanism {
     ) -> Option<Evaluation> {
         let message = str::from_utf8(message).ok()?;
         match (&self.verifier, challenge) {
-            (Verifier::Passwords(passwords), _) => evaluate_password(passwords, message),
+            (Verifier::Passwords(passwords, _), _) => evaluate_password(passwords, message),
             (Verifier::Scram(scram), None) => {
                 let find = |user: &str| access.credential(user, *scram).cloned();
                 let challenge = Challenge::new(*scram, message, &random_text(), find)?;
@@ -176,12 +179,12 @@ fn evaluate_token(issuer: &Issuer, message: &str) -> Option<Evaluation> {
 }
 
 /// Reads the `user_NAME` options of the listener's JAAS login module.
-fn passwords(settings: &Settings, listener: &str) -> Result<BTreeMap<String, String>, ConfigError> {
+fn plain_verifier(settings: &Settings, listener: &str) -> Result<Verifier, ConfigError> {
     let no_users = || {
         let reason = "PLAIN has no users; use: PlainLoginModule required user_NAME=\"PASSWORD\";";
         settings.error(&settings.prefixed_name(jaas::INLINE_CONFIG), reason)
     };
-    let users = jaas::plain_users(settings, listener)?.ok_or_else(no_users)?;
+    let (users, key) = jaas::plain_users(settings, listener)?.ok_or_else(no_users)?;
     if users.is_empty() {
         tracing::warn!("{}", no_users());
     }
@@ -189,5 +192,5 @@ fn passwords(settings: &Settings, listener: &str) -> Result<BTreeMap<String, Str
     if let Some((user, _)) = users.iter().find(|(_, password)| is_placeholder(password)) {
         return Err(settings.error(jaas::INLINE_CONFIG, format!("the password of {user:?} {PLACEHOLDER_ERROR}")));
     }
-    Ok(users)
+    Ok(Verifier::Passwords(users, settings.full_name(key).to_owned()))
 }

@@ -1,6 +1,7 @@
 //! Request handlers, one file per API or per group of similar APIs. Handlers never touch sockets.
 
 pub(super) mod alter_configs;
+pub(super) mod alter_credentials;
 pub(super) mod api_versions;
 pub(super) mod cluster;
 pub(super) mod delegation_tokens;

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::authentication::{self, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;
-use super::limits::{ConnectionPermit, IpOverrides, configured_max, effective_limit, limit_reached};
+use super::limits::{ConnectionPermit, IpOverrides, PER_IP_LIMIT, configured_max, effective_limit, limit_reached};
 use super::{Endpoint, Shared, throttle};
 use crate::config::IP_OVERRIDES;
 use crate::faults::applications::{self, Applications, Caller};
@@ -32,8 +32,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const BLOCKED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum time between warnings that connections cannot be accepted.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
-
-const PER_IP_LIMIT: &str = "max.connections.per.ip";
 
 /// A listener for Kafka clients.
 pub(crate) struct KafkaListener {

@@ -4,6 +4,7 @@ use crate::support::{Launcher, Process, expect_failure, http};
 
 const TOKEN: &str = "0123456789abcdef";
 const SASL: &str = "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT sasl.enabled.mechanisms=SCRAM-SHA-512";
+const ALLOWLIST: &str = "max.connections.per.ip=0 max.connections.per.ip.overrides=127.0.0.1:100";
 const AUTHORIZER: &str = "authorizer.class.name=StandardAuthorizer";
 
 /// A broker with a registry and the space-separated `settings`.
@@ -29,7 +30,7 @@ fn assert_responses(broker: &Process, headers: &[(&str, &str)], status: u16, tex
 fn http_needs_credentials_if_kafka_clients_do() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let everyone = format!("{AUTHORIZER} allow.everyone.if.no.acl.found=true");
-    for settings in [SASL, AUTHORIZER, &everyone] {
+    for settings in [SASL, AUTHORIZER, &everyone, ALLOWLIST] {
         let broker = launcher(&dir, settings).start();
         assert_responses(&broker, &[], 403, "set http.token");
         assert_eq!(http::json(broker.schema_registry(), "DELETE", "/subjects/s", "").0, 403);

@@ -228,6 +228,28 @@ fn removal_that_leaves_the_access_unchanged_fails() {
 }
 
 #[test]
+fn user_that_a_plain_setting_defines_is_not_deleted() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let key = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
+    let settings = format!(
+        "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0\n\
+         http.listen=127.0.0.1:0\n\
+         sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n\
+         {key}=PlainLoginModule required user_ann='secret';\n\
+         create.users=ann:secret;bob:secret\n"
+    );
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    command.args(["serve", "--dev", "--config", &write_file(dir.path(), "server.properties", &settings)]);
+    let broker = Broker { server: Process::spawn(command.current_dir(&dir).stderr(Stdio::null())), _dir: dir };
+
+    let before = broker.call("streamkeeper users list ann");
+    let output = broker.call("streamkeeper users delete ann");
+    assert!(output.contains(key) && output.ends_with("exit code 1"), "{output}");
+    assert_eq!(broker.call("streamkeeper users list ann"), before);
+    assert!(broker.call("streamkeeper users delete bob").ends_with("exit code 0"));
+}
+
+#[test]
 fn user_can_delete_itself() {
     let broker = Broker::with_authorizer();
     broker.call("streamkeeper acls allow ann --cluster --operation alter");

@@ -11,6 +11,9 @@ use super::{MTLS_CONFIG, assert_accepted, assert_rejected, list_topics, sasl_con
 use crate::support::Process;
 use crate::support::secured::{PASSWORD, SecretsDir};
 
+/// Without PLAIN, `ann` is only a SCRAM user and can be deleted.
+const SCRAM_ONLY: &str = "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512";
+
 fn oauth_config(url: &str) -> String {
     sasl_config("OAUTHBEARER", "", "") + "sasl.oauthbearer.token.endpoint.url=" + url
 }
@@ -111,7 +114,7 @@ fn deleted_initial_user_stays_deleted_until_it_is_created_again() {
     let list_with = |server: &Process, password| {
         list_topics(&secrets, server.bootstrap(), &sasl_config("SCRAM-SHA-512", "ann", password))
     };
-    let mut server = secrets.start("");
+    let mut server = secrets.start(SCRAM_ONLY);
     users(&server, "delete ann");
     // The first restart replays the journal, and the second reads the KV store.
     server.kill();
@@ -131,7 +134,7 @@ fn deleted_initial_user_stays_deleted_until_it_is_created_again() {
 #[tokio::test]
 async fn connections_of_a_deleted_scram_user_close() {
     let secrets = SecretsDir::new();
-    let server = secrets.start("create.users=ann:a;cy:c");
+    let server = secrets.start(&format!("{SCRAM_ONLY}\ncreate.users=ann:a;cy:c"));
     let connect = async |user, password| {
         let settings = sasl_config("SCRAM-SHA-256", user, password).replace("SASL_SSL", "SASL_PLAINTEXT");
         let settings = settings.lines().filter(|line| !line.starts_with("ssl."));
