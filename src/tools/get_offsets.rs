@@ -13,7 +13,7 @@ use super::command::{Invocation, Runner, Session, no_positional};
 use super::error::Failure;
 use super::options::Options;
 use super::output::{Format, Output};
-use super::scope::whole_name_regex;
+use super::scope::{reject_glob, whole_name_regex};
 use super::style::Style;
 use crate::client::admin::{Isolation, OffsetSpec, TopicPartition};
 
@@ -146,6 +146,7 @@ fn parse_time(text: &str) -> Result<OffsetSpec, String> {
 
 fn filters(options: &Options) -> Result<Vec<Filter>, String> {
     if let Some(patterns) = options.value("topic-partitions") {
+        reject_glob(options.style, patterns)?;
         return patterns.split_terminator(',').map(parse_pattern).collect();
     }
     let list = options.value("partitions").unwrap_or_default();
@@ -158,6 +159,7 @@ fn filters(options: &Options) -> Result<Vec<Filter>, String> {
         format!("--partitions expects a comma separated list of numeric partition ids, but received: {list}")
     })?;
     let topics = options.value("topic").unwrap_or(".*");
+    reject_glob(options.style, topics)?;
     let mut filters = Vec::new();
     for name in options.style.pick(vec![topics], topics.split_terminator(',').collect()) {
         for range in &partitions {

@@ -12,6 +12,8 @@ const PATH_ACTIONS: [&str; 16] = [
     "check", "compact", "info", "init", "inspect", "latest", "now", "prune", "repair", "restore", "run", "start",
     "status", "stop", "verify", "version",
 ];
+/// The words that are not taken for one of several names.
+const NOUNS: [&str; 4] = ["group", "groups", "topic", "topics"];
 /// A longer number in a path is probably a date.
 const COUNT_DIGITS_MAX: usize = 3;
 
@@ -53,8 +55,19 @@ pub(super) fn check(spec: &CommandSpec, options: &Options) -> Result<(), ToolErr
     operands.try_for_each(|word| check_name(word)).map_err(ToolError::Usage)
 }
 
-/// Rejects a number among positional topics.
+/// Rejects a noun among several positional names, as in `topics create topic orders`.
+pub(super) fn check_nouns(options: &Options) -> Result<(), ToolError> {
+    match options.unescaped().iter().find(|word| is_among(word, &NOUNS)) {
+        Some(word) if options.positional.len() > 1 => Err(ToolError::Usage(format!(
+            "'{word}' reads as a keyword, but only names are expected here; omit it or, for that name, put -- before it"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// Rejects a noun or a number among positional topics.
 pub(super) fn check_topics(options: &Options, is_create: bool) -> Result<(), ToolError> {
+    check_nouns(options)?;
     let names = options.unescaped().iter().map(|word| word.split(':').next().unwrap_or_default());
     let (numbers, topics): (Vec<&str>, Vec<&str>) = names.partition(|name| is_number(name));
     let Some(number) = numbers.first() else { return Ok(()) };

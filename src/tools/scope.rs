@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use regex::Regex;
 
 use super::ToolError;
+use super::style::Style;
 use crate::client::admin::TopicPartition;
 
 /// A topic, or some partitions of it.
@@ -34,6 +35,29 @@ pub(super) fn whole_name_regex(pattern: &str) -> Result<Regex, regex::Error> {
     Regex::new(&format!("^(?:{pattern})$"))
 }
 
+/// Makes a native command reject a pattern that reads as a shell glob. As a regex, `prod*` would select `prod` and
+/// not `prod-a`.
+pub(super) fn reject_glob(style: Style, pattern: &str) -> Result<(), String> {
+    let mut regex = String::new();
+    let mut follows_name = false;
+    let mut is_escaped = false;
+    for char in pattern.chars() {
+        match char {
+            '*' if follows_name => regex.push_str(".*"),
+            '?' if follows_name => regex.push('.'),
+            _ => {
+                regex.push(char);
+                follows_name = !is_escaped && (char.is_ascii_alphanumeric() || "-_".contains(char));
+            }
+        }
+        is_escaped = char == '\\' && !is_escaped;
+    }
+    if style == Style::Native && regex != pattern {
+        return Err(format!("'{pattern}' reads as a shell glob, but a regex is expected here; write '{regex}'"));
+    }
+    Ok(())
+}
+
 fn parse_topic(argument: &str) -> Result<TopicArgument, String> {
     let Some((topic, list)) = argument.split_once(':') else {
         return Ok(TopicArgument { topic: argument.to_owned(), partitions: BTreeSet::new() });
@@ -53,6 +77,18 @@ fn parse_topic(argument: &str) -> Result<TopicArgument, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn glob_is_rejected_with_its_regex() {
+        for (glob, regex) in [("prod*", "prod.*"), ("prod-*-eu", "prod-.*-eu"), ("log_??", "log_..")] {
+            let error = reject_glob(Style::Native, glob).unwrap_err();
+            assert!(error.ends_with(&format!("write '{regex}'")), "{error}");
+            assert_eq!(reject_glob(Style::Kafka, glob), Ok(()));
+        }
+        for regex in ["orders-.*", ".*", "a.?", r"a\d*", "a[0-9]*", "(?i)a(-b)?", "a.*?b"] {
+            assert_eq!(reject_glob(Style::Native, regex), Ok(()));
+        }
+    }
 
     #[test]
     fn topic_argument_may_list_partitions() {

@@ -5,7 +5,7 @@ use super::options::Options;
 use super::output::Output;
 use super::scope::parse_topics;
 use super::suggestions::unknown_action;
-use super::{GroupTool, ToolError, list};
+use super::{GroupTool, ToolError, list, operands};
 
 /// The action of a group command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,13 +53,13 @@ pub(super) fn action_and_groups(options: &mut Options, names: &[&str]) -> Result
     if ACTIONS.iter().any(|(name, _)| options.has(name)) {
         return no_positional(options);
     }
-    let mut arguments = std::mem::take(&mut options.positional).into_iter();
-    let first = arguments.next().unwrap_or_else(|| "list".to_owned());
+    let first = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
     let Some((action, _)) = ACTIONS.iter().find(|(name, _)| *name == first && *name != "validate-regex") else {
         return Err(unknown_action(&first, names));
     };
     options.add(action, []);
-    for group_id in arguments {
+    operands::check_nouns(options)?;
+    for group_id in std::mem::take(&mut options.positional) {
         options.add("group", [group_id]);
     }
     Ok(())

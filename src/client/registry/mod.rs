@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+use hyper::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -160,6 +161,13 @@ impl RegistryClient {
             Err(RegistryError::NotFound(_)) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// The subjects that have, or had, the schema with this id. Empty if the registry does not list them.
+    pub(crate) async fn subjects_of(&mut self, id: i32) -> Result<Vec<String>, RegistryError> {
+        let name = format!("the subjects of schema {id}");
+        let path = format!("/schemas/ids/{id}/subjects?deleted=true");
+        Ok(self.transport.request(&name, &Method::GET, &path, None).await?.unwrap_or_default())
     }
 
     /// Registers a schema that has no references, unless the subject already has it. If the subject's latest version has

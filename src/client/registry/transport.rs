@@ -23,6 +23,8 @@ pub(crate) const RESPONSE_BYTES_MAX: usize = 8 * SCHEMA_BYTES_MAX;
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 /// The pause before each further attempt, while a server limits the request rate.
 const THROTTLED_PAUSE: Duration = Duration::from_secs(1);
+const CREDENTIALS_ADVICE: &str = "; to send credentials, set the client property basic.auth.user.info or \
+    bearer.auth.token, or put them in the URL, as in any:TOKEN@HOST for a broker's http.token";
 /// The error codes for an unknown subject, version and schema.
 const NOT_FOUND_CODES: [i32; 3] = [40401, 40402, 40403];
 
@@ -164,13 +166,13 @@ impl Server {
     }
 
     fn describe_status(&self, status: StatusCode, body: &[u8]) -> String {
+        let has_credentials = self.config.headers.contains_key(AUTHORIZATION);
         let advice = match status {
-            StatusCode::UNAUTHORIZED if self.config.headers.contains_key(AUTHORIZATION) => {
+            StatusCode::UNAUTHORIZED if has_credentials => {
                 return "the credentials were rejected".to_owned();
             }
-            StatusCode::UNAUTHORIZED => {
-                return "authentication is required; set basic.auth.user.info or bearer.auth.token".to_owned();
-            }
+            StatusCode::UNAUTHORIZED => return format!("authentication is required{CREDENTIALS_ADVICE}"),
+            StatusCode::FORBIDDEN if !has_credentials => CREDENTIALS_ADVICE,
             StatusCode::NOT_FOUND => "; check the URL and its path",
             _ if status.is_redirection() => "; redirects are not followed, so check the URL",
             _ => "",

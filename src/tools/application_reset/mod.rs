@@ -92,7 +92,7 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     Ok(())
 }
 
-/// Checks that the application exists, and that it would not lose its state without reprocessing any input.
+/// Checks that the application exists, and that it would not lose its state without reprocessing all of its input.
 async fn check_effect(
     session: &mut Session,
     request: &ResetRequest,
@@ -104,11 +104,12 @@ async fn check_effect(
         let text = format!("The application '{id}' has no group and no internal topics. Check the application id.");
         session.output.deviate(Some(&format!("WARN {text}")), text)?;
     }
-    if has_group && !internal.is_empty() && request.input_topics.is_empty() && request.internal_topics.is_empty() {
+    if has_group && !internal.is_empty() && request.internal_topics.is_empty() {
         let offsets = session.current_offsets_of(id).await?;
         let topics = offsets.into_keys().map(|partition| partition.topic);
-        let inputs: BTreeSet<String> = topics.filter(|topic| !internal.contains(topic)).collect();
-        if !inputs.is_empty() {
+        let inputs: BTreeSet<String> =
+            topics.filter(|topic| !internal.contains(topic) && !request.intermediate_topics.contains(topic)).collect();
+        if inputs.iter().any(|topic| !request.input_topics.contains(topic)) {
             let list = Vec::from_iter(inputs).join(",");
             let error = format!(
                 "application '{id}' would lose its state without reprocessing its input; use --input-topics {list}, or \

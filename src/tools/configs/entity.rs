@@ -157,6 +157,15 @@ impl Target {
         // An empty name may come from an unset shell variable. Kafka's tool takes it to mean the defaults, but native
         // commands reject it.
         reject_if(options.style == Style::Native && names.contains(&Some("")), "The entity name is empty")?;
+        // A user with such a name can still be described, and its configs removed.
+        let sets_configs = options.has_any(&["add-config", "add-config-file"]) || !options.positional.is_empty();
+        let user = types.iter().zip(&names).find(|(given, _)| **given == USERS).and_then(|(_, name)| *name);
+        if let Some(name) = user.and_then(|name| name.strip_prefix("User:"))
+            && sets_configs
+            && options.style == Style::Native
+        {
+            return Err(ToolError::Usage(format!("'User:{name}' is a principal, not a user name; write {name}")));
+        }
         let name_at = |index: usize| names.get(index).copied().map(entity_name);
         let second = types.get(1).map(|second| (*second, name_at(1)));
         let entity = Self { entity_type, name: name_at(0), second };

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -52,20 +53,50 @@ pub(super) struct Encoder {
     parts: Parts<PartPlan>,
     /// The schemas by topic. Each is looked up once, so `latest` does not change during a run.
     by_topic: Parts<BTreeMap<String, Option<Arc<RegisteredSchema>>>>,
+    /// The subjects of the schema ids that records have named.
+    subjects: BTreeMap<i32, Vec<String>>,
 }
 
 impl Encoder {
     pub(super) fn new(EncodePlan { registry, parts }: EncodePlan) -> Self {
-        Self { client: RegistryClient::new(registry), parts, by_topic: Parts::default() }
+        Self { client: RegistryClient::new(registry), parts, by_topic: Parts::default(), subjects: BTreeMap::new() }
     }
 
     /// Replaces the JSON in a record's key and value with its encoded form.
     pub(super) async fn encode(&mut self, topic: &str, line: &mut InputRecord) -> Result<(), String> {
         for part in [Part::Key, Part::Value] {
-            let result = self.encode_part(topic, part, line.forms.get(part), &mut line.record).await;
-            result.map_err(|reason| format!("cannot encode the {part}: {reason}"))?;
+            let failed = |reason| format!("cannot encode the {part}: {reason}");
+            let form = line.forms.get(part);
+            if let (Some(source), InputSchema::Named(SchemaKey::Id(id)), SchemaChoice::Default) =
+                (&line.topic, &form.schema, &self.parts.get(part).schema)
+            {
+                self.check_id(*id, part, [source, topic]).await.map_err(failed)?;
+            }
+            self.encode_part(topic, part, form, &mut line.record).await.map_err(failed)?;
         }
         Ok(())
+    }
+
+    /// Rejects the id of a copied record if only other topics than its source and target have that schema. The record
+    /// may come from another registry, in which the id stands for another schema.
+    async fn check_id(&mut self, id: i32, part: Part, topics: [&str; 2]) -> Result<(), String> {
+        let subjects = match self.subjects.entry(id) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(self.client.subjects_of(id).await.map_err(|error| error.to_string())?),
+        };
+        let is_foreign = |subject: &String| {
+            // A subject may start with `:.CONTEXT:`.
+            let name = subject.rsplit(':').next().unwrap_or_default();
+            let owner = name.strip_suffix("-value").or_else(|| name.strip_suffix("-key"));
+            owner.is_some_and(|owner| !topics.contains(&owner))
+        };
+        match subjects.first() {
+            Some(subject) if subjects.iter().all(is_foreign) => Err(format!(
+                "in this registry, schema {id} belongs to another topic's subject, '{subject}'; choose the schema with \
+                 --{part}-version latest or --{part}-subject, or copy within one registry without --schema-registry"
+            )),
+            _ => Ok(()),
+        }
     }
 
     async fn encode_part(

@@ -38,8 +38,8 @@ pub(super) struct Writer<'a> {
 
 impl Writer<'_> {
     /// Buffers or sends the record of one line.
-    pub(super) async fn write(&mut self, number: u64, mut line: InputRecord) -> Result<(), ToolError> {
-        let own_topic = line.topic.take();
+    pub(super) async fn write(&mut self, number: u64, line: InputRecord) -> Result<(), ToolError> {
+        let own_topic = line.topic.clone();
         let Some(topic) = self.plan.topic.as_deref().or(own_topic.as_deref()) else {
             return self.stop(&format!("line {number}: no topic in the record or on the command line")).await;
         };

@@ -12,7 +12,7 @@ use super::config_names::check_name;
 use super::error::{Failure, without_class};
 use super::options::Options;
 use super::output::Output;
-use super::scope::whole_name_regex;
+use super::scope::{reject_glob, whole_name_regex};
 use super::style::Style;
 use super::suggestions::unknown_action;
 use super::table::{Table, Width};
@@ -209,6 +209,7 @@ fn match_topics(
         } else if is_literal_name(argument, options) {
             Vec::new()
         } else {
+            reject_glob(options.style, argument).map_err(ToolError::Usage)?;
             let pattern = whole_name_regex(argument)
                 .map_err(|_| ToolError::failed(format!("{argument} is not a valid regular expression.")))?;
             all_topics.values().filter(|topic| pattern.is_match(&topic.name)).cloned().collect()

@@ -58,6 +58,7 @@ async fn reset_that_cannot_do_what_was_asked_changes_nothing() {
     for (arguments, error) in [
         ("ap --input-topics tour-in", "The application 'ap' has no group and no internal topics."),
         ("app", "would lose its state without reprocessing its input; use --input-topics tour-in,"),
+        ("app --input-topics app-output", "without reprocessing its input; use --input-topics tour-in,"),
         ("app --to-latest", "--to-latest has no effect without --input-topics"),
         ("app --input-topics tour-in --to-offset 5", "partition tour-in-1 has offsets 0 to 0, not 5"),
     ] {

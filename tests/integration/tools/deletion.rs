@@ -91,7 +91,9 @@ async fn reset_with_the_classic_protocol_keeps_a_changelog_that_the_application_
     for topic in ["app-prices-changelog", "app-words-repartition"] {
         commit_offsets(&mut client, "app", topic, &[0]).await;
     }
-    let printed = broker.call("streamkeeper groups reset-application app --input-topics tour-in");
+    let refused = broker.call("streamkeeper groups reset-application app --input-topics tour-in");
+    assert!(refused.contains("use --input-topics app-prices-changelog,") && refused.ends_with("code 1"), "{refused}");
+    let printed = broker.call("kafka-streams-application-reset --application-id app --input-topics tour-in");
     assert!(printed.contains("Keeping app-prices-changelog, which is an input topic"), "{printed}");
     assert_eq!(topics(&broker), "app-prices-changelog");
 }

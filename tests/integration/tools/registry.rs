@@ -96,6 +96,7 @@ fn json_records_round_trip_byte_for_byte() {
     let broker = Broker::start();
     broker.register("shop", &json!({ "schema": PROTO, "schemaType": "PROTOBUF" }));
     broker.register("mixed-key", &json!({ "schema": "\"string\"" }));
+    broker.register("mixed-value", &json!({ "schema": order_schema(ID_FIELD) }));
     let fields = [
         r#""key":"k","key_schema_id":4,"value":{"id":1},"value_schema_id":1"#,
         r#""key":"k","key_schema_id":null,"value":{"id":2},"value_schema_id":3,"value_message":"Refund""#,
@@ -113,6 +114,30 @@ fn json_records_round_trip_byte_for_byte() {
     let error =
         "streamkeeper: line 1: the record names a schema, which requires --schema-registry; nothing was written\n";
     assert_eq!(broker.pipe("streamkeeper produce copy --json", &lines), (1, error.to_owned()));
+}
+
+#[test]
+fn copied_record_does_not_get_the_schema_of_an_unrelated_topic() {
+    let broker = Broker::start();
+    let line = |topic: &str| format!("{}\n", json!({ "topic": topic, "value": { "id": 1 }, "value_schema_id": 1 }));
+    let (exit_code, error) = broker.pipe("streamkeeper produce drinks --json --schema-registry URL", &line("drinks"));
+    assert_eq!(exit_code, 1);
+    assert!(error.contains("subject, 'orders-value'") && error.contains("nothing was written"), "{error}");
+    broker.produce("drinks --json --value-subject orders-value", &line("drinks"));
+    broker.produce("orders-2 --json", &line("orders"));
+    broker.produce("orders --json", &line("dead-letters"));
+}
+
+#[test]
+fn missing_credentials_error_says_how_to_pass_the_token() {
+    let broker = Broker::start();
+    for status in [401, 403] {
+        let (address, mock) = mock_registry(vec![(status, Value::Null)]);
+        let (exit_code, error) =
+            broker.pipe(&format!("streamkeeper produce orders --schema-registry {address}"), "1\n");
+        assert!(exit_code == 1 && error.contains("any:TOKEN@HOST"), "{error}");
+        mock.join().expect("the mock ends");
+    }
 }
 
 #[test]
