@@ -48,6 +48,7 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("The `uniform` assignor uses id order", Diverges(ties::uniform_targets_differ)),
     ("A repeated JoinGroup request", NotGenerated),
     ("A protocol that a JoinGroup request lists twice", NotGenerated),
+    ("The offsets of an empty consumer or streams group", NotGenerated),
     ("A simple consumer group", NotGenerated),
     // Streams groups
     ("There is a second built-in assignor", NotGenerated),
