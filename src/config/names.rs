@@ -10,9 +10,10 @@ const LONG_NAME_BYTES: usize = 12;
 
 /// An unknown name that begins like this was meant to keep or to protect data, however it goes on. Each beginning is
 /// paired with the setting to suggest.
-const STEMS: [(&str, &str); 7] = [
+const STEMS: [(&str, &str); 8] = [
     ("authoris", "authorizer.class.name"),
     ("authoriz", "authorizer.class.name"),
+    ("log.cleanup", "log.cleanup.policy"),
     ("log.retention", "log.retention.ms"),
     ("offsets.retention", "offsets.retention.minutes"),
     ("retention", "log.retention.ms"),
@@ -139,6 +140,7 @@ mod tests {
             ("retention.ms", "log.retention.ms"),
             ("retension.bytes", "log.retention.bytes"),
             ("cleanup.policy", "log.cleanup.policy"),
+            ("log.cleanup", "log.cleanup.policy"),
             ("streams.num.standby.replicas", "group.streams.num.standby.replicas"),
             ("offsets.retention.ms", "offsets.retention.minutes"),
             ("authoriser.class.name", "authorizer.class.name"),

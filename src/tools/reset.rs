@@ -299,6 +299,7 @@ fn plan_offset(
             let location = row.map(|(file, row)| format!("{file}, line {}: ", row.line)).unwrap_or_default();
             deviate(session, Some(&warning), &(location + &error))?;
         }
+        Some(Notice::Shortened(warning)) => session.output.warning(warning),
         Some(Notice::NoRecordAtTime(message)) => session.output.notice(format_args!("\n{message}")),
         None => {}
     }

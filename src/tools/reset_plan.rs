@@ -64,6 +64,8 @@ pub(super) struct PlannedOffset {
 pub(super) enum Notice {
     /// The offset was clamped or defaulted. Kafka's tools log a warning, and a native command fails with the error.
     Adjusted { warning: String, error: String },
+    /// A shift was clamped, but no record lies beyond the clamped offset. Every tool logs this warning and continues.
+    Shortened(String),
     /// No record exists at or after the target timestamp. Kafka's tools print this with the result.
     NoRecordAtTime(String),
 }
@@ -94,7 +96,15 @@ pub(super) fn plan(
                 let message = "since there is no current committed offset";
                 ToolError::Usage(format!("Cannot shift offset for partition {partition} {message}"))
             })?;
-            Ok(clamp_to_log(committed.saturating_add(shift), partition, offsets))
+            let mut planned = clamp_to_log(committed.saturating_add(shift), partition, offsets);
+            // One shift applies to all partitions, so an idle or short one must not block a rewind.
+            let rewinds_to_first_record = earliest == 0 && planned.offset == 0 && shift < 0;
+            if (rewinds_to_first_record || earliest == latest)
+                && let Some(Notice::Adjusted { warning, .. }) = &planned.notice
+            {
+                planned.notice = Some(Notice::Shortened(warning.clone()));
+            }
+            Ok(planned)
         }
         ResetTarget::Time(_) => {
             if let Some(offset) = at_time {
@@ -148,10 +158,21 @@ mod tests {
     fn planned(target: ResetTarget, offsets: PartitionOffsets) -> (i64, String) {
         let planned = plan(target, &TopicPartition::new("tour-in", 1), offsets).unwrap();
         let message = planned.notice.map(|notice| match notice {
-            Notice::Adjusted { warning, .. } => warning.replace("WARN ", ""),
+            Notice::Adjusted { warning, .. } | Notice::Shortened(warning) => warning.replace("WARN ", ""),
             Notice::NoRecordAtTime(text) => text,
         });
         (planned.offset, message.unwrap_or_default())
+    }
+
+    #[test]
+    fn shift_fails_only_if_it_passes_the_end_or_deleted_records() {
+        let fails = |earliest, latest, shift| {
+            let offsets = PartitionOffsets { earliest, latest, committed: Some(latest), at_time: None };
+            let planned = plan(ResetTarget::ShiftBy(shift), &TopicPartition::new("tour-in", 1), offsets).unwrap();
+            matches!(planned.notice, Some(Notice::Adjusted { .. }))
+        };
+        assert_eq!([fails(0, 3, -5), fails(0, 0, -5), fails(7, 7, 5)], [false; 3]);
+        assert_eq!([fails(1, 3, -5), fails(0, 3, 5)], [true; 2]);
     }
 
     #[test]

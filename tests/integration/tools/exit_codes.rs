@@ -30,7 +30,7 @@ async fn command_that_would_fall_short_changes_nothing() {
     for (line, error) in [
         ("groups reset-offsets g --to-offset 5000 --execute", "partition tour-in-0 has offsets 0 to 9, not 5000"),
         ("groups reset-offsets g --to-offset 5000 --dry-run", "or --to-latest"),
-        ("groups reset-offsets g --shift-by -5 --execute", "not -1; use an offset in that range, or --to-earliest"),
+        ("groups reset-offsets g --shift-by 50 --execute", "not 54; use an offset in that range, or --to-latest"),
         ("groups reset-offsets g -t tour-in --to-current --execute", "tour-in-1 has no committed offset"),
         (&format!("groups reset-offsets g --from-file {beyond} --execute"), "line 2: partition tour-in-1 has offsets"),
         (&format!("groups reset-offsets g --from-file {empty} --execute"), "empty.csv contains no offsets"),
