@@ -11,12 +11,21 @@ use crate::types::TimestampMs;
 
 /// Replaces a file atomically, through a temporary file with the extension `new`. The directory is not synced.
 pub(super) fn replace_file(disk: &dyn Disk, path: &Path, contents: &[u8]) -> io::Result<()> {
+    replace_file_with(disk, path, |_| Ok(contents))
+}
+
+/// Like [`replace_file`], for contents that depend on the new file. `contents` gets its temporary path.
+pub(super) fn replace_file_with<C: AsRef<[u8]>>(
+    disk: &dyn Disk,
+    path: &Path,
+    contents: impl FnOnce(&Path) -> io::Result<C>,
+) -> io::Result<()> {
     let new_path = path.with_extension("new");
     if disk.exists(&new_path)? {
         disk.remove_file(&new_path)?;
     }
     let file = disk.open(&new_path, OpenMode::CreateNew)?;
-    file.write_all_at(contents, 0)?;
+    file.write_all_at(contents(&new_path)?.as_ref(), 0)?;
     file.sync_data()?;
     disk.rename(&new_path, path)
 }

@@ -9,8 +9,9 @@ use std::io;
 use std::path::Path;
 
 use super::StoreError;
+use super::files::replace_file_with;
 use crate::platform;
-use crate::storage::disk::{Disk, OpenMode};
+use crate::storage::disk::Disk;
 
 pub(crate) const FILE_NAME: &str = "ORIGIN";
 /// An operator who discards a corrupt journal's entries also removes this file.
@@ -32,17 +33,10 @@ pub(crate) fn is_copy(data_dir: &Path) -> Result<bool, StoreError> {
 /// Marks the data directory as the original, durably. The journal must have been synced.
 pub(crate) fn renew(disk: &dyn Disk, data_dir: &Path) -> Result<(), StoreError> {
     let path = data_dir.join(FILE_NAME);
-    let new_path = path.with_extension("new");
     let write = || {
         // A sync marker that a power loss removes would look like a rollback.
         disk.sync_dir(&data_dir.join("journal"))?;
-        if disk.exists(&new_path)? {
-            disk.remove_file(&new_path)?;
-        }
-        let file = disk.open(&new_path, OpenMode::CreateNew)?;
-        file.write_all_at(identities(&new_path, data_dir)?.as_bytes(), 0)?;
-        file.sync_data()?;
-        disk.rename(&new_path, &path)?;
+        replace_file_with(disk, &path, |new_path| identities(new_path, data_dir))?;
         disk.sync_dir(data_dir)
     };
     write().map_err(StoreError::io("write", &path))
