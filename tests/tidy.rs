@@ -372,6 +372,7 @@ const VERSION_PINS: &[(&str, &str)] = &[
     ("clients/node/package.json", "\"version\": \""),
     ("clients/python/README.md", "streamkeeper=="),
     ("clients/python/pyproject.toml", " version = \""),
+    ("examples/word-count/pom.xml", MAVEN_PIN),
 ];
 const MAVEN_PIN: &str = "<artifactId>streamkeeper</artifactId> <version>";
 

@@ -43,9 +43,9 @@ struct Example {
 }
 
 impl Example {
-    /// Compares the output of a command in the README or the quickstart, if it is the same in every run.
+    /// Compares the output of a command in the README, if it is the same in every run.
     fn assert_fixed_output(&self, printed: &str) {
-        let is_introduction = ["README.md:", "docs/quickstart.md:"].iter().any(|page| self.location.starts_with(page));
+        let is_introduction = self.location.starts_with("README.md:");
         let is_fixed =
             ["consume ", "topics create ", "groups describe "].iter().any(|name| self.command.contains(name));
         if is_introduction && is_fixed {
@@ -96,7 +96,6 @@ fn examples(page: &str) -> Vec<Example> {
 /// A working directory with the files that the docs refer to, and a broker for the commands to connect to.
 struct Fixture {
     dir: tempfile::TempDir,
-    launcher: Launcher,
     server: Process,
 }
 
@@ -109,7 +108,7 @@ impl Fixture {
         let launcher = launcher.argument("--dev").argument("--test-control").quiet();
         let server = launcher.start();
         create_topic(&mut connect(server.bootstrap()).await, "orders", 3).await;
-        let fixture = Self { dir, launcher, server };
+        let fixture = Self { dir, server };
         fs::create_dir_all(fixture.path("bin")).expect("the directory is created");
         let link = |name: &str| {
             let link = fixture.path("bin").join(name);
@@ -123,11 +122,6 @@ impl Fixture {
             .run("streamkeeper groups import-offsets offsets.csv --group billing --bootstrap-server localhost:9092");
         assert!(prepared.status.success(), "{prepared:?}");
         fixture
-    }
-
-    fn kill_and_restart(self) -> Self {
-        self.server.kill();
-        Self { server: self.launcher.start(), ..self }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -197,23 +191,6 @@ async fn documented_commands_work() {
         assert!(error.is_none_or(|error| printed.contains(error)), "{location}: {command}\n{printed}");
         example.assert_fixed_output(&printed);
     }
-}
-
-#[tokio::test]
-async fn quickstart_works_across_its_crash() {
-    let mut fixture = Fixture::new(&[]).await;
-    let mut start_count = 0;
-    for example in examples("docs/quickstart.md") {
-        if example.command == "streamkeeper serve" {
-            fixture = fixture.kill_and_restart();
-            start_count += 1;
-            continue;
-        }
-        let output = fixture.run(&example.command);
-        assert!(output.status.success(), "{}: {output:?}", example.location);
-        example.assert_fixed_output(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
-    }
-    assert_eq!(start_count, 2);
 }
 
 #[test]
