@@ -110,6 +110,15 @@ static TOOLS: &[Tool] = &[
     },
     Tool {
         native: Some(NativeCommand {
+            name: "export-offsets",
+            place: Place::After("groups"),
+            spec: &specs::groups::EXPORT,
+        }),
+        kafka: None,
+        handler: group_command::export_offsets,
+    },
+    Tool {
+        native: Some(NativeCommand {
             name: "import-offsets",
             place: Place::After("groups"),
             spec: &specs::groups::IMPORT,

@@ -25,6 +25,12 @@ pub(super) fn copy_offsets(invocation: Invocation<'_>) -> ExitCode {
     run(invocation, GroupTool::Groups, no_positional, |_, _| Ok(Action::CopyOffsets))
 }
 
+/// Runs `streamkeeper groups export-offsets`.
+pub(super) fn export_offsets(invocation: Invocation<'_>) -> ExitCode {
+    let group_argument = |options: &mut Options| single_positional(options, "group");
+    run(invocation, GroupTool::Groups, group_argument, |_, _| Ok(Action::ExportCommitted))
+}
+
 /// Runs `streamkeeper groups import-offsets`.
 pub(super) fn import_offsets(invocation: Invocation<'_>) -> ExitCode {
     let file_argument = |options: &mut Options| single_positional(options, "file");
@@ -85,7 +91,7 @@ fn validate_regex(regex: &str, output: &mut Output) {
 }
 
 async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError> {
-    if session.tool == GroupTool::Groups && matches!(action, Action::Describe | Action::Delete | Action::ResetOffsets) {
+    if session.tool == GroupTool::Groups && matches!(action, Action::Delete | Action::ResetOffsets) {
         // The first group's type selects the tool.
         let first = session.options.value("group").unwrap_or_default().to_owned();
         let Some(details) = session.describe_one(&first).await? else { return Err(not_found(&first)) };
@@ -100,6 +106,7 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
         Action::ResetOffsets | Action::ExportOffsets => reset::run(session, action).await,
         Action::CopyOffsets if mirror::options::has_target(&session.options) => mirror::copy(session).await,
         Action::CopyOffsets => transfer::copy(session).await,
+        Action::ExportCommitted => transfer::export(session).await,
         Action::ImportOffsets => transfer::import(session).await,
         Action::ValidateRegex => Ok(()),
     }

@@ -3,7 +3,7 @@
 use crate::client::admin::{GroupDetails, GroupType};
 
 /// One of Kafka's group tools.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GroupTool {
     /// `kafka-consumer-groups`.
     Consumer,

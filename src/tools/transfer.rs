@@ -1,13 +1,16 @@
-//! `streamkeeper groups copy-offsets` and `import-offsets`: set a group's offsets from another group or from a file.
+//! `streamkeeper groups copy-offsets`, `export-offsets` and `import-offsets`: carry offsets between groups and files.
 //!
 //! An out-of-range offset is an error, and no offsets are changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::json;
+
 use super::command::Session;
-use super::csv::{GroupOffsets, Rows, read_offsets};
+use super::csv::{GroupOffsets, Rows, read_offsets, write_offsets};
 use super::group_lookup::{check_inactive, not_found};
 use super::internal_topics::is_named_internal;
+use super::output::Format;
 use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::{TopicArgument, parse_topics};
@@ -102,6 +105,24 @@ fn warn_repartition_topics(session: &mut Session, offsets: &Offsets, group_ids: 
             ));
         }
     }
+}
+
+/// Prints a group's offsets as CSV, or as JSON if that is requested.
+pub(super) async fn export(session: &mut Session) -> Result<(), ToolError> {
+    let group_id = session.options.value("group").expect("the rules require the group").to_owned();
+    let topics = parse_topics(session.options.values("topic"))?;
+    let details = session.describe_one(&group_id).await?.ok_or_else(|| not_found(&group_id))?;
+    let offsets = session.admin.group_offsets(&group_id, GroupTool::for_group(&details) == GroupTool::Share).await?;
+    let offsets = select(session, &group_id, offsets, &topics).await?;
+    let offsets = offsets.into_iter().map(|(partition, committed)| (partition, committed.offset)).collect_map();
+    if session.output.format() == Format::Json {
+        for (TopicPartition { topic, partition }, offset) in offsets {
+            session.output.object(json!({"group": group_id, "topic": topic, "partition": partition, "offset": offset}));
+        }
+    } else {
+        session.output.data(&write_offsets(&[GroupOffsets { group_id, offsets }], false, session.options.style));
+    }
+    Ok(())
 }
 
 /// Imports offsets from a file.

@@ -18,6 +18,8 @@ pub(super) enum Action {
     ExportOffsets,
     ValidateRegex,
     CopyOffsets,
+    /// Unlike `ExportOffsets`, which computes offsets as a reset does, it prints only what the group has committed.
+    ExportCommitted,
     ImportOffsets,
 }
 

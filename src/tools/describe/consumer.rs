@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{Offsets, View, assigned_partitions, assignment_cell, coordinator_cell, offset_of, partition_count};
 use crate::client::admin::{GroupDetails, GroupState, MemberDetails, TopicPartition};
-use crate::tools::ToolError;
 use crate::tools::output::Output;
 use crate::tools::table::{Cell, Table, Width};
+use crate::tools::{GroupTool, ToolError};
 
 pub(super) fn describe(
     output: &mut Output,
@@ -53,6 +53,9 @@ fn offsets_table(
     let unowned = committed.keys().filter(|partition| !owned.contains(partition));
     rows.extend(unowned.map(|partition| (partition.clone(), None)));
     if rows.is_empty() {
+        if !GroupTool::Consumer.manages(group.group.group_type, &group.protocol) {
+            output.warning(format_args!("\nGroup '{group_id}' has no offsets. Its protocol is '{}'.", group.protocol));
+        }
         return Ok(None);
     }
     if owned.iter().any(|partition| !committed.contains_key(partition)) {

@@ -36,7 +36,7 @@ struct Offsets {
     latest: ByPartition<ListedOffset>,
 }
 
-/// Describes the selected groups.
+/// Describes the selected groups, sorted by type and id. Each type has its own columns.
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let options = &session.options;
     let views = [("members", View::Members), ("state", View::State), ("topology", View::Topology)];
@@ -46,20 +46,24 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut group_ids = session.group_ids().await?;
     group_ids.sort_unstable();
     let described = session.describe(&group_ids).await?;
-    let mut groups = Vec::new();
+    let mut groups_by_tool: BTreeMap<GroupTool, Vec<GroupDetails>> = BTreeMap::new();
     for (group_id, details) in described {
         let Some(details) = details else { return Err(not_found(&group_id)) };
-        groups.push(details);
+        groups_by_tool.entry(GroupTool::for_group(&details)).or_default().push(details);
     }
 
-    let mut offsets = if view == View::Offsets { Offsets::fetch(session, &groups).await? } else { Offsets::default() };
-    for group in &groups {
-        match session.tool {
-            GroupTool::Share => share::describe(&mut session.output, group, view, verbose, &mut offsets)?,
-            GroupTool::Streams => streams::describe(&mut session.output, group, view, verbose, &mut offsets)?,
-            GroupTool::Consumer | GroupTool::Groups => {
-                consumer::describe(&mut session.output, group, view, verbose, &mut offsets)?;
-            }
+    // Streams groups come first, because only their tables do not start with a blank line.
+    for (tool, groups) in groups_by_tool.into_iter().rev() {
+        session.tool = tool;
+        let mut offsets =
+            if view == View::Offsets { Offsets::fetch(session, &groups).await? } else { Offsets::default() };
+        let describe = match tool {
+            GroupTool::Share => share::describe,
+            GroupTool::Streams => streams::describe,
+            GroupTool::Consumer | GroupTool::Groups => consumer::describe,
+        };
+        for group in &groups {
+            describe(&mut session.output, group, view, verbose, &mut offsets)?;
         }
     }
     Ok(())

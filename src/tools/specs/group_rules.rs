@@ -257,6 +257,10 @@ pub(super) const COPY: &[Rule] = &[
 ];
 const MISSING_GROUPS: &str = "Missing required option(s) [from], [to]";
 
+/// The rules of `streamkeeper groups export-offsets`.
+pub(super) const EXPORT: &[Rule] =
+    &[Required(&["group"], "Missing group. Example: streamkeeper groups export-offsets billing")];
+
 /// The rules of `streamkeeper groups import-offsets`.
 pub(super) const IMPORT: &[Rule] = &[Required(&["file"], "Missing required FILE")];
 

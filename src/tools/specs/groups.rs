@@ -5,7 +5,8 @@ use crate::tools::mirror;
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
 
 /// The commands that share the code of the group tools.
-pub(super) static ALL: [&CommandSpec; 7] = [&CONSUMER, &SHARE, &STREAMS, &KAFKA_GROUPS, &NATIVE, &COPY, &IMPORT];
+pub(super) static ALL: [&CommandSpec; 8] =
+    [&CONSUMER, &SHARE, &STREAMS, &KAFKA_GROUPS, &NATIVE, &COPY, &EXPORT, &IMPORT];
 
 const ACTIONS: &[OptionSpec] = &[
     OptionSpec::flag("list", "List group IDs."),
@@ -214,11 +215,14 @@ The options below belong to list, describe and delete. Each command has its own 
         &KAFKA_GROUPS_ACTIONS,
         &FILTERS,
         &Section {
-            title: "Describe and delete options (all groups must be of the same type)",
+            title: "Describe and delete options",
             options: &[
                 &[
                     OptionSpec::flag("describe", "Same as 'groups describe'."),
-                    OptionSpec::flag("delete", "Same as 'groups delete'. The groups must have no active members."),
+                    OptionSpec::flag(
+                        "delete",
+                        "Same as 'groups delete'. The groups must be of one type and have no members.",
+                    ),
                     OptionSpec::repeated("group", "id", "The group to act on, instead of the GROUP argument."),
                 ],
                 VIEWS,
@@ -296,6 +300,31 @@ pub(in crate::tools) static COPY: CommandSpec = CommandSpec {
         ("Start a new group where an existing one left off", "--from billing --to billing-2"),
         ("Move a group to another cluster", "--from billing --target-bootstrap-server kafka:9092"),
     ],
+};
+
+/// The spec of `streamkeeper groups export-offsets`.
+pub(in crate::tools) static EXPORT: CommandSpec = CommandSpec {
+    command: "streamkeeper groups export-offsets",
+    about: "Print the offsets of a group of any type as CSV, for `groups import-offsets`.
+
+A partition without a committed offset is omitted. The group may have members.",
+    sections: &[
+        &Section {
+            title: "Options",
+            options: &[&[
+                OptionSpec::value("group", "id", "The group, instead of the GROUP argument."),
+                OptionSpec::new(
+                    "topic",
+                    TOPIC,
+                    "Export only this topic, optionally with partitions (orders:0,1). May be repeated.",
+                ),
+            ]],
+        },
+        &CONNECTION,
+    ],
+    rules: group_rules::EXPORT,
+    shares_code_with: &ALL,
+    examples: &[("Save a group's offsets to a file", "billing > billing.csv")],
 };
 
 /// The spec of `streamkeeper groups import-offsets`.

@@ -1,4 +1,4 @@
-//! Tests of `copy-offsets` and `import-offsets`, which change nothing unless every offset is valid.
+//! Tests of `copy-offsets`, `export-offsets` and `import-offsets`. Nothing changes unless every offset is valid.
 
 use super::{Broker, write_file};
 use crate::support::kafka::Member;
@@ -109,4 +109,55 @@ async fn import_is_all_or_nothing() {
     assert!(printed.ends_with("out| b               tour-in         0          9\nexit code 0"), "{printed}");
     let export_all = "kafka-consumer-groups --reset-offsets --all-groups --all-topics --to-current --dry-run --export";
     assert!(broker.call(export_all).starts_with("out| a,tour-in,0,1\nout| b,tour-in,0,9\nout|\n"));
+}
+
+/// Starts a broker with a consumer, a streams and a share group, which have an offset only in partition 0.
+async fn broker_with_each_group_type() -> Broker {
+    let broker = Broker::start().await;
+    Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await.leave().await;
+    for command in [
+        "consumer --reset-offsets --group billing --topic tour-in:0 --to-offset 2 --execute",
+        "reset-offsets app --topic tour-in:0 --to-offset 3 --execute",
+        "share --reset-offsets --group mails --topic tour-in:0 --to-offset 4 --execute",
+    ] {
+        let output = broker.call(&format!("streamkeeper groups {command}"));
+        assert!(output.ends_with("exit code 0"), "{output}");
+    }
+    broker
+}
+
+#[tokio::test]
+async fn export_has_only_the_committed_offsets_of_each_group_type() {
+    let broker = broker_with_each_group_type().await;
+    broker.check(&[
+        ("streamkeeper groups export-offsets billing", "out| tour-in,0,2\nout|\nexit code 0"),
+        ("streamkeeper groups export-offsets app --topic tour-in", "out| tour-in,0,3\nout|\nexit code 0"),
+        ("streamkeeper groups export-offsets mails", "out| tour-in,0,4\nout|\nexit code 0"),
+        (
+            "streamkeeper groups export-offsets billing --topic tour-in:1",
+            "err| Group billing has no offsets to copy in partition tour-in-1\nexit code 1",
+        ),
+        (
+            "streamkeeper groups export-offsets none",
+            "err| group 'none' was not found; `streamkeeper groups list -b SERVER` shows those you may see\nexit code 1",
+        ),
+    ]);
+    let json = broker.call("streamkeeper groups export-offsets app --output json").replace("out| ", "");
+    let json: serde_json::Value = serde_json::from_str(json.trim_end_matches("exit code 0")).expect("JSON");
+    assert_eq!(json, serde_json::json!([{"group": "app", "topic": "tour-in", "partition": 0, "offset": 3}]));
+}
+
+#[tokio::test]
+async fn groups_of_mixed_types_are_described_as_each_is_alone() {
+    let broker = broker_with_each_group_type().await;
+    for view in ["--offsets", "--state"] {
+        let describe = |groups: &str| {
+            let output = broker.call(&format!("streamkeeper groups describe {groups} {view}"));
+            assert!(output.ends_with("exit code 0"), "{output}");
+            output.lines().filter(|line| line.starts_with("out|")).map(str::to_owned).collect::<Vec<_>>()
+        };
+        let alone = ["app", "mails", "billing"].map(describe);
+        assert!(alone.iter().all(|lines| lines.len() > 1), "{alone:?}");
+        assert_eq!(describe("billing app mails"), alone.concat());
+    }
 }
