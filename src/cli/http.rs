@@ -80,7 +80,7 @@ impl fmt::Display for Endpoint {
 #[derive(Args, Clone, Debug)]
 pub(super) struct AuthArguments {
     #[arg(long, value_name = "FILE", help = CONFIG_HELP)]
-    command_config: Option<PathBuf>,
+    pub(super) command_config: Option<PathBuf>,
 }
 
 /// The token and TLS configuration for requests.

@@ -6,6 +6,7 @@
 mod backup;
 mod chaos;
 mod copy_schemas;
+mod demo;
 mod explain;
 mod gateway;
 mod health;
@@ -37,7 +38,7 @@ use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printab
 
 const USAGE_EXIT_CODE: u8 = 2;
 
-/// A durable single-node Kafka broker in one binary, with no JVM, for tests, development and small deployments.
+/// A persistent coordinator of Kafka Streams groups (KIP-1071) and all other groups, in a single-node Kafka broker.
 #[derive(Parser)]
 #[command(name = "streamkeeper", version)]
 struct Arguments {
@@ -49,6 +50,11 @@ struct Arguments {
 enum Command {
     /// Run a Kafka-compatible broker on one data directory.
     Serve(serve::ServeArguments),
+    /// Take a streams group (KIP-1071) through its states on a running broker, without a JVM.
+    ///
+    /// Simulated members wait for a missing topic, join, scale out with a warm-up, and one is killed. Each state is
+    /// printed beside the broker's metric. The demo takes just over two minutes, and removes its group and its topics.
+    Demo(demo::DemoArguments),
     /// Copy a schema registry with its ids, configs and modes. Repeat the command to catch up.
     CopySchemas(copy_schemas::CopySchemasArguments),
     /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
@@ -121,6 +127,7 @@ fn run() -> ExitCode {
 
     match arguments.command {
         Command::Serve(arguments) => exit_code(serve::run(arguments)),
+        Command::Demo(arguments) => exit_code(demo::run(&arguments)),
         Command::CopySchemas(arguments) => exit_code(copy_schemas::run(&arguments)),
         Command::Gateway(arguments) => exit_code(gateway::run(arguments)),
         Command::Explain(arguments) => exit_code(explain::run(&arguments)),

@@ -13,6 +13,7 @@ pub(crate) mod records;
 #[cfg(feature = "cli")]
 pub(crate) mod registry;
 pub(crate) mod security;
+pub(crate) mod simulated_member;
 mod transport;
 
 pub use self::admin::{Admin, AdminError, AdminOptions};

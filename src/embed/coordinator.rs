@@ -47,6 +47,7 @@ pub enum CoordinatorError {
 /// ```
 pub struct Coordinator {
     runtime: Runtime,
+    metrics: Arc<Metrics>,
     client_id: Arc<str>,
     client_host: Arc<str>,
 }
@@ -134,19 +135,25 @@ impl Coordinator {
         config.fit_defaults_to_bounds();
         assignors.claim_names(&mut config);
         assignors.check(&config).map_err(StartError::Assignor)?;
+        let metrics = Arc::new(Metrics::new().map_err(|error| StartError::Internal(error.to_string()))?);
         let options = Options {
             data_dir: dir.as_ref().to_owned(),
             durability: Durability::configured(&config),
             config: Arc::new(config),
             clock: Clock::system(),
             seed: random_seed(),
-            metrics: Arc::new(Metrics::new().map_err(|error| StartError::Internal(error.to_string()))?),
+            metrics: Arc::clone(&metrics),
             assignors,
             predecessor: None,
         };
         let loaded = run_blocking(move || Runtime::load(&options)).await;
         let loaded = loaded.map_err(|error| StartError::Internal(error.to_string()))??;
-        Ok(Self { runtime: loaded.start(), client_id: Arc::from("embedded"), client_host: Arc::from("/127.0.0.1") })
+        Ok(Self {
+            runtime: loaded.start(),
+            metrics,
+            client_id: Arc::from("embedded"),
+            client_host: Arc::from("/127.0.0.1"),
+        })
     }
 
     /// Creates topics. The coordinator can only assign partitions and tasks of topics that exist.
@@ -163,6 +170,12 @@ impl Coordinator {
             Response::CreateTopics(response) => Ok(*response),
             other => Err(CoordinatorError::Ended(format!("unexpected response type: {:?}", other.api()))),
         }
+    }
+
+    /// Returns the metrics in Prometheus's text format, such as the number of streams groups in each state.
+    #[expect(clippy::missing_panics_doc, reason = "only invalid metric definitions can fail")]
+    pub fn metrics(&self) -> String {
+        self.metrics.text().expect("the metrics are valid")
     }
 
     /// Writes a final checkpoint and shuts down the coordinator.

@@ -116,6 +116,15 @@ impl Launcher {
         self
     }
 
+    /// Lets the members of streams groups heartbeat often, and expire after three seconds.
+    pub fn short_streams_sessions(self) -> Self {
+        self.argument("--dev")
+            .set("group.streams.min.heartbeat.interval.ms", "200")
+            .set("group.streams.heartbeat.interval.ms", "200")
+            .set("group.streams.min.session.timeout.ms", "3000")
+            .set("group.streams.session.timeout.ms", "3000")
+    }
+
     /// Returns the command without running it, for tests that modify it or expect it to fail.
     pub fn command(&self) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
@@ -293,4 +302,11 @@ pub fn copy_dir(from: &Path, to: &Path) {
             std::fs::copy(&from, &to).expect("the file is copied");
         }
     }
+}
+
+/// The command that runs the demo on `server`.
+pub fn demo_command(server: &Process, pause: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    command.args(["demo", "-b", server.bootstrap(), "--http", server.http(), "--pause", pause]);
+    command
 }

@@ -36,7 +36,8 @@ impl Page {
 
 pub(super) const FIRST_STEPS: Examples = &[
     ("Start a broker on 127.0.0.1:9092, with a web UI on http://127.0.0.1:9464", "serve --dev"),
-    ("In another terminal, write a record", "produce orders <<< hello"),
+    ("In another terminal, watch a streams group pass through its states", "demo"),
+    ("Write a record", "produce orders <<< hello"),
     ("Read it", "consume orders"),
 ];
 
@@ -56,6 +57,8 @@ const SERVERS: &[Page] = &[
         ("Start a throwaway broker on free ports", "--ephemeral --dev --listen 127.0.0.1:0"),
         ("Use a configuration file", "--config server.properties --data-dir /var/lib/streamkeeper"),
     ]),
+    page("demo", "Watch a streams group pass through its states")
+        .examples(&[("Run it on the broker of this host", ""), ("Do not wait for Prometheus", "--pause 2s")]),
     page("gateway", "Add streams groups to a Kafka cluster that lacks them")
         .examples(&[("Serve applications on 127.0.0.1:19092", "--name main --upstream localhost:9092")]),
 ];
@@ -116,6 +119,7 @@ const GROUP_TOOLS: &[Page] = &[
         .examples(&[("Delete a group", "billing")]),
     page("copy-offsets", "Copy offsets to another group or cluster")
         .takes("--from <ID>", "from to topic dry-run target-bootstrap-server"),
+    page("export-offsets", "Print a group's committed offsets as CSV").takes("<GROUP>", "topic"),
     page("import-offsets", "Import offsets from a CSV file").takes("<FILE>", "group dry-run"),
     page("reset-application", "Reset a stopped Kafka Streams application").takes("<ID>", "input-topics dry-run force"),
     page("consumer", "Use the options of kafka-consumer-groups").takes("", GROUP_ACTIONS),

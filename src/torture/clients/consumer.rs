@@ -1,7 +1,8 @@
 //! The consumer group protocol (KIP-848) for the test's group members.
 
 use super::ORDERS;
-use super::members::{GroupProtocol, HeartbeatResult, Member, REBALANCE_TIMEOUT_MS};
+use super::members::{GroupProtocol, HeartbeatResult, Member};
+use crate::client::simulated_member::REBALANCE_TIMEOUT_MS;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::consumer_group_describe_response::DescribedGroup;
 use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;

@@ -17,8 +17,6 @@ const MEMBERS_MAX: usize = 4;
 /// The errors that a leave request gets if the member is not in the group.
 const ABSENT_MEMBER_ERRORS: [i16; 3] =
     [ErrorCode::UnknownMemberId.code(), ErrorCode::FencedInstanceId.code(), ErrorCode::GroupIdNotFound.code()];
-/// How long a member may take to revoke its partitions.
-pub(super) const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 
 /// A member's client-side state.
 #[derive(Clone, Debug, Default)]

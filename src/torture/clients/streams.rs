@@ -1,29 +1,16 @@
 //! The streams group protocol (KIP-1071) for the test's group members.
 
 use super::ORDERS;
-use super::members::{GroupProtocol, HeartbeatResult, Member, REBALANCE_TIMEOUT_MS};
-use crate::protocol::member_epoch::JOIN_EPOCH;
+use super::members::{GroupProtocol, HeartbeatResult, Member};
+use crate::client::simulated_member::SimulatedMember;
 use crate::protocol::message;
-use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, TopicInfo, Topology};
 use crate::protocol::messages::{
     DescribedStreamsGroup, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse,
 };
 
-const SUBTOPOLOGY: &str = "0";
-
 /// A Streams application with one stateful subtopology.
 pub(super) struct Streams;
-
-fn topology(group: &str) -> Topology {
-    let changelog = message!(TopicInfo { name: format!("{group}-counts-changelog").into() });
-    let subtopology = message!(Subtopology {
-        subtopology_id: SUBTOPOLOGY.into(),
-        source_topics: vec![ORDERS.into()],
-        state_changelog_topics: vec![changelog],
-    });
-    message!(Topology { epoch: 1, subtopologies: vec![subtopology] })
-}
 
 impl GroupProtocol for Streams {
     type Heartbeat = StreamsGroupHeartbeatRequest;
@@ -35,26 +22,16 @@ impl GroupProtocol for Streams {
     const HEARTBEAT_VERSION: i16 = 0;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> StreamsGroupHeartbeatRequest {
-        let tasks = message!(TaskIds { subtopology_id: SUBTOPOLOGY.into(), partitions: member.partitions.clone() });
-        let mut request = message!(StreamsGroupHeartbeatRequest {
-            group_id: group.into(),
-            member_id: id.into(),
-            member_epoch: member.epoch,
-            instance_id: member.instance_id.as_deref().map(Into::into),
-            rebalance_timeout_ms: -1,
-        });
-        if !member.is_leaving() {
-            request.active_tasks = Some(if member.partitions.is_empty() { Vec::new() } else { vec![tasks] });
-            request.standby_tasks = Some(Vec::new());
-            request.warmup_tasks = Some(Vec::new());
-        }
-        if member.epoch == JOIN_EPOCH {
-            request.endpoint_information_epoch = -1;
-            request.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
-            request.process_id = Some(format!("process of {id}").into());
-            request.topology = Some(topology(group));
-        }
-        request
+        let member = SimulatedMember {
+            group,
+            source_topic: ORDERS,
+            id,
+            instance_id: member.instance_id.as_deref(),
+            epoch: member.epoch,
+            active: member.partitions.clone(),
+            warmup: Vec::new(),
+        };
+        member.heartbeat()
     }
 
     fn read_heartbeat(&mut self, response: StreamsGroupHeartbeatResponse) -> HeartbeatResult {

@@ -104,7 +104,7 @@ fn check_common_options(command: &str, help: &str) {
         for usage in ["-b, --bootstrap-server <HOST:PORT>", "--command-config <FILE>", "--timeout <DURATION>"] {
             assert!(help.contains(usage), "{command} {usage}");
         }
-        assert!(options.contains(&"--output") || ["produce", "restore"].contains(&command), "{command}");
+        assert!(options.contains(&"--output") || ["demo", "produce", "restore"].contains(&command), "{command}");
     }
     assert!(!options.contains(&"--json") || options.contains(&"--output") || command == "produce", "{command}");
     assert!(!["<MS>", "<MIB>", "<BYTES>"].iter().any(|unit| help.contains(unit)), "{command}");

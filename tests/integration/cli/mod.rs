@@ -10,6 +10,7 @@ mod command_tree;
 #[cfg(target_os = "linux")]
 mod containers;
 mod control;
+mod demo;
 #[cfg(unix)]
 mod diagnoses;
 mod events;

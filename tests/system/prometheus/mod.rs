@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::support::kafka::{Member, commit_offsets, connect, create_topic, produce};
 use crate::support::tools::require;
-use crate::support::{Launcher, http};
+use crate::support::{Launcher, demo_command, http};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
@@ -141,6 +141,37 @@ async fn prometheus_tracks_group_counts_across_a_broker_crash() {
     wait_for("empty 1, not_ready 1".to_owned(), || prometheus.group_counts()).await;
     let rules = fs::read_to_string(metrics_file("alerts/streamkeeper.yml")).expect("the rules exist");
     wait_for(vec!["ok".to_owned(); rules.matches("- alert:").count()], || prometheus.rule_health()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn prometheus_records_the_states_of_the_demo() {
+    require(PROGRAMS);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).short_streams_sessions().quiet().start();
+    let prometheus = Prometheus::start(server.http(), dir.path());
+    wait_for(String::new(), || prometheus.group_counts()).await;
+
+    let output = demo_command(&server, "2s").output().expect("the binary starts");
+    assert!(output.status.success(), "{output:?}");
+    let query = format!("max_over_time({GROUP_COUNT_METRIC}[10m])");
+    let highest = prometheus.values(&utf8_percent_encode(&query, NON_ALPHANUMERIC).to_string(), "state");
+    for state in ["not_ready", "reconciling", "stable", "empty"] {
+        assert_eq!(highest.get(state).map(String::as_str), Some("1"), "{state}");
+    }
+}
+
+/// The test above shortens both times.
+#[test]
+fn demo_pauses_for_longer_than_the_scrape_interval() {
+    let seconds_after = |text: &str, prefix: &str| -> u32 {
+        let (_, rest) = text.rsplit_once(prefix).expect("the text has the setting");
+        rest.split_once('s').and_then(|(seconds, _)| seconds.parse().ok()).expect("the value is in seconds")
+    };
+    let config = fs::read_to_string(metrics_file("scrape/streamkeeper.yml")).expect("the config exists");
+    let help = Command::new(env!("CARGO_BIN_EXE_streamkeeper")).args(["demo", "--help"]).env("COLUMNS", "500").output();
+    let help = String::from_utf8(help.expect("the binary starts").stdout).expect("the help is UTF-8");
+    let (_, pause) = help.split_once("--pause <").expect("the help has the option");
+    assert!(seconds_after(pause, "[default: ") > seconds_after(&config, "scrape_interval: "));
 }
 
 /// Runs the command from `metrics/README.md` on a free port, in a directory laid out like the repository.
