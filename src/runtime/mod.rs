@@ -88,9 +88,9 @@ pub(crate) use persist::dump;
 pub(crate) use persist::text::to_line as record_line;
 pub(crate) use recovery::dump_check::dump_mismatch;
 use recovery::loader::OpenedDataDir;
+pub(crate) use recovery::loader::journal_options;
 pub(crate) use recovery::read_only::{
     ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store, journal_end_after,
-    journal_options,
 };
 pub(crate) use recovery::rewrite::rewrite;
 pub(crate) use slowness::Slowness;

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::loader::{JournalSuffix, directory_status, recovered_bounds};
-use super::read_only::{check_logs_alone, empty_engine, journal_end_after, journal_options};
+use super::loader::{JournalSuffix, directory_status, journal_options, recovered_bounds};
+use super::read_only::{check_logs_alone, empty_engine, journal_end_after};
 use super::replay::replay;
 use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::persist::dump::{DumpItem, read_dump};

@@ -15,7 +15,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::read_only::journal_options;
 use super::replay::replay;
 use crate::memory::Budget;
 use crate::protocol::batch::{BatchHeader, BatchMeta};
@@ -236,6 +235,12 @@ pub(super) fn reject_orphaned_logs(
         return Err(OpenFailure::OrphanedLogs { logs_dir: logs_dir.to_owned() }.into());
     }
     Ok(())
+}
+
+/// The journal options for a check or an offline command that writes no entries.
+pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::Options {
+    let batches = Arc::new(UnsyncedBatches::new(Arc::clone(disk), dir.logs_dir()));
+    journal::Options { disk: Arc::clone(disk), dir: dir.journal_dir(), file_bytes: 0, batches }
 }
 
 /// Fails if a dump shows that the KV store and the journal are older than they once were, unless the loss marker

@@ -11,7 +11,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::loader::{
-    JournalSuffix, directory_status, recovered_bounds, reject_newer_dump, reject_orphaned_logs, replay_appends,
+    JournalSuffix, directory_status, journal_options, recovered_bounds, reject_newer_dump, reject_orphaned_logs,
+    replay_appends,
 };
 use super::replay::replay;
 use crate::config::Config;
@@ -24,10 +25,9 @@ use crate::state::Env;
 use crate::state::partitions::TxnMarker;
 use crate::storage::disk::shell_path;
 use crate::storage::disk::{Disk, Finding, RealDisk};
-use crate::storage::journal::{self, Journal, JournalError};
+use crate::storage::journal::{Journal, JournalError};
 use crate::storage::log::{
-    Announce, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, UnsyncedBatches, check_logs,
-    read_logs, salvage,
+    Announce, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, check_logs, read_logs, salvage,
 };
 use crate::storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
 use crate::types::{
@@ -46,12 +46,6 @@ pub(crate) struct ReadOnlyDataDir {
     suffix: JournalSuffix,
     /// The offsets that each partition's segments must cover.
     bounds: Vec<RecoveredOffsets>,
-}
-
-/// The journal options for an offline command that writes no entries.
-pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::Options {
-    let batches = Arc::new(UnsyncedBatches::new(Arc::clone(disk), dir.logs_dir()));
-    journal::Options { disk: Arc::clone(disk), dir: dir.journal_dir(), file_bytes: 0, batches }
 }
 
 pub(super) fn empty_engine(config: Arc<Config>) -> Engine {
