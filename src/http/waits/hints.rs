@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::groups::{Committed, Lagging, committed_offsets, describe_rebalance, lagging};
-use super::{Goal, GroupWait, WaitCondition};
+use super::committed::{Committed, committed_offsets};
+use super::condition::WaitCondition;
+use super::goals::{Goal, GroupWait};
+use super::groups::{Lagging, describe_rebalance, lagging};
 use crate::http::explain::{nearest_group, nearest_topic, to_explanation, warnings, with_suggestion};
 use crate::http::members::{GroupMember, members_of};
 use crate::http::sampler::query_stats;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::changelogs::may_be_own_changelog;
-use super::groups::Committed;
+use super::committed::Committed;
 use crate::http::members::{PartitionKey, members_of};
 use crate::server::ConnectionRegistry;
 use crate::state::coordinator::GroupExplanation;

@@ -5,6 +5,8 @@
 //! exponential backoff.
 
 mod changelogs;
+mod committed;
+mod condition;
 mod consuming;
 mod goals;
 mod groups;
@@ -17,11 +19,12 @@ pub(super) mod routes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use condition::CheckResult;
+pub(crate) use condition::{WaitCondition, WaitOutcome};
 use consuming::ConsumingCheck;
 use goals::Goal;
 pub use goals::{GroupGoal, GroupWait};
@@ -43,39 +46,6 @@ const PAUSE_FACTOR: u32 = 10;
 const LONG_PAUSE_MAX: Duration = Duration::from_secs(2);
 const STALLED_MEMBER: &str = "a member has not finished the rebalance that chaos began, because it is blocked or nothing \
     polls it. If the test polls this consumer, close it before the wait";
-
-/// The condition to wait for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum WaitCondition {
-    /// The group meets the condition `wait`.
-    Group { group: String, wait: GroupWait },
-    /// The topic has at least `count` records that a `read_committed` consumer can read.
-    Records { topic: String, count: u64 },
-}
-
-/// The state that satisfied a wait.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(untagged)]
-pub(crate) enum WaitOutcome {
-    /// The group's state, as in `ListGroups`, and its member count.
-    Group {
-        group: String,
-        state: String,
-        members: usize,
-        /// If the group does not exist, the most similar group id.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        nearest: Option<String>,
-    },
-    /// The number of records counted. For a large topic this may be less than the total.
-    Records { topic: String, records: u64 },
-}
-
-/// The result of checking the condition once.
-enum CheckResult {
-    Met(WaitOutcome),
-    /// The condition is not met, for this reason.
-    NotMet(String),
-}
 
 /// The reason a wait ended before its condition was met.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
