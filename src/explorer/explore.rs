@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::ChaosError;
 use super::acceptance::Acceptance;
+use super::error::ChaosError;
 use super::finding::{Failure, Finding};
-use super::run::{Exit, Limit, Process, Runner, SuiteRun, TestLog};
+use super::run::{Exit, Limit, Process, Runner, SuiteRun, TestLog, is_write};
 use super::scope::Scope;
-use super::search::{Attempt, Search, Verdict, is_write};
+use super::search::{Attempt, Search, Verdict};
 use crate::faults::chaos::exploration::{RunPlan, TestOutcome, WHOLE_COMMAND};
 use crate::protocol::ApiKey;
 use crate::types::CollectMap;

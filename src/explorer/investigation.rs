@@ -1,6 +1,6 @@
 //! Shrinks a failure to the fewest faults, confirms it, and checks that the test passes without them.
 
-use super::ChaosError;
+use super::error::ChaosError;
 use super::explore::Attempts;
 use super::finding::{Failure, Finding, Standing};
 use super::run::{Process, Runner, SuiteRun};

@@ -3,10 +3,12 @@
 //! The first run has no faults and records each test's requests. Every later run gives each test its own faults.
 
 mod acceptance;
+mod error;
 mod excerpt;
 mod explore;
 mod finding;
 mod investigation;
+mod jobs;
 mod report;
 mod run;
 mod scope;
@@ -20,56 +22,21 @@ mod worker;
 use std::cell::RefCell;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
-use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::faults::chaos::exploration::DIRECTORY_VARIABLE;
 use crate::signals::StopSignals;
 use crate::types::printable::printable_lines;
 pub(crate) use acceptance::Acceptance;
+pub(crate) use error::ChaosError;
 pub(crate) use explore::{Explorer, Options};
-pub(crate) use report::{Report, ReportDirectory};
+pub(crate) use report::{NO_VERDICT, Report, ReportDirectory};
 pub(crate) use scope::{Scope, Shard};
 use search::Verdict;
 use suite::Suite;
 pub(crate) use supervisor::supervise;
 
-/// The exit code if no fault is known to break a test, but the result is not a pass.
-pub(crate) const NO_VERDICT: u8 = 3;
 /// How much of the end of its output is shown if a suite cannot be explored.
 const SHOWN_BYTES_MAX: usize = 64 << 10;
-
-/// An error of the `chaos` command.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ChaosError {
-    #[error("cannot run {0}; check the program's path, and give it and its arguments as separate words")]
-    Start(String),
-    #[error("cannot write the report to {}: {error}; set --report-dir to a writable directory", path.display())]
-    Report { path: PathBuf, error: io::Error },
-    #[error(transparent)]
-    System(#[from] io::Error),
-    #[error("STREAMKEEPER_URL is set, but only a broker that the tests start can be explored; unset it")]
-    Attached,
-    #[error("the command failed before any test used a broker; make it pass without faults first")]
-    Failed,
-    #[error(
-        "the command started no broker that reported to this one; the tests must use a fixture or `serve \
-         --test-control` of this version, must not come from a cache (give Gradle --rerun), and must pass {DIRECTORY_VARIABLE} on"
-    )]
-    NoBroker,
-    #[error("no Kafka client sent a request during a test, or chaos was paused, so there is no place for a fault")]
-    NoRequests,
-    #[error(
-        "--accept spares every client, so there is no place for a fault; give the tests' clients their own client.id"
-    )]
-    AllSpared,
-    #[error(
-        "the run without faults was stopped {place} after {seconds} s; look for a hang, such as an unclosed client, or raise --time"
-    )]
-    Unfinished { seconds: u64, place: String },
-    #[error("stopped without a verdict")]
-    Stopped,
-}
 
 /// Explores the suite that `command` runs. Also returns the result of stopping its processes, which must not hide a verdict.
 pub(crate) async fn run(
@@ -107,7 +74,7 @@ async fn explore(
 
     let explorer = RefCell::new(explorer);
     tokio::select! {
-        result = worker::explore(&explorer, suites, signals.received()) => result?,
+        result = jobs::explore(&explorer, suites, signals.received()) => result?,
         () = show_progress(&explorer) => {}
     }
     if io::stderr().is_terminal() {

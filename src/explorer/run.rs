@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::ChaosError;
-use super::search::is_write;
+use super::error::ChaosError;
 use crate::faults::chaos::exploration::{
     Consequence, Language, LogEntry, RunPlan, TestError, TestEvent, TestOutcome, WHOLE_COMMAND,
 };
 use crate::faults::chaos::pattern::NamePattern;
 use crate::faults::chaos::plan::PlannedFault;
+use crate::protocol::ApiKey;
+use crate::protocol::apis::Traffic;
 
 /// Executes runs, one at a time.
 pub(super) trait Runner {
@@ -211,6 +212,11 @@ impl SuiteRun {
 fn is_subtest(test: &str, parent: &str) -> bool {
     parent != WHOLE_COMMAND
         && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/') || rest.starts_with(" > "))
+}
+
+/// Whether an API's requests change state, and are sent because of what the test does.
+pub(super) fn is_write(api: ApiKey) -> bool {
+    matches!(api.traffic(), Some(Traffic::Write))
 }
 
 #[cfg(test)]

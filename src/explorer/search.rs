@@ -5,12 +5,11 @@ use std::iter::StepBy;
 use std::ops::RangeInclusive;
 
 use super::finding::{Failure, Finding, Standing};
-use super::run::{SuiteRun, TestLog};
+use super::run::{SuiteRun, TestLog, is_write};
 use super::scope::Scope;
 use crate::faults::chaos::exploration::{Trial, is_sent_while_idle};
 use crate::faults::chaos::plan::{ChaosFault, PlannedFault};
 use crate::protocol::ApiKey;
-use crate::protocol::apis::Traffic;
 
 /// A test is given up after this many runs in a row without a result for it.
 const ABSENCES_MAX: u32 = 10;
@@ -295,11 +294,6 @@ fn deserves_retry(PlannedFault { api, fault, .. }: PlannedFault, run: &SuiteRun)
     is_write(api)
         || is_at_records
         || (run.is_repeated && !matches!(api, ApiKey::Metadata | ApiKey::FindCoordinator | ApiKey::Fetch))
-}
-
-/// Whether an API's requests change state, and are sent because of what the test does.
-pub(super) fn is_write(api: ApiKey) -> bool {
-    matches!(api.traffic(), Some(Traffic::Write))
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use super::ChaosError;
+use super::error::ChaosError;
 use super::run::{Exit, Limit, Process, Runner, SuiteRun};
 use super::supervisor::{OUTPUT_FILE, POLL_INTERVAL, Supervisor};
 use crate::faults::chaos::exploration::{LOG_PREFIX, PLAN_FILE, RunPlan};

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdin, Command};
 
-use super::ChaosError;
+use super::error::ChaosError;
 use super::run::Exit;
 use crate::faults::chaos::exploration::DIRECTORY_VARIABLE;
 use crate::platform::Os;

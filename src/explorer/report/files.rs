@@ -6,8 +6,8 @@ use std::{fs, io};
 use serde_json::{Value, json};
 
 use super::{Report, TestReport, verdict_name};
-use crate::explorer::ChaosError;
 use crate::explorer::acceptance::accepting_line;
+use crate::explorer::error::ChaosError;
 use crate::explorer::finding::{Failure, Finding, Standing};
 use crate::explorer::search::Verdict;
 use crate::types::printable::{printable_json, printable_lines};

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 
 pub(crate) use files::ReportDirectory;
 
-use super::NO_VERDICT;
 use super::acceptance::{Entry, Rule};
 use super::explore::{Explorer, Stop};
 use super::finding::{Failure, Standing};
@@ -19,6 +18,8 @@ use crate::faults::chaos::exploration::WHOLE_COMMAND;
 use crate::faults::chaos::plan::{ChaosFault, PlannedFault, Replay};
 use crate::types::printable::pluralize;
 
+/// The exit code if no fault is known to break a test, but the result is not a pass.
+pub(crate) const NO_VERDICT: u8 = 3;
 /// The number of items that are named in one line.
 const NAMED_MAX: usize = 3;
 

@@ -12,7 +12,7 @@ use super::finding::{Finding, HANG, Standing};
 use super::report::Report;
 use super::scope::{Scope, Shard};
 use super::search::Verdict;
-use super::{ChaosError, worker};
+use super::{ChaosError, jobs};
 use crate::faults::chaos::ChaosKind;
 use crate::faults::chaos::exploration::WHOLE_COMMAND;
 use crate::faults::chaos::plan::PlannedFault;
@@ -33,7 +33,7 @@ fn explore(model: &Model, options: Options, job_count: u64) -> Result<Explorer, 
         let explorer = Explorer::record(&mut jobs[0], options).await?;
         explorer.check_recording()?;
         let explorer = RefCell::new(explorer);
-        worker::explore(&explorer, &mut jobs, std::future::pending()).await?;
+        jobs::explore(&explorer, &mut jobs, std::future::pending()).await?;
         Ok(explorer.into_inner())
     })
 }
