@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use super::Faults;
 use super::applications::Caller;
 use crate::protocol::messages::{FetchRequest, MetadataRequest, MetadataResponse};
 use crate::runtime::Handle;
 
 #[derive(Clone)]
 pub(crate) struct Context {
-    pub(crate) faults: Arc<Faults>,
     pub(crate) handle: Handle,
     pub(crate) handlers: Arc<dyn Handlers>,
     pub(crate) version: i16,

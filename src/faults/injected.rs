@@ -7,12 +7,21 @@ use tokio::time::Instant;
 
 use super::applications::PendingKill;
 use super::fault::{Fault, FaultEffect};
+use super::observer::FaultId;
 use super::selector::Split;
 use crate::faults::context::Context;
 use crate::protocol::errors::{Injection, error_names, injection, top_level_error};
 use crate::protocol::{Request, Response};
 use crate::runtime::work::{Outcome, Work};
 use crate::types::ErrorCode;
+
+/// A fault that has hit a request.
+pub(crate) struct Hit {
+    /// `None` if the fault is not observed.
+    pub(crate) id: Option<FaultId>,
+    /// `None` if the request itself is processed normally.
+    pub(crate) injected: Option<InjectedFault>,
+}
 
 /// A fault being applied to one request.
 pub(crate) struct InjectedFault {

@@ -1,12 +1,22 @@
 //! Fault injection for tests: makes the next requests of an API fail, or delays or drops their responses.
 //!
-//! The server calls this module in `server/connection/faults.rs`. Nothing here depends on the server.
+//! The server calls this module in `server/connection/faults.rs`.
+//!
+//! # Invariants
+//!
+//! - Nothing here depends on the server. A fault queries it only through [`Handlers`].
+//! - While no fault is pending and chaos is inactive, [`Faults::has_any`] takes no lock.
+//! - At most one pending fault hits a request: the oldest that matches. Chaos intercepts only the other requests.
+//! - At most [`FAULTS_MAX`] faults are pending, and each has passed [`Fault::check`].
+//! - This module only requests a crash, and only one at a time. The server's host executes it.
+//! - The observer records nothing without test control, and it never changes a request or a response.
 
 pub(crate) mod applications;
 pub(crate) mod chaos;
 mod context;
 mod coordinator;
 mod fault;
+mod follow;
 mod injected;
 mod membership;
 mod observer;
@@ -29,9 +39,9 @@ pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
 pub(crate) use fault::{FaultEffect, FaultTarget};
 use injected::Applied;
-pub(crate) use injected::{Handling, InjectedFault};
+pub(crate) use injected::{Handling, Hit, InjectedFault};
+use observer::Observer;
 pub(crate) use observer::ReportScope;
-use observer::{FaultId, Observer};
 pub(crate) use observer::{ObservedConnection, ObservedRequest};
 use revocation::Revocations;
 pub(crate) use selector::Selector;
@@ -40,7 +50,6 @@ use crate::memory::in_place;
 use crate::protocol::messages::DeleteTopicsRequest;
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Handle;
-use crate::runtime::work::Work;
 use crate::types::printable::quoted;
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.
@@ -81,14 +90,6 @@ pub struct Faults {
     pub(crate) observer: Observer,
     pub(crate) applications: Applications,
     revocations: Revocations,
-}
-
-/// A fault that has hit a request.
-pub(crate) struct Hit {
-    /// `None` if the fault is not observed.
-    pub(crate) id: Option<FaultId>,
-    /// `None` if the request itself is processed normally.
-    pub(crate) injected: Option<InjectedFault>,
 }
 
 #[derive(Debug, Default)]
@@ -212,25 +213,7 @@ impl Faults {
             self.chaos.log_preempted(context, request.api(), is_processed);
             return Some(hit);
         }
-        self.chaos.intercept(context, &request).await
-    }
-
-    /// Lets the faults that span several requests see one that is being processed, and change its response.
-    pub(crate) fn follow(&self, context: &Context, request: &Request, mut work: Work) -> Work {
-        if let Request::InitProducerId(request) = request
-            && let Some(id) = &request.transactional_id
-        {
-            self.applications.all_open().iter().for_each(|application| application.disown(id));
-        }
-        if let Some(caller) = &context.caller {
-            work = caller.follow(request, work, &context.handle);
-        }
-        work = self.revocations.follow(context, request, work);
-        // This comes last, because a revocation can hide the records.
-        if context.caller.is_some() && matches!(request, Request::Fetch(_) | Request::ShareFetch(_)) {
-            work = Work::running(chaos::follow_read(context.clone(), request.api(), work));
-        }
-        work
+        self.chaos.intercept(&self.observer, context, &request).await
     }
 
     /// Whether an application is restarting, a commit is still failing, or `group` lacks revoked partitions. The stored state

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::Downtime;
 use super::options::ChaosKind;
 use super::plan::ChaosFault;
 use crate::faults::coordinator::CoordinatorState;
@@ -51,6 +50,14 @@ pub(super) enum Effect {
     },
     /// Expire this timer, then process the request.
     Expire(Expiry),
+}
+
+/// The time between a crash and the restart.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Downtime {
+    pub(crate) length: Duration,
+    /// Whether connections are refused. Otherwise they wait.
+    pub(crate) refuses: bool,
 }
 
 /// The chance that a request is scheduled for a kind of fault at medium intensity.

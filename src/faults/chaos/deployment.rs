@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::Downtime;
-use super::catalog::{self, Action, Effect};
+use super::catalog::{self, Action, Downtime, Effect};
 use super::options::ChaosKind;
 use super::plan::ChaosFault;
 use crate::faults::context::Context;

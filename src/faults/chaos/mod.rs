@@ -25,6 +25,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+pub(crate) use catalog::Downtime;
 use catalog::{Action, Effect};
 use controller::{BegunTest, Controller};
 pub(crate) use deployment::tolerates_refusal;
@@ -35,9 +36,9 @@ pub(super) use reads::follow_read;
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 
-use super::Hit;
 use super::fault::Fault;
-use super::injected::{Handling, InjectedFault};
+use super::injected::{Handling, Hit, InjectedFault};
+use super::observer::Observer;
 use crate::faults::context::Context;
 use crate::protocol::{ApiKey, Request};
 use crate::types::GroupId;
@@ -65,14 +66,6 @@ pub struct ChaosControl {
     crash: watch::Sender<Option<Downtime>>,
     /// The time until which a client is probably sending setup requests.
     setup_end: Mutex<Option<Instant>>,
-}
-
-/// The time between a crash and the restart.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Downtime {
-    pub(crate) length: Duration,
-    /// Whether connections are refused. Otherwise they wait.
-    pub(crate) refuses: bool,
 }
 
 /// The fault that is due at a request.
@@ -267,8 +260,7 @@ impl ChaosControl {
     }
 
     /// Triggers the fault that is due at a request.
-    pub(super) async fn intercept(&self, context: &Context, request: &Request) -> Option<Hit> {
-        let observer = &context.faults.observer;
+    pub(super) async fn intercept(&self, observer: &Observer, context: &Context, request: &Request) -> Option<Hit> {
         let inject = |fault: Fault| InjectedFault::whole(&fault, context, request);
         match self.next_fault(context, request)? {
             Due::Outage(fault) => Some(Hit { injected: inject(fault), id: observer.outage_of(request.api()) }),

@@ -3,10 +3,13 @@
 //! The number of empty fetches depends on timing, and a search records only the first few. Reads therefore have their own
 //! numbers.
 
+use std::sync::Arc;
+
 use tokio::time::{Instant, sleep};
 
 use super::plan::{ChaosFault, PlannedFault, ReadFault};
 use super::{REACTION_TIME, new_event};
+use crate::faults::Faults;
 use crate::faults::applications::has_records;
 use crate::faults::context::Context;
 use crate::faults::revocation::HANDOVER;
@@ -14,17 +17,17 @@ use crate::protocol::ApiKey;
 use crate::runtime::work::{Outcome, Work};
 
 /// Completes an application's fetch, and triggers its fault if it is a read.
-pub(in crate::faults) async fn follow_read(context: Context, api: ApiKey, work: Work) -> Outcome {
+pub(in crate::faults) async fn follow_read(faults: Arc<Faults>, context: Context, api: ApiKey, work: Work) -> Outcome {
     let mut outcome = work.outcome().await;
     if outcome.response_mut().is_some_and(|response| has_records(response))
-        && let Some(planned) = count(&context, api)
+        && let Some(planned) = count(&faults, &context, api)
     {
         if planned.fault == ChaosFault::AtRead(ReadFault::StopBefore) {
-            restart(&context, planned).await;
+            restart(&faults, &context, planned).await;
         } else {
             tokio::spawn(async move {
                 sleep(HANDOVER).await;
-                restart(&context, planned).await;
+                restart(&faults, &context, planned).await;
             });
         }
     }
@@ -32,8 +35,8 @@ pub(in crate::faults) async fn follow_read(context: Context, api: ApiKey, work: 
 }
 
 /// Counts a read, and returns its fault.
-fn count(context: &Context, api: ApiKey) -> Option<PlannedFault> {
-    let mut controller = context.faults.chaos.controller.lock();
+fn count(faults: &Faults, context: &Context, api: ApiKey) -> Option<PlannedFault> {
+    let mut controller = faults.chaos.controller.lock();
     if !controller.is_active() || controller.spares(context) {
         return None;
     }
@@ -47,8 +50,8 @@ fn count(context: &Context, api: ApiKey) -> Option<PlannedFault> {
 }
 
 /// Returns `None` if the process or the test has ended since the read, or if chaos was paused.
-async fn restart(context: &Context, planned: PlannedFault) -> Option<()> {
-    let (faults, caller) = (&context.faults, context.caller.as_ref()?);
+async fn restart(faults: &Faults, context: &Context, planned: PlannedFault) -> Option<()> {
+    let caller = context.caller.as_ref()?;
     let ChaosFault::AtRead(fault) = planned.fault else { return None };
     let (event, signaled) = {
         let mut controller = faults.chaos.controller.lock();

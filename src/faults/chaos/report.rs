@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::{Chaos, ChaosKind};
+use super::options::{Chaos, ChaosKind};
 
 /// The number of events that a report keeps.
 const EVENTS_MAX: usize = 1_000;

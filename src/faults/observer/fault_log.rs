@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Tick;
+use super::units::Tick;
 use crate::faults::chaos::{ChaosEvent, ChaosKind};
 use crate::faults::fault::{Fault, FaultEffect, FaultTarget};
 use crate::protocol::{ApiKey, Request};

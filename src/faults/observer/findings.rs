@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Observer;
 use super::consumers::{ConsumerFinding, ConsumerFindingKind};
 use super::fault_log::FaultId;
 use super::ranges::OffsetSet;
@@ -10,8 +9,6 @@ use super::retries::{Affected, SendFinding, SendFindingKind, SendFindings};
 use super::scan::Scanner;
 use super::sends::Sends;
 use crate::faults::chaos::exploration::{Consequence, ConsequenceKind};
-use crate::protocol::messages::DeleteTopicsRequest;
-use crate::protocol::topic_id;
 use crate::runtime::Handle;
 use crate::types::printable::{pluralize, quoted};
 use crate::types::{MetadataImage, TopicId, TopicName, TopicPartition};
@@ -46,29 +43,6 @@ pub(super) struct Findings {
 pub(super) struct DeletedTopic {
     pub(super) name: TopicName,
     pub(super) findings: Findings,
-}
-
-impl Observer {
-    /// Checks the topics while their logs still exist. Tests often delete their topics before they end.
-    pub(in crate::faults) fn check_before_deletion(&self, handle: &Handle, request: &DeleteTopicsRequest) {
-        let image = handle.image();
-        let names = request.topics.iter().filter_map(|topic| topic.name.as_ref()).chain(&request.topic_names);
-        let by_name = names.filter_map(|name| image.topic(name));
-        let by_id = request.topics.iter().filter_map(|topic| image.topic_by_id(topic_id(topic.topic_id)));
-        let mut topics = BTreeMap::new();
-        topics.extend(by_name.chain(by_id).map(|topic| (topic.id, topic.name.clone())));
-
-        let notes = self.history.lock().notes();
-        for (id, name) in topics {
-            let findings = Findings::of(&notes, handle, &BTreeSet::from([id]), None);
-            let deleted = &mut self.history.lock().deleted;
-            if findings.is_empty() {
-                deleted.remove(&id);
-            } else {
-                deleted.insert(id, DeletedTopic { name, findings });
-            }
-        }
-    }
 }
 
 impl Findings {
@@ -122,7 +96,7 @@ impl Findings {
         self.is_exhausted |= other.is_exhausted;
     }
 
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.listed.is_empty() && self.unclear.is_empty() && !self.is_partial && !self.is_exhausted
     }
 }

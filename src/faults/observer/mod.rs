@@ -17,6 +17,7 @@ mod retries;
 mod scan;
 mod sends;
 mod transactions;
+mod units;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,30 +29,27 @@ use tokio::sync::Semaphore;
 use consumers::Consumers;
 pub(crate) use fault_log::FaultId;
 use fault_log::{FaultKind, FaultLog, LoggedFault, Origin};
-use findings::{DeletedTopic, Notes};
+use findings::{DeletedTopic, Findings, Notes};
 pub(crate) use report::ReportScope;
 pub(super) use request::Partitions;
 pub(crate) use request::{ObservedConnection, ObservedRequest};
 use sends::Sends;
-use transactions::Transactions;
+use transactions::{Producer, Transactions};
+use units::Tick;
 
 use super::applications::{Application, Ending};
 use super::chaos::ChaosEvent;
 use super::fault::Fault;
 use crate::faults::context::Context;
-use crate::protocol::{ApiKey, Request};
+use crate::protocol::batch::BatchHeader;
+use crate::protocol::messages::DeleteTopicsRequest;
+use crate::protocol::{ApiKey, Request, topic_id};
+use crate::runtime::Handle;
 use crate::types::printable::quoted;
-use crate::types::{GroupId, TopicId};
+use crate::types::{GroupId, Offset, TopicId, TopicPartition};
 
 /// The maximum size of the Produce requests in flight whose batches the observer keeps until they are acknowledged.
 const HELD_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// The estimated size of a map entry, without the names that it refers to.
-const ENTRY_BYTES: usize = 256;
-
-/// A position in the order of all observed events.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Tick(u64);
-
 /// What the broker has seen since the test began. It outlives restarts of the broker.
 #[derive(Debug)]
 pub(crate) struct Observer {
@@ -76,6 +74,16 @@ struct History {
 impl History {
     fn notes(&self) -> Notes {
         Notes { consumers: self.consumers.findings(), sends: self.sends.clone() }
+    }
+
+    fn acknowledged(&mut self, partition: TopicPartition, header: &BatchHeader, offset: Offset) {
+        if header.has_producer() {
+            self.sends.acknowledged(partition, header);
+        }
+        if header.attributes.is_transactional() {
+            let producer = Producer { id: header.producer_id.0, epoch: header.producer_epoch.0 };
+            self.transactions.wrote(producer, partition, offset);
+        }
     }
 }
 
@@ -163,6 +171,27 @@ impl Observer {
     /// Whether a fault has occurred.
     pub(super) fn has_faults(&self) -> bool {
         self.history.lock().faults.iter().next().is_some()
+    }
+
+    /// Checks the topics while their logs still exist. Tests often delete their topics before they end.
+    pub(super) fn check_before_deletion(&self, handle: &Handle, request: &DeleteTopicsRequest) {
+        let image = handle.image();
+        let names = request.topics.iter().filter_map(|topic| topic.name.as_ref()).chain(&request.topic_names);
+        let by_name = names.filter_map(|name| image.topic(name));
+        let by_id = request.topics.iter().filter_map(|topic| image.topic_by_id(topic_id(topic.topic_id)));
+        let mut topics = BTreeMap::new();
+        topics.extend(by_name.chain(by_id).map(|topic| (topic.id, topic.name.clone())));
+
+        let notes = self.history.lock().notes();
+        for (id, name) in topics {
+            let findings = Findings::of(&notes, handle, &BTreeSet::from([id]), None);
+            let deleted = &mut self.history.lock().deleted;
+            if findings.is_empty() {
+                deleted.remove(&id);
+            } else {
+                deleted.insert(id, DeletedTopic { name, findings });
+            }
+        }
     }
 
     fn record(&self, fault: LoggedFault) -> Option<FaultId> {

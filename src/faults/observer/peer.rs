@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::Tick;
 use super::fault_log::FaultId;
+use super::units::Tick;
 
 /// A client id on a host. Many libraries give all their clients the same id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

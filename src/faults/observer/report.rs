@@ -173,7 +173,7 @@ fn name_with_hits(fault: &LoggedFault) -> String {
 mod tests {
     use super::*;
     use crate::faults::chaos::exploration::ConsequenceKind;
-    use crate::faults::observer::Tick;
+    use crate::faults::observer::units::Tick;
 
     #[test]
     fn only_chaos_mode_can_make_a_consequence_a_symptom() {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Tick;
 use super::fault_log::FaultId;
+use super::units::Tick;
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::Handle;
 use crate::types::{CollectMap, Offset, ProducerId, TopicId, TopicPartition};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::ENTRY_BYTES;
 use super::consumers::Commit;
+use super::units::ENTRY_BYTES;
 use crate::types::{GroupId, Offset, TopicPartition};
 
 /// The estimated memory at which further writes and offsets are not followed.

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::RevokeTime;
 use crate::protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use crate::protocol::messages::{ConsumerGroupHeartbeatResponse, SyncGroupResponse};
 use crate::protocol::{Response, consumer, message, topic_id, wire_uuid};
@@ -20,6 +19,13 @@ const REREAD_WAIT: Duration = Duration::from_secs(3);
 const PARTITIONS_MAX: usize = 1_000;
 /// The assignors whose members accept any assignment. That of Kafka Streams, for example, repeats it in its user data.
 const PLAIN_ASSIGNORS: &[&str] = &["range", "roundrobin", "sticky", "cooperative-sticky", "RoundRobinAssigner"];
+
+/// When a member loses its partitions, relative to the records of a fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RevokeTime {
+    BeforeFetch,
+    AfterFetch,
+}
 
 /// What all connections of a consumer have in common.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

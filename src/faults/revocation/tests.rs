@@ -1,12 +1,14 @@
 //! Seeded members that fetch, send heartbeats and stall in any order while they are revoked.
 
+use super::requests::upper_half;
 use super::*;
+use crate::protocol::errors::top_level_error;
 use crate::protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use crate::protocol::messages::{
     ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, SyncGroupResponse,
 };
-use crate::protocol::{consumer, message, wire_uuid};
-use crate::types::{MetadataImage, Rng, TopicId, TopicImage};
+use crate::protocol::{Response, consumer, message, wire_uuid};
+use crate::types::{MetadataImage, Rng, TopicId, TopicImage, TopicPartition};
 
 const TOPIC: TopicId = TopicId::from_bytes([7; 16]);
 const ALL: [i32; 3] = [0, 1, 2];

@@ -46,7 +46,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             request.observed = Some(connection.begin(&context, api, decode)?);
         }
 
-        let faults = &context.faults;
+        let faults = &self.context.shared.faults;
         let hit = if self.context.caller.as_ref().is_some_and(Caller::is_frozen) {
             Some(Hit { id: None, injected: Some(InjectedFault::unanswered(Handling::Discard, None)) })
         } else if faults.has_any(api) {
@@ -67,7 +67,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn fault_context(&self) -> faults::Context {
         let context = &self.context;
         faults::Context {
-            faults: Arc::clone(&context.shared.faults),
             handle: context.handle().clone(),
             handlers: Arc::new(context.clone()),
             version: context.version,
@@ -121,13 +120,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if request.api == ApiKey::DeleteTopics
             && let Request::DeleteTopics(deletion) = decode()?
         {
-            context.faults.before_deletion(&context.handle, &deletion);
+            self.context.shared.faults.before_deletion(&context.handle, &deletion);
         }
         let work = self.begin_without_faults(request, decode).await?;
         let is_followed = request.api == ApiKey::LeaveGroup || request.api.traffic().is_some();
         if self.observed.is_none() || !is_followed || request.api == ApiKey::Produce {
             return Ok(work);
         }
-        Ok(context.faults.follow(context, &decode()?, work))
+        Ok(self.context.shared.faults.follow(context, &decode()?, work))
     }
 }

@@ -1,54 +1,25 @@
 //! Finds the offsets that a group received twice, and those that it committed without fetching them.
 
+mod ledger;
 mod partition;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
 
+use ledger::Ledger;
+pub(super) use ledger::{ConsumerFinding, ConsumerFindingKind};
 use partition::ObservedPartition;
+pub(super) use partition::{Commit, FetchPoint};
 
 use super::fault_log::{FaultId, FaultLog};
 use super::peer::{ClientName, Peer};
 use super::ranges::OffsetSet;
-use super::{ENTRY_BYTES, Tick};
+use super::units::Tick;
 use crate::types::{GroupId, Offset, TopicPartition};
 
 /// The estimated memory at which consumers are no longer followed. Dropping old entries instead would make their
 /// offsets look as if they had not been fetched.
 const BYTES_MAX: usize = 32 * 1024 * 1024;
-
-/// A finding about some offsets of a partition.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ConsumerFinding {
-    pub(super) cause: Option<FaultId>,
-    pub(super) partition: TopicPartition,
-    /// `None` for a consumer whose group is unknown.
-    pub(super) group: Option<GroupId>,
-    pub(super) kind: ConsumerFindingKind,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ConsumerFindingKind {
-    /// With the ids of the clients that received the offsets.
-    DeliveredTwice {
-        first: Arc<str>,
-        second: Arc<str>,
-    },
-    CommittedUnfetched,
-    /// The group had received the offsets, and resumed after them. This is a loss only if its work was unfinished.
-    ResumedAfter,
-}
-
-/// An offset that a group has committed.
-#[derive(Clone, Debug)]
-pub(super) struct Commit {
-    pub(super) group: GroupId,
-    pub(super) partition: TopicPartition,
-    pub(super) offset: Offset,
-    /// False if the commit may come from an admin client that moves the group on purpose.
-    pub(super) is_by_application: bool,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
@@ -56,13 +27,6 @@ pub(super) struct Consumers {
     assignments: BTreeMap<(GroupId, ClientName), Tick>,
     partitions: BTreeMap<TopicPartition, ObservedPartition>,
     ledger: Ledger,
-}
-
-/// The findings, and the memory that all notes about consumers take.
-#[derive(Debug, Default)]
-struct Ledger {
-    findings: BTreeMap<ConsumerFinding, OffsetSet>,
-    bytes: usize,
 }
 
 impl Consumers {
@@ -137,33 +101,6 @@ impl Consumers {
             ObservedPartition::new(partition)
         });
         change(observed, &mut self.ledger);
-    }
-}
-
-/// The offset of a fetch, and the time of its arrival.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct FetchPoint {
-    pub(super) offset: Offset,
-    pub(super) now: Tick,
-}
-
-impl Ledger {
-    /// Accounts for a new entry with names of this size. Its map may allocate a whole node for it.
-    const fn charge(&mut self, name_bytes: usize) {
-        self.bytes += 4 * ENTRY_BYTES + name_bytes;
-    }
-
-    /// Adds a range to a set, and accounts for it.
-    fn insert(&mut self, set: &mut OffsetSet, range: Range<Offset>) {
-        if set.insert(range) {
-            self.bytes += ENTRY_BYTES;
-        }
-    }
-
-    fn add_finding(&mut self, finding: ConsumerFinding, range: Range<Offset>) {
-        if self.findings.entry(finding).or_default().insert(range) {
-            self.bytes += ENTRY_BYTES;
-        }
     }
 }
 

@@ -8,15 +8,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{Commit, ConsumerFinding, ConsumerFindingKind, FetchPoint, Ledger};
-use crate::faults::observer::Tick;
+use super::ledger::{ConsumerFinding, ConsumerFindingKind, Ledger};
 use crate::faults::observer::fault_log::{FaultId, FaultKind, FaultLog, Period};
 use crate::faults::observer::peer::{ClientName, Peer};
 use crate::faults::observer::ranges::OffsetSet;
+use crate::faults::observer::units::Tick;
 use crate::types::{GroupId, Offset, TopicPartition};
 
 /// With this many readers, a new one displaces one whose connection has closed.
 const READERS_KEPT: usize = 100;
+
+/// An offset that a group has committed.
+#[derive(Clone, Debug)]
+pub(in crate::faults::observer) struct Commit {
+    pub(in crate::faults::observer) group: GroupId,
+    pub(in crate::faults::observer) partition: TopicPartition,
+    pub(in crate::faults::observer) offset: Offset,
+    /// False if the commit may come from an admin client that moves the group on purpose.
+    pub(in crate::faults::observer) is_by_application: bool,
+}
+
+/// The offset of a fetch, and the time of its arrival.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::faults::observer) struct FetchPoint {
+    pub(in crate::faults::observer) offset: Offset,
+    pub(in crate::faults::observer) now: Tick,
+}
 
 #[derive(Debug)]
 pub(super) struct ObservedPartition {

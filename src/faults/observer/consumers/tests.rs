@@ -1,5 +1,7 @@
 //! The attribution of connections to groups, and the memory limit. The integration tests cover the whole report.
 
+use std::sync::Arc;
+
 use super::*;
 use crate::faults::observer::peer::{Closed, ConnectionLife};
 

@@ -1,6 +1,9 @@
 //! Extracts from requests and responses what the observer needs.
 
 use std::ops::Range;
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
 
 use super::partitions::Partitions;
 use super::produce::HeldBatches;
@@ -49,10 +52,11 @@ impl RequestSummary {
         )
     }
 
-    pub(super) fn of(context: &Context, request: &Request) -> Self {
+    /// `held_bytes` limits the memory of the batches that are kept.
+    pub(super) fn of(context: &Context, request: &Request, held_bytes: &Arc<Semaphore>) -> Self {
         let partitions = Partitions(context.handle.image());
         match request {
-            Request::Produce(request) => Self::Produce(HeldBatches::of(context, request, &partitions)),
+            Request::Produce(request) => Self::Produce(HeldBatches::of(context, request, &partitions, held_bytes)),
             Request::Fetch(request) => Self::Fetch(partitions.positions(request)),
             Request::SyncGroup(request) => Self::Assignment(request.group_id.as_str().into()),
             Request::ConsumerGroupHeartbeat(request) => Self::Assignment(request.group_id.as_str().into()),

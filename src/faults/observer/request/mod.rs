@@ -8,15 +8,18 @@ use std::sync::{Arc, OnceLock};
 
 use messages::RequestSummary;
 pub(in crate::faults) use partitions::Partitions;
+use produce::{HeldBatch, HeldBatches};
 
 use super::consumers::{Commit, FetchPoint};
 use super::fault_log::{FaultId, FaultKind};
 use super::peer::{ClientName, Closed, ConnectionLife, Peer};
 use super::sends::{FailedSend, Fate, Records};
 use super::transactions::Producer;
-use super::{History, Observer, Tick};
+use super::units::Tick;
+use super::{History, Observer};
 use crate::faults::context::Context;
 use crate::faults::{Faults, Handling, Hit};
+use crate::protocol::batch::BatchHeader;
 use crate::protocol::errors::top_level_error;
 use crate::protocol::messages::FetchResponse;
 use crate::protocol::{ApiKey, Request, Response, WireError};
@@ -66,8 +69,11 @@ impl ObservedConnection {
         let client = ClientName { id: Arc::clone(&context.client_id), host: Arc::clone(&context.client_host) };
         let peer = Peer { client, connection: Arc::clone(&self.life) };
         let arrived_at = observer.tick();
-        let summary =
-            if RequestSummary::covers(api) { RequestSummary::of(context, &decode()?) } else { RequestSummary::Other };
+        let summary = if RequestSummary::covers(api) {
+            RequestSummary::of(context, &decode()?, &observer.held_bytes)
+        } else {
+            RequestSummary::Other
+        };
         if let RequestSummary::Fetch(positions) = &summary {
             let history = &mut *observer.history.lock();
             for (partition, offset) in positions {
@@ -157,6 +163,68 @@ impl ObservedRequest {
             RequestSummary::EndTxn { producer, is_commit } => self.end_transaction(producer, is_commit, sent),
             RequestSummary::Other => {}
         }
+    }
+
+    fn end_produce(&self, held: HeldBatches, sent: Option<&Response>) {
+        let partitions = self.partitions();
+        let acknowledged = partitions.accepted(sent);
+        let stored = partitions.accepted(self.real_response());
+        let history = &mut *self.observer().history.lock();
+        if self.arrived_at < history.since {
+            return;
+        }
+        let is_delayed = self.fault.is_some_and(|fault| history.faults.kind_of(fault) == Some(FaultKind::Delay));
+        for HeldBatch { partition, header, bytes, log_end } in held.batches {
+            if let Some(offset) = acknowledged.get(&partition) {
+                history.acknowledged(partition, &header, *offset);
+                if !is_delayed {
+                    continue;
+                }
+            }
+            let Some(bytes) = bytes else {
+                history.sends.has_overflowed = true;
+                continue;
+            };
+            let fate = if acknowledged.contains_key(&partition) {
+                Fate::Late
+            } else if self.is_rejected {
+                Fate::Rejected
+            } else if stored.contains_key(&partition) {
+                Fate::Stored
+            } else {
+                Fate::Unknown
+            };
+            let failed = FailedSend {
+                cause: self.cause_of_failure(history, &header),
+                client_id: Arc::clone(&self.peer.client.id),
+                partition,
+                log_end,
+                arrived_at: self.arrived_at,
+                failed_at: self.observer().tick(),
+                fate,
+                records: Records::Batch(header, bytes),
+            };
+            history.sends.add(failed, &self.handle);
+        }
+    }
+
+    /// The fault that kept a batch from being acknowledged. It may have hit another request.
+    fn cause_of_failure(&self, history: &History, header: &BatchHeader) -> Option<FaultId> {
+        let is_delay = |fault| history.faults.kind_of(fault) == Some(FaultKind::Delay);
+        if self.fault.is_some_and(|fault| !is_delay(fault)) {
+            return self.fault;
+        }
+        let connection = &self.peer.connection;
+        if let Some(fault) = connection.closing_fault.get() {
+            return Some(*fault);
+        }
+        if let Some(crash) = history.faults.crash_since(connection.opened_at) {
+            return Some(crash);
+        }
+        if self.fault.is_none() && header.has_producer() {
+            return history.sends.last_cause(header.producer_id);
+        }
+        self.fault
     }
 
     fn end_fetch(&self, response: &FetchResponse) {
