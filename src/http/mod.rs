@@ -1,7 +1,15 @@
 //! The HTTP server: metrics, health checks, the web UI, group explanations, waits, backups and test control.
 //!
-//! [`routes`] has the table of routes, and [`registry`] serves the schema registry on a second listener. The number of
-//! connections and their lifetime are limited. Only the health checks run on a tokio worker.
+//! [`routes`] has the table of routes, and [`registry`] serves the schema registry on a second listener.
+//!
+//! # Invariants
+//!
+//! - A request passes the [`access`] rule before its handler runs, and before it gets a 404 or 405. The health checks
+//!   are exempt, and backups have their own check.
+//! - Only the health checks run on a tokio worker, because the work of other routes can grow with the broker's state.
+//! - A listener serves at most [`Service::connections_max`] connections. Further ones wait in the accept queue.
+//! - Every phase of a connection has a time limit: the TLS handshake, each request's headers and the last response.
+//! - After a stop, each response closes its connection, and no client delays the stop by more than [`DRAIN_TIMEOUT`].
 
 pub(crate) mod access;
 mod auth;
