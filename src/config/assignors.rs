@@ -58,6 +58,7 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::ConsumerAssignor;
 
     #[test]
     fn only_kafkas_built_in_assignor_classes_are_accepted() {
@@ -68,7 +69,7 @@ mod tests {
         }
         let key = "group.consumer.assignors";
         config.set(key, &format!("range, {PACKAGE}assignor.UniformAssignor")).unwrap().unwrap();
-        assert_eq!(config.group_consumer_assignors, ["range", "uniform"]);
+        assert_eq!(config.group_consumer_assignors, [ConsumerAssignor::Range, ConsumerAssignor::Uniform]);
         assert!(config.set(key, "com.example.RangeAssignor").unwrap().is_err());
     }
 }

@@ -7,10 +7,14 @@ use std::collections::BTreeMap;
 
 use super::ConfigError;
 use super::assignors::with_short_names;
+use super::choices::{
+    CleanupPolicy, CompatibilityLevel, CompressionType, ConsumerAssignor, Durability, MessageTimestampType,
+    MigrationPolicy, RebalanceProtocol, ShareAssignor, TopologyUpdates,
+};
 use super::key::Bounds;
 use super::names::{is_broker_setting, is_security, unknown_setting};
 use super::security::IP_OVERRIDES;
-use super::table::{ClassName, config_table};
+use super::table::{ClassName, Spelled, config_table};
 use crate::memory::{Budget, process_limit};
 
 config_table! {
@@ -19,7 +23,7 @@ config_table! {
         // Streamkeeper only
         /// When a write is acknowledged: `synced` waits for the fsync, and `relaxed` only for the write to the
         /// operating system. With `relaxed`, a power failure can lose everything since the last checkpoint.
-        durability: String = "durability", "synced", Bounds::OneOf(&["synced", "relaxed"]), fixed;
+        durability: Durability = "durability", "synced", Bounds::OneOf(Durability::NAMES), fixed;
         /// Disk space for the journal (the write-ahead log), in bytes. This also bounds recovery time. A checkpoint
         /// starts when a quarter of it is used. With dumps enabled, the journal may use twice this space. On a volume
         /// smaller than 4 GiB the default is 1/16 of the volume.
@@ -65,7 +69,7 @@ config_table! {
         /// limit below 8 GiB the default is 1/32 of the limit.
         schema_registry_max_bytes: i64 = "schema.registry.max.bytes", "268435456", Bounds::AtLeast(1), fixed, internal;
         /// The registry's compatibility level, unless `PUT /config` has set another.
-        schema_compatibility_level: String = "schema.compatibility.level", "BACKWARD", Bounds::OneOfAnyCase(&["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"]), fixed, internal;
+        schema_compatibility_level: Spelled<CompatibilityLevel> = "schema.compatibility.level", "BACKWARD", Bounds::OneOfAnyCase(CompatibilityLevel::NAMES), fixed, internal;
         /// Maximum number of series in each per-group, per-topic, per-partition or per-task metric.
         metrics_max_series: i32 = "metrics.max.series", "10000", Bounds::AtLeast(0), fixed;
         /// Topics to create at startup if they do not exist, for example `orders:6;payments:3:cleanup.policy=compact`.
@@ -166,7 +170,7 @@ config_table! {
         // Topic defaults
         /// Compression codec of stored batches. `producer` keeps the producer's codec. With any other value, batches
         /// that arrive with a different codec are re-encoded.
-        compression_type: String = "compression.type", "producer", Bounds::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), dynamic;
+        compression_type: CompressionType = "compression.type", "producer", Bounds::OneOf(CompressionType::NAMES), dynamic;
         /// Accepted, no effect: gzip always uses a fixed compression level.
         compression_gzip_level: i32 = "compression.gzip.level", "-1", Bounds::BetweenOr(1, 9, -1), dynamic;
         /// Accepted, no effect: lz4 always uses a fixed compression level.
@@ -174,7 +178,7 @@ config_table! {
         /// Accepted, no effect: zstd always uses a fixed compression level.
         compression_zstd_level: i32 = "compression.zstd.level", "3", Bounds::Between(-131_072, 22), dynamic;
         /// Whether old segments are deleted, compacted, or both.
-        log_cleanup_policy: Vec<String> = "log.cleanup.policy", "delete", Bounds::OneOf(&["compact", "delete"]), dynamic;
+        log_cleanup_policy: Vec<CleanupPolicy> = "log.cleanup.policy", "delete", Bounds::OneOf(CleanupPolicy::NAMES), dynamic;
         /// Whether log compaction is enabled.
         log_cleaner_enable: bool = "log.cleaner.enable", "true", Bounds::Any, fixed;
         /// Time that compaction sleeps when there is nothing to compact, in milliseconds.
@@ -208,7 +212,7 @@ config_table! {
         log_message_timestamp_before_max_ms: i64 = "log.message.timestamp.before.max.ms", "9223372036854775807", Bounds::AtLeast(0), dynamic;
         /// Whether records keep the producer's timestamp (`CreateTime`) or get the time of the append
         /// (`LogAppendTime`).
-        log_message_timestamp_type: String = "log.message.timestamp.type", "CreateTime", Bounds::OneOf(&["CreateTime", "LogAppendTime"]), dynamic;
+        log_message_timestamp_type: MessageTimestampType = "log.message.timestamp.type", "CreateTime", Bounds::OneOf(MessageTimestampType::NAMES), dynamic;
         /// Accepted, no effect: segment files grow as they are written.
         log_preallocate: bool = "log.preallocate", "false", Bounds::Any, dynamic;
         /// Accepted, no effect: tiered storage is not supported.
@@ -277,7 +281,7 @@ config_table! {
         // All group types
         /// The enabled group protocols, which must include `classic`. Share groups are enabled even if `share` is not
         /// listed.
-        group_coordinator_rebalance_protocols: Vec<String> = "group.coordinator.rebalance.protocols", "classic,consumer,streams", Bounds::OneOf(&["consumer", "classic", "share", "streams"]), fixed;
+        group_coordinator_rebalance_protocols: Vec<RebalanceProtocol> = "group.coordinator.rebalance.protocols", "classic,consumer,streams", Bounds::OneOf(RebalanceProtocol::NAMES), fixed;
 
         // Classic groups
         /// Minimum session timeout that a classic group member may request, in milliseconds.
@@ -305,9 +309,9 @@ config_table! {
         /// Maximum number of members in a consumer group.
         group_consumer_max_size: i32 = "group.consumer.max.size", "2147483647", Bounds::AtLeast(1), fixed;
         /// Assignors available to consumer groups. The first is the default.
-        group_consumer_assignors: Vec<String> = "group.consumer.assignors", "uniform,range", Bounds::SomeOf(&["uniform", "range"]), fixed;
+        group_consumer_assignors: Vec<ConsumerAssignor> = "group.consumer.assignors", "uniform,range", Bounds::SomeOf(ConsumerAssignor::NAMES), fixed;
         /// Directions in which a group may migrate between the classic and the consumer protocol.
-        group_consumer_migration_policy: String = "group.consumer.migration.policy", "bidirectional", Bounds::OneOfAnyCase(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]), fixed;
+        group_consumer_migration_policy: Spelled<MigrationPolicy> = "group.consumer.migration.policy", "bidirectional", Bounds::OneOfAnyCase(MigrationPolicy::NAMES), fixed;
         /// Minimum time between two target assignments of a consumer group, in milliseconds.
         group_consumer_assignment_interval_ms: i32 = "group.consumer.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic;
         /// Minimum assignment interval that a consumer group may configure, in milliseconds.
@@ -337,7 +341,7 @@ config_table! {
         /// Maximum number of open share sessions.
         group_share_max_share_sessions: i32 = "group.share.max.share.sessions", "2000", Bounds::AtLeast(1), fixed;
         /// Accepted, no effect: `simple` is the only assignor for share groups.
-        group_share_assignors: Vec<String> = "group.share.assignors", "simple", Bounds::SomeOf(&["simple"]), fixed;
+        group_share_assignors: Vec<ShareAssignor> = "group.share.assignors", "simple", Bounds::SomeOf(ShareAssignor::NAMES), fixed;
         /// Minimum time between two target assignments of a share group, in milliseconds.
         group_share_assignment_interval_ms: i32 = "group.share.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic;
         /// Minimum assignment interval that a share group may configure, in milliseconds.
@@ -416,7 +420,7 @@ config_table! {
         group_streams_topology_description_plugin_class: Option<ClassName> = "group.streams.topology.description.plugin.class", unset, Bounds::OneOf(&["embedded"]), fixed;
         /// Whether streams groups accept a changed topology. With `reject` they never do, as in Kafka. With
         /// `when-empty` a group does while it has no live members, if the change provably keeps its state.
-        group_streams_topology_updates: String = "group.streams.topology.updates", "reject", Bounds::OneOf(super::TopologyUpdates::VALUES), dynamic, internal;
+        group_streams_topology_updates: TopologyUpdates = "group.streams.topology.updates", "reject", Bounds::OneOf(TopologyUpdates::NAMES), dynamic, internal;
         /// Interval at which a streams group member reports its task offsets, in milliseconds.
         group_streams_task_offset_interval_ms: i32 = "group.streams.task.offset.interval.ms", "60000", Bounds::AtLeast(1), fixed, internal;
         /// Minimum task offset interval that a streams group may configure, in milliseconds.

@@ -1,7 +1,7 @@
 //! Constraints between settings, as Kafka checks them at startup in `GroupCoordinatorConfig`, `ShareGroupConfig` and
 //! `KafkaConfig`. Dynamic changes go through the same checks.
 
-use super::{Config, ConfigError, list_elements};
+use super::{Config, ConfigError, RebalanceProtocol, list_elements};
 
 /// Maximum length of `cluster.id`. The ids that Kafka generates have 22 characters.
 const CLUSTER_ID_CHARS_MAX: usize = 64;
@@ -85,8 +85,7 @@ impl Config {
     fn check_classic_groups(&self) -> Result<(), ConfigError> {
         // Kafka does not check this, but no member could join if the minimum exceeded the maximum.
         self.check_at_least("group.max.session.timeout.ms", "group.min.session.timeout.ms")?;
-        let protocols = &self.group_coordinator_rebalance_protocols;
-        if !protocols.iter().any(|protocol| protocol == "classic") {
+        if !self.group_coordinator_rebalance_protocols.contains(&RebalanceProtocol::Classic) {
             let text = "Disabling the 'classic' protocol is not supported.";
             return Err(ConfigError::new("group.coordinator.rebalance.protocols", text));
         }

@@ -3,7 +3,7 @@
 //! Each of the three kinds has a table with one row per key: name, type, default, bounds, whether it is dynamic,
 //! and a description. Parsing, `DescribeConfigs`, `AlterConfigs`, `IncrementalAlterConfigs` and `--help` all use these
 //! rows, and no key is defined anywhere else. `known.rs` lists the Kafka keys that are accepted but have no effect on a
-//! single node.
+//! single node. `choices.rs` has the enums of the enumerated settings.
 
 mod assignors;
 mod authorizer;
@@ -34,9 +34,13 @@ mod unsupported;
 mod volume;
 
 pub use broker::Config;
+pub use choices::{
+    CleanupPolicy, CompatibilityLevel, CompressionType, ConsumerAssignor, Durability, IsolationLevel,
+    MessageTimestampType, MigrationPolicy, RebalanceProtocol, ShareAssignor, TopologyUpdates,
+};
 pub use environment::{container_listeners, environment_settings};
 pub use group::GroupConfig;
-pub use key::ConfigError;
+pub use key::{ConfigError, OffsetReset};
 pub use listeners::{Address, Listener, parse_address};
 pub use new_topic::NewTopic;
 #[cfg(feature = "cli")]
@@ -45,7 +49,7 @@ pub(crate) use properties::similar;
 pub use properties::{Setting, nearest, parse_properties};
 pub(crate) use response_limit::response_entry_bytes_max;
 pub use sources::Warning;
-pub use table::ClassName;
+pub use table::{ClassName, Spelled};
 pub use text::properties_text;
 pub use topic::TopicConfig;
 
@@ -62,13 +66,11 @@ pub use {
 
 pub(crate) use assignors::{BALANCED, HIGHLY_AVAILABLE, STICKY};
 pub(crate) use authorizer::AuthorizerConfig;
-pub(crate) use choices::MigrationPolicy;
 pub(crate) use dev::{DEV_PLACE, DEV_SETTINGS};
 pub(crate) use environment::jaas_file;
-pub(crate) use group::TopologyUpdates;
 pub(crate) use images::{ImageSettings, Variables};
 pub(crate) use ip_limits::parse_ip_overrides;
-pub(crate) use key::{OffsetReset, list_elements};
+pub(crate) use key::list_elements;
 pub(crate) use listeners::{SecurityProtocol, host_name};
 pub(crate) use names::{broker_key, is_broker_setting, listener_key, unknown_setting};
 #[cfg(feature = "cli")]

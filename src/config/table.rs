@@ -79,22 +79,100 @@ impl Value for ClassName {
     }
 }
 
-impl Value for Vec<String> {
+impl<T: Value> Value for Vec<T> {
     const KIND: Kind = Kind::List;
     fn read(text: &str) -> Option<Self> {
         let mut seen = BTreeSet::new();
-        let mut distinct = Vec::new();
-        for element in list_elements(text) {
-            if seen.insert(element) {
-                distinct.push(element.to_owned());
-            }
-        }
-        Some(distinct)
+        list_elements(text).filter(|element| seen.insert(*element)).map(T::read).collect()
     }
     fn write(&self) -> Option<String> {
-        Some(self.join(","))
+        let elements: Vec<String> = self.iter().filter_map(T::write).collect();
+        Some(elements.join(","))
     }
 }
+
+/// The enum of an enumerated setting.
+pub(super) trait Choice: Sized {
+    /// Parses trimmed text that [`Key::check`](super::Key::check) has accepted. That check decides whether case matters.
+    fn parse(text: &str) -> Option<Self>;
+}
+
+/// A value that has several spellings. As in Kafka, `DescribeConfigs` reports the one that was set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Spelled<T> {
+    value: T,
+    text: String,
+}
+
+impl<T: Copy> Spelled<T> {
+    /// The parsed value.
+    #[must_use]
+    pub fn value(&self) -> T {
+        self.value
+    }
+
+    /// The value as it was set.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+}
+
+impl<T: Choice> Value for Spelled<T> {
+    const KIND: Kind = Kind::String;
+    fn read(text: &str) -> Option<Self> {
+        let text = text.trim();
+        Some(Self { value: T::parse(text)?, text: text.to_owned() })
+    }
+    fn write(&self) -> Option<String> {
+        Some(self.text.clone())
+    }
+}
+
+/// Generates the enums of enumerated settings from variants of the form `Variant = "name",`. A row of a table has the
+/// enum as its type, and the enum's `NAMES` in its bounds.
+macro_rules! choices {
+    ($(
+        $(#[$attribute:meta])*
+        pub enum $choice:ident { $($(#[$variant_attribute:meta])* $variant:ident = $name:literal,)+ }
+    )+) => {$(
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        $(#[$attribute])*
+        pub enum $choice {
+            $($(#[$variant_attribute])* $variant,)+
+        }
+
+        impl $choice {
+            /// The names of all values, in the order in which error messages list them.
+            pub const NAMES: &[&str] = &[$($name),+];
+
+            /// The value's name in a setting.
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)+
+                }
+            }
+        }
+
+        impl $crate::config::table::Choice for $choice {
+            fn parse(text: &str) -> Option<Self> {
+                [$(Self::$variant),+].into_iter().find(|choice| choice.name().eq_ignore_ascii_case(text))
+            }
+        }
+
+        impl $crate::config::table::Value for $choice {
+            const KIND: $crate::config::Kind = $crate::config::Kind::String;
+            fn read(text: &str) -> Option<Self> {
+                $crate::config::table::Choice::parse(text.trim())
+            }
+            fn write(&self) -> Option<String> {
+                Some(self.name().to_owned())
+            }
+        }
+    )+};
+}
+pub(super) use choices;
 
 impl<T: Value> Value for Option<T> {
     const KIND: Kind = T::KIND;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::choices::{CleanupPolicy, CompressionType, MessageTimestampType};
 use super::key::{Bounds, Key, Kind};
 use super::table::config_table;
 use super::{Config, ConfigError, pairs};
@@ -28,14 +29,14 @@ config_table! {
     /// The effective settings of a topic.
     pub struct TopicConfig, rows TOPIC_KEYS and RETENTION_HOLD {
         /// Whether old segments are deleted, compacted, or both. With an empty list, all records are retained.
-        cleanup_policy: Vec<String> = "cleanup.policy", "delete", Bounds::OneOf(&["compact", "delete"]), dynamic like "log.cleanup.policy";
+        cleanup_policy: Vec<CleanupPolicy> = "cleanup.policy", "delete", Bounds::OneOf(CleanupPolicy::NAMES), dynamic like "log.cleanup.policy";
         /// Accepted, no effect: gzip always uses a fixed compression level.
         compression_gzip_level: i32 = "compression.gzip.level", "-1", Bounds::BetweenOr(1, 9, -1), dynamic like "compression.gzip.level";
         /// Accepted, no effect: lz4 always uses a fixed compression level.
         compression_lz4_level: i32 = "compression.lz4.level", "9", Bounds::Between(1, 17), dynamic like "compression.lz4.level";
         /// Compression codec of stored batches. `producer` keeps the producer's codec. With any other value, batches
         /// that arrive with a different codec are re-encoded.
-        compression_type: String = "compression.type", "producer", Bounds::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), dynamic like "compression.type";
+        compression_type: CompressionType = "compression.type", "producer", Bounds::OneOf(CompressionType::NAMES), dynamic like "compression.type";
         /// Accepted, no effect: zstd always uses a fixed compression level.
         compression_zstd_level: i32 = "compression.zstd.level", "3", Bounds::Between(-131_072, 22), dynamic like "compression.zstd.level";
         /// Time that compaction retains tombstones, in milliseconds.
@@ -74,7 +75,7 @@ config_table! {
         message_timestamp_before_max_ms: i64 = "message.timestamp.before.max.ms", "9223372036854775807", Bounds::AtLeast(0), dynamic like "log.message.timestamp.before.max.ms";
         /// Whether records keep the producer's timestamp (`CreateTime`) or get the time of the append
         /// (`LogAppendTime`).
-        message_timestamp_type: String = "message.timestamp.type", "CreateTime", Bounds::OneOf(&["CreateTime", "LogAppendTime"]), dynamic like "log.message.timestamp.type";
+        message_timestamp_type: MessageTimestampType = "message.timestamp.type", "CreateTime", Bounds::OneOf(MessageTimestampType::NAMES), dynamic like "log.message.timestamp.type";
         /// Fraction of uncompacted bytes at which the log becomes eligible for compaction.
         min_cleanable_dirty_ratio: f64 = "min.cleanable.dirty.ratio", "0.5", Bounds::BetweenDoubles(0.0, 1.0), dynamic like "log.cleaner.min.cleanable.ratio";
         /// Minimum time that a record stays uncompacted, in milliseconds.
@@ -154,7 +155,7 @@ impl TopicConfig {
             cleanup_policy: broker.log_cleanup_policy.clone(),
             compression_gzip_level: broker.compression_gzip_level,
             compression_lz4_level: broker.compression_lz4_level,
-            compression_type: broker.compression_type.clone(),
+            compression_type: broker.compression_type,
             compression_zstd_level: broker.compression_zstd_level,
             delete_retention_ms: broker.log_cleaner_delete_retention_ms,
             file_delete_delay_ms: broker.log_segment_delete_delay_ms,
@@ -168,7 +169,7 @@ impl TopicConfig {
             max_message_bytes: broker.message_max_bytes,
             message_timestamp_after_max_ms: broker.log_message_timestamp_after_max_ms,
             message_timestamp_before_max_ms: broker.log_message_timestamp_before_max_ms,
-            message_timestamp_type: broker.log_message_timestamp_type.clone(),
+            message_timestamp_type: broker.log_message_timestamp_type,
             min_cleanable_dirty_ratio: broker.log_cleaner_min_cleanable_ratio,
             min_compaction_lag_ms: broker.log_cleaner_min_compaction_lag_ms,
             min_insync_replicas: broker.min_insync_replicas,
@@ -241,13 +242,13 @@ impl TopicConfig {
     /// Whether old segments are deleted by age and size.
     #[must_use]
     pub fn is_delete(&self) -> bool {
-        self.cleanup_policy.iter().any(|policy| policy == "delete")
+        self.cleanup_policy.contains(&CleanupPolicy::Delete)
     }
 
     /// Whether the topic is compacted.
     #[must_use]
     pub fn is_compact(&self) -> bool {
-        self.cleanup_policy.iter().any(|policy| policy == "compact")
+        self.cleanup_policy.contains(&CleanupPolicy::Compact)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Rejects settings that promise a protection which this broker would not give.
 
 use super::names::split_listener_name;
-use super::{Config, ConfigError, JAAS_FILE, Key, list_elements, security_key};
+use super::{Config, ConfigError, Durability, JAAS_FILE, Key, list_elements, security_key};
 
 /// Settings that name a Java class which restricts what clients may do.
 const GUARD_CLASSES: [&str; 4] = [
@@ -48,7 +48,7 @@ impl Config {
 
     /// Fails if `key` limits the time or the records between two fsyncs, but the broker does not fsync each write.
     pub(super) fn check_flush(&self, key: &str, interval: i64) -> Result<(), ConfigError> {
-        if interval == i64::MAX || self.durability != "relaxed" {
+        if interval == i64::MAX || self.durability == Durability::Synced {
             return Ok(());
         }
         let reason = "with durability=relaxed, only checkpoints fsync; remove one of the two settings";

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Clock, random_seed};
-use crate::config::Config;
+use crate::config::{self, Config};
 use crate::metrics::Metrics;
 use crate::state::coordinator::Assignors;
 use crate::state::registry::RegistryImage;
@@ -26,7 +26,10 @@ pub(crate) enum Durability {
 impl Durability {
     /// The mode selected by the `durability` setting.
     pub(crate) fn configured(config: &Config) -> Self {
-        if config.durability == "relaxed" { Self::Relaxed } else { Self::Synced }
+        match config.durability {
+            config::Durability::Synced => Self::Synced,
+            config::Durability::Relaxed => Self::Relaxed,
+        }
     }
 
     /// The host's file system, with or without syncs.

@@ -7,11 +7,10 @@ mod topology_updates;
 
 use std::collections::BTreeMap;
 
-pub(crate) use self::topology_updates::TopologyUpdates;
 use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
 use super::key::{Bounds, list_elements};
 use super::table::config_table;
-use super::{BALANCED, Config, ConfigError, pairs};
+use super::{BALANCED, Config, ConfigError, IsolationLevel, OffsetReset, Spelled, pairs};
 use crate::types::{CollectMap, MetadataImage};
 
 config_table! {
@@ -38,9 +37,9 @@ config_table! {
         share_partition_max_record_locks: i32 = "share.partition.max.record.locks", "2000", Bounds::AtLeast(100), dynamic like "group.share.partition.max.record.locks";
         /// Initial start offset of a share partition: `latest`, `earliest`, or `by_duration:` followed by how far to go
         /// back in time, as an ISO 8601 duration such as `PT1H`.
-        share_auto_offset_reset: String = "share.auto.offset.reset", "latest", Bounds::OffsetReset, dynamic;
+        share_auto_offset_reset: Spelled<OffsetReset> = "share.auto.offset.reset", "latest", Bounds::OffsetReset, dynamic;
         /// Whether records of open and aborted transactions are delivered.
-        share_isolation_level: String = "share.isolation.level", "read_uncommitted", Bounds::OneOf(&["read_committed", "read_uncommitted"]), dynamic;
+        share_isolation_level: IsolationLevel = "share.isolation.level", "read_uncommitted", Bounds::OneOf(IsolationLevel::NAMES), dynamic;
         /// Whether a member may renew the lock on an acquired record.
         share_renew_acknowledge_enable: bool = "share.renew.acknowledge.enable", "true", Bounds::Any, dynamic;
         /// Minimum time between two target assignments of a share group, in milliseconds.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::config::BROKER_KEYS;
+use crate::config::TopologyUpdates;
 use crate::types::CollectMap;
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {

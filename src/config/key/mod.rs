@@ -265,8 +265,10 @@ fn is_throttled_replicas(elements: &[&str]) -> bool {
 
 /// A value of `share.auto.offset.reset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OffsetReset {
+pub enum OffsetReset {
+    /// Start from the log start offset.
     Earliest,
+    /// Start from the log end offset.
     Latest,
     /// Start from this many milliseconds before now.
     ByDuration(i64),

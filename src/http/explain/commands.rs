@@ -29,7 +29,7 @@ impl<'a> Commands<'a> {
     }
 
     pub(super) fn allow_topology_updates(&self) -> Option<String> {
-        let setting = format!("{}={}", TopologyUpdates::GROUP_KEY, TopologyUpdates::WHEN_EMPTY);
+        let setting = format!("{}={}", TopologyUpdates::GROUP_KEY, TopologyUpdates::WhenEmpty.name());
         command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
     }
 

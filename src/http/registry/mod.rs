@@ -185,7 +185,7 @@ impl Registry<'_> {
     }
 
     fn default_level(&self) -> CompatibilityLevel {
-        CompatibilityLevel::default_of(self.handle.config())
+        self.handle.config().schema_compatibility_level.value()
     }
 
     fn image(&self) -> Arc<RegistryImage> {

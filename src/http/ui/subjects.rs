@@ -15,7 +15,7 @@ use crate::http::responses::{HttpError, HttpResult, ok};
 use crate::http::serdes::{Part, Schemas};
 use crate::runtime::Handle;
 use crate::schema::wire::SchemaKey;
-use crate::state::registry::{CompatibilityLevel, Deleted, RegistryImage};
+use crate::state::registry::{Deleted, RegistryImage};
 
 /// Maximum length of each of a schema's two lists: the versions that use it, and the versions that refer to it.
 const USAGES_MAX: usize = 50;
@@ -108,6 +108,6 @@ fn summary(image: &RegistryImage, handle: &Handle, name: &str) -> Option<Value> 
         "version": version,
         "id": value.id,
         "is_deleted": value.deleted,
-        "compatibility": image.compatibility(name).unwrap_or(CompatibilityLevel::default_of(handle.config())),
+        "compatibility": image.compatibility(name).unwrap_or(handle.config().schema_compatibility_level.value()),
     }))
 }

@@ -50,15 +50,6 @@ impl Compression {
         }
     }
 
-    /// Parses a topic's `compression.type`. Returns `None` for `producer`, which keeps each batch's original codec.
-    #[must_use]
-    pub fn of_topic(compression_type: &str) -> Option<Self> {
-        if compression_type == "uncompressed" {
-            return Some(Self::None);
-        }
-        Self::ALL.into_iter().find(|codec| !codec.is_none() && codec.name() == compression_type)
-    }
-
     /// Whether the records are uncompressed.
     #[must_use]
     pub const fn is_none(self) -> bool {
@@ -74,8 +65,5 @@ mod tests {
     fn ids_and_names_match_kafka() {
         let names: Vec<_> = (0..8).map(|id| Compression::from_id(id).map(Compression::name)).collect();
         assert_eq!(names, [Some("none"), Some("gzip"), Some("snappy"), Some("lz4"), Some("zstd"), None, None, None]);
-        assert_eq!(Compression::of_topic("producer"), None);
-        assert_eq!(Compression::of_topic("uncompressed"), Some(Compression::None));
-        assert_eq!(Compression::of_topic("zstd"), Some(Compression::Zstd));
     }
 }

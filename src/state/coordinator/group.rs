@@ -7,7 +7,7 @@ use super::offsets::{GroupOffsets, PendingOffsets};
 use super::share::{ShareGroup, ShareGroupState};
 use super::streams::{StreamsGroup, StreamsGroupState};
 use super::{Coordinator, GroupError, Soft};
-use crate::config::Config;
+use crate::config::{Config, RebalanceProtocol};
 use crate::types::{ErrorCode, Lsn, MemberId};
 
 /// The hard state stored under one group id.
@@ -163,7 +163,13 @@ impl GroupType {
 
     /// Returns `UNSUPPORTED_VERSION` if this type is not listed in `group.coordinator.rebalance.protocols`.
     pub(crate) fn check_enabled(self, config: &Config) -> Result<(), GroupError> {
-        if config.group_coordinator_rebalance_protocols.iter().any(|protocol| protocol == self.name()) {
+        let protocol = match self {
+            Self::Classic => RebalanceProtocol::Classic,
+            Self::Consumer => RebalanceProtocol::Consumer,
+            Self::Share => RebalanceProtocol::Share,
+            Self::Streams => RebalanceProtocol::Streams,
+        };
+        if config.group_coordinator_rebalance_protocols.contains(&protocol) {
             return Ok(());
         }
         Err(ErrorCode::UnsupportedVersion.into())

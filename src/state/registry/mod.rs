@@ -12,12 +12,13 @@ mod tests;
 
 use std::sync::Arc;
 
+pub(crate) use crate::config::CompatibilityLevel;
 pub(crate) use changes::Registration;
 pub(crate) use error::{INVALID_SCHEMA, RegistryError, SCHEMA_NOT_FOUND};
 pub(crate) use image::{Deleted, Lineage, RegistryImage};
 pub(crate) use records::{
-    CompatibilityLevel, CompatibilityPolicy, Contract, Mode, Record, Reference, SchemaIdsValue, SchemaValue,
-    SchemaValueV1, Settings, SubjectConfigValue, SubjectConfigValueV1, SubjectVersionValue, content_guid, parse_name,
+    CompatibilityPolicy, Contract, Mode, Record, Reference, SchemaIdsValue, SchemaValue, SchemaValueV1, Settings,
+    SubjectConfigValue, SubjectConfigValueV1, SubjectVersionValue, content_guid, parse_name,
 };
 
 pub(crate) use crate::schema::VersionSelector;

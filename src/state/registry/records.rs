@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Subject;
-use crate::config::Config;
+use crate::config::CompatibilityLevel;
 use crate::memory::overflow_bytes;
 use crate::schema::SchemaType;
 
@@ -129,19 +129,6 @@ pub(crate) enum CompatibilityPolicy {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(crate) enum CompatibilityLevel {
-    None,
-    #[default]
-    Backward,
-    BackwardTransitive,
-    Forward,
-    ForwardTransitive,
-    Full,
-    FullTransitive,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(crate) enum Mode {
     #[default]
     Readwrite,
@@ -150,28 +137,6 @@ pub(crate) enum Mode {
     ReadonlyOverride,
     /// Clients choose ids and versions, and compatibility is not checked.
     Import,
-}
-
-impl CompatibilityLevel {
-    /// The level that applies if neither the subject's config nor the global config sets a level.
-    pub(crate) fn default_of(config: &Config) -> Self {
-        parse_name(&config.schema_compatibility_level).unwrap_or_default()
-    }
-
-    /// Whether a new schema must be able to read data that earlier versions wrote.
-    pub(crate) fn is_backward(self) -> bool {
-        matches!(self, Self::Backward | Self::BackwardTransitive | Self::Full | Self::FullTransitive)
-    }
-
-    /// Whether earlier versions must be able to read data that a new schema writes.
-    pub(crate) fn is_forward(self) -> bool {
-        matches!(self, Self::Forward | Self::ForwardTransitive | Self::Full | Self::FullTransitive)
-    }
-
-    /// Whether the check covers all versions instead of only the latest.
-    pub(crate) fn is_transitive(self) -> bool {
-        matches!(self, Self::BackwardTransitive | Self::ForwardTransitive | Self::FullTransitive)
-    }
 }
 
 /// Parses the name of an enum variant, in any case.

@@ -63,7 +63,7 @@ pub struct Rules<'a> {
     pub before_max_ms: i64,
     /// `message.timestamp.after.max.ms`.
     pub after_max_ms: i64,
-    /// `compression.type`, or `None` for `producer`. See [`Compression::of_topic`].
+    /// `compression.type`, or `None` for `producer`.
     pub compression_type: Option<Compression>,
     /// The time of the append.
     pub now: TimestampMs,

@@ -64,7 +64,8 @@ impl Model {
     fn start(&mut self) -> Node {
         let mut config = Config::default();
         self.is_relaxed = self.rng.below(2) == 0;
-        config.durability = if self.is_relaxed { "relaxed" } else { "synced" }.to_owned();
+        config.durability =
+            if self.is_relaxed { crate::config::Durability::Relaxed } else { crate::config::Durability::Synced };
         config.journal_bypass_min_bytes = self.pick(&[1, 4_000, 10_000]);
         config.journal_max_bytes = 1 << 21;
         config.checkpoint_interval_ms = self.pick(&[1, 5, 30]);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::config::{Config, TopicConfig};
+use crate::config::{CompressionType, Config, MessageTimestampType, TopicConfig};
 use crate::protocol::batch::{Compression, Rules, TimestampType};
 use crate::types::{MetadataImage, TimestampMs, TopicId, TopicImage, TopicName};
 
@@ -23,9 +23,9 @@ pub(crate) struct TopicRules {
 impl TopicRules {
     pub(crate) fn new(broker: &Config, image: &MetadataImage, topic: &TopicImage) -> Self {
         let config = TopicConfig::from_metadata(broker, image, topic);
-        let timestamp_type = match config.message_timestamp_type.as_str() {
-            "LogAppendTime" => TimestampType::LogAppendTime,
-            _ => TimestampType::CreateTime,
+        let timestamp_type = match config.message_timestamp_type {
+            MessageTimestampType::LogAppendTime => TimestampType::LogAppendTime,
+            MessageTimestampType::CreateTime => TimestampType::CreateTime,
         };
         let template = Rules {
             topic: "",
@@ -37,7 +37,7 @@ impl TopicRules {
             timestamp_type,
             before_max_ms: config.message_timestamp_before_max_ms,
             after_max_ms: config.message_timestamp_after_max_ms,
-            compression_type: Compression::of_topic(&config.compression_type),
+            compression_type: target_codec(config.compression_type),
             now: TimestampMs(0),
             produce_version: 0,
         };
@@ -95,5 +95,35 @@ impl RulesCache {
         };
         by_topic.insert(topic.id, cached);
         rules
+    }
+}
+
+/// The codec that a topic stores its batches with. `None` if each batch keeps its own.
+const fn target_codec(compression_type: CompressionType) -> Option<Compression> {
+    match compression_type {
+        CompressionType::Producer => None,
+        CompressionType::Uncompressed => Some(Compression::None),
+        CompressionType::Gzip => Some(Compression::Gzip),
+        CompressionType::Snappy => Some(Compression::Snappy),
+        CompressionType::Lz4 => Some(Compression::Lz4),
+        CompressionType::Zstd => Some(Compression::Zstd),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn compression_type_selects_the_codec() {
+        let codec_of = |name| {
+            let config = TopicConfig::effective(&Config::default(), &BTreeMap::new(), [("compression.type", name)]);
+            target_codec(config.compression_type)
+        };
+        assert_eq!(codec_of("producer"), None);
+        assert_eq!(codec_of("uncompressed"), Some(Compression::None));
+        for name in ["gzip", "snappy", "lz4", "zstd"] {
+            assert_eq!(codec_of(name).map(Compression::name), Some(name));
+        }
     }
 }

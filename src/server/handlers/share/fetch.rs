@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::config_of;
-use crate::config::{GroupConfig, OffsetReset};
+use crate::config::{GroupConfig, IsolationLevel, OffsetReset};
 use crate::memory::Reservation;
 use crate::protocol::messages::ShareFetchRequest;
 use crate::runtime::{Call, Pending, Unavailable};
@@ -94,7 +94,7 @@ impl ShareFetch {
         let batch_size = request.batch_size.into();
         Some(Self {
             session,
-            is_read_committed: config.shares_only_committed(),
+            is_read_committed: config.share_isolation_level == IsolationLevel::ReadCommitted,
             config,
             context: context.clone(),
             limits: AcquireLimits { max_records, batch_size, is_strict },
@@ -269,7 +269,7 @@ impl ShareFetch {
 
     /// Initializes the partitions' start offsets according to `share.auto.offset.reset`.
     async fn init_start_offsets(&self, logs: Vec<Log>, fetched: &mut Fetched) -> Result<(), Unavailable> {
-        let reset = OffsetReset::parse(&self.config.share_auto_offset_reset);
+        let reset = self.config.share_auto_offset_reset.value();
         let wall = self.context.handle().wall();
         let mut starts = Vec::new();
         // One partition at a time, so that other clients' reads get their turn.
@@ -315,13 +315,13 @@ impl ShareFetch {
 }
 
 /// The offset at which a share group starts to read `log`.
-fn start_offset(log: &PartitionLog, reset: Option<OffsetReset>, wall: TimestampMs) -> Result<Offset, ErrorCode> {
+fn start_offset(log: &PartitionLog, reset: OffsetReset, wall: TimestampMs) -> Result<Offset, ErrorCode> {
     let bounds = log.bounds();
     let end = bounds.high_watermark;
     match reset {
-        Some(OffsetReset::Earliest) => Ok(bounds.log_start),
-        Some(OffsetReset::Latest) | None => Ok(end),
-        Some(OffsetReset::ByDuration(ms)) => {
+        OffsetReset::Earliest => Ok(bounds.log_start),
+        OffsetReset::Latest => Ok(end),
+        OffsetReset::ByDuration(ms) => {
             let since = wall.plus_ms(-ms).max(TimestampMs(0));
             match log.offset_for_timestamp(since, end) {
                 Ok(Some(record)) => Ok(record.offset),

@@ -21,7 +21,7 @@ pub(in crate::state::coordinator) fn group(group: &ConsumerGroup, env: &Env) -> 
         group_state: group.state().name().into(),
         group_epoch: group.epoch(),
         assignment_epoch: group.assignment_epoch(),
-        assignor_name: group.assignor(&env.config.group_consumer_assignors).into(),
+        assignor_name: group.assignor(&env.config.group_consumer_assignors).name().into(),
         members: members.collect(),
     })
 }

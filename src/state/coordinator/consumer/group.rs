@@ -13,6 +13,7 @@ use super::records::{
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use super::{Partitions, assignor};
+use crate::config::ConsumerAssignor;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
 use crate::state::coordinator::members::schedule;
 use crate::state::coordinator::members::static_members::StaticMembers;
@@ -159,7 +160,7 @@ impl ConsumerGroup {
     }
 
     /// Of the assignors in `offered`, the one requested by the most members.
-    pub(super) fn assignor<'a>(&self, offered: &'a [String]) -> &'a str {
+    pub(super) fn assignor(&self, offered: &[ConsumerAssignor]) -> ConsumerAssignor {
         assignor::preferred(offered, self.members.values().map(|metadata| metadata.server_assignor.as_deref()))
     }
 

@@ -70,7 +70,10 @@ fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(Cons
     if stored.protocol_type != CONSUMER {
         return Err(NOT_CONSUMER_PROTOCOL);
     }
-    if !matches!(env.config.migration_policy(), MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional) {
+    if !matches!(
+        env.config.group_consumer_migration_policy.value(),
+        MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional
+    ) {
         return Err("online upgrade is disabled (group.consumer.migration.policy)");
     }
     let size_max = usize::try_from(env.config.group_consumer_max_size).unwrap_or(usize::MAX);
@@ -175,7 +178,10 @@ pub(in crate::state::coordinator) fn downgrade(
     let Some(group_id) = records.iter().find(is_member_record).map(|record| record.group().clone()) else { return };
     let Some(group) = coordinator.consumer_group(&group_id) else { return };
     let Some(remaining) = group.remaining_if_all_classic(records) else { return };
-    if !matches!(env.config.migration_policy(), MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional) {
+    if !matches!(
+        env.config.group_consumer_migration_policy.value(),
+        MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional
+    ) {
         return;
     }
     let members: Vec<MemberMetadata> = remaining.classic_members(&env.image).map(to_classic_member).collect();

@@ -106,7 +106,7 @@ fn join_consumer_group(
     context: &RequestContext<JoinGroupRequest>,
     group: &ConsumerGroup,
 ) -> Decision<Coordinator> {
-    if env.config.migration_policy() == MigrationPolicy::Disabled {
+    if env.config.group_consumer_migration_policy.value() == MigrationPolicy::Disabled {
         return classic::join::reject(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
     }
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);

@@ -109,7 +109,7 @@ pub(in crate::state::coordinator) fn group(
         is_assignment_due: epoch > assignment_epoch || topics_changed,
         missing_topics: names.filter(|name| env.image.topic(name).is_none()).cloned().collect(),
         members: members.collect(),
-        offset_reset: config.share_auto_offset_reset,
+        offset_reset: config.share_auto_offset_reset.text().to_owned(),
         progress: Vec::new(),
         loaded_at: soft.loaded_at,
         history: soft.shares.get(id).map(|soft| soft.history.clone()).unwrap_or_default(),

@@ -13,12 +13,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Partitions;
+use crate::config::ConsumerAssignor;
 use crate::types::{MemberId, TopicId};
 
 /// The name of the assignor that spreads partitions evenly and moves as few as possible.
-pub const UNIFORM: &str = "uniform";
+pub const UNIFORM: &str = ConsumerAssignor::Uniform.name();
 /// The name of the assignor that gives each member a contiguous range of every topic's partitions.
-pub const RANGE: &str = "range";
+pub const RANGE: &str = ConsumerAssignor::Range.name();
 
 /// A target assignment: the partitions of every member.
 pub type Assignment = BTreeMap<MemberId, Partitions>;
@@ -47,16 +48,19 @@ pub struct MemberSpec<'a> {
 
 /// Selects the assignor that the most members request, among those `offered` by the broker. A tie goes to the tied
 /// assignor that is offered first. If no member requests an offered assignor, the first in `offered` is used.
-pub(super) fn preferred<'a, 'm>(offered: &'a [String], requested: impl Iterator<Item = Option<&'m str>>) -> &'a str {
+pub(super) fn preferred<'m>(
+    offered: &[ConsumerAssignor],
+    requested: impl Iterator<Item = Option<&'m str>>,
+) -> ConsumerAssignor {
     let mut votes = vec![0_usize; offered.len()];
     for assignor in requested.flatten() {
-        if let Some(index) = offered.iter().position(|name| name == assignor) {
+        if let Some(index) = offered.iter().position(|offered| offered.name() == assignor) {
             *votes.get_mut(index).expect("every offered assignor has a count") += 1;
         }
     }
     // `max_by_key` returns the last of several maxima, so the reversal favours the assignor that is offered first.
     let winner = offered.iter().zip(votes).rev().max_by_key(|(_, votes)| *votes);
-    winner.map_or(UNIFORM, |(name, _)| name)
+    winner.map_or(ConsumerAssignor::Uniform, |(assignor, _)| *assignor)
 }
 
 /// Assigns every partition of every topic to exactly one subscriber.

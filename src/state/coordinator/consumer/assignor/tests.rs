@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use super::{Assignment, GroupSpec, MemberSpec, RANGE, UNIFORM, assign, preferred};
+use crate::config::ConsumerAssignor;
 use crate::state::coordinator::consumer::Partitions;
 use crate::types::{CollectMap, MemberId, Rng, TopicId};
 
@@ -178,8 +179,8 @@ fn random_groups_get_a_valid_and_balanced_assignment() {
 
 #[test]
 fn the_assignor_with_most_votes_wins_and_the_first_offered_breaks_a_tie() {
-    let offered = ["uniform".to_owned(), "range".to_owned()];
-    let preferred = |requested: &[Option<&str>]| preferred(&offered, requested.iter().copied()).to_owned();
+    let offered = [ConsumerAssignor::Uniform, ConsumerAssignor::Range];
+    let preferred = |requested: &[Option<&str>]| preferred(&offered, requested.iter().copied()).name();
     assert_eq!(preferred(&[]), "uniform");
     assert_eq!(preferred(&[None, Some("range"), None]), "range");
     assert_eq!(preferred(&[Some("range"), Some("uniform")]), "uniform");

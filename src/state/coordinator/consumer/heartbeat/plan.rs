@@ -178,7 +178,7 @@ fn plan_target(view: &HeartbeatView<'_, '_>, plan: &mut HeartbeatPlan<'_>) {
 
     let candidates = candidates(plan);
     let requested = candidates.values().map(|candidate| candidate.metadata.server_assignor.as_deref());
-    let assignor = assignor::preferred(&env.config.group_consumer_assignors, requested);
+    let assignor = assignor::preferred(&env.config.group_consumer_assignors, requested).name();
     let input = AssignorInput::new(&candidates, plan.topics(), &env.image);
     // A classic member joins to get the assignment, and would have to join again.
     let may_offload = plan.metadata().classic_member_metadata.is_none();

@@ -1,6 +1,7 @@
 //! Stateless validation of a heartbeat request, mainly of the fields that each member epoch requires (Kafka's
 //! `GroupCoordinatorService`). The checks run in Kafka's order, and the first failure is returned.
 
+use crate::config::ConsumerAssignor;
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::state::RequestContext;
@@ -16,7 +17,7 @@ const CLIENT_MEMBER_ID_SINCE: i16 = 1;
 /// Validates a heartbeat without accessing any group. `assignors` are the server assignors that members may request.
 pub(super) fn validate(
     context: &RequestContext<ConsumerGroupHeartbeatRequest>,
-    assignors: &[String],
+    assignors: &[ConsumerAssignor],
 ) -> Result<(), GroupError> {
     let request = &context.request;
     let epoch = request.member_epoch;
@@ -39,10 +40,10 @@ pub(super) fn validate(
     }
 
     if let Some(assignor) = request.server_assignor.as_deref()
-        && !assignors.iter().any(|offered| offered == assignor)
+        && !assignors.iter().any(|offered| offered.name() == assignor)
     {
-        let text =
-            format!("ServerAssignor {assignor} is not supported. Supported assignors: {}.", assignors.join(", "));
+        let names: Vec<&str> = assignors.iter().map(|offered| offered.name()).collect();
+        let text = format!("ServerAssignor {assignor} is not supported. Supported assignors: {}.", names.join(", "));
         return Err(GroupError::new(ErrorCode::UnsupportedAssignor, text));
     }
     Ok(())
