@@ -86,20 +86,6 @@ impl Config {
         error(format!("'{scope}' names no listener; use one of {}, in lowercase", listeners.join(", ")))
     }
 
-    /// Fails if client certificates are required, but all listeners are plaintext.
-    #[cfg(feature = "cli")]
-    pub(crate) fn check_client_auth_applies(&self) -> Result<(), ConfigError> {
-        const KEY: &str = "ssl.client.auth";
-        if self.explicit_text(KEY).is_some_and(|value| value.eq_ignore_ascii_case("required"))
-            && !self.has_secured_listener()
-        {
-            let reason =
-                "no listener has TLS, so clients need no certificate; use an SSL listener, or remove the setting";
-            return Err(ConfigError::new(KEY, format!("{KEY}: {reason}")));
-        }
-        Ok(())
-    }
-
     /// Whether a listener has the protocol `SSL`. Only there does `ssl.client.auth` apply without a prefix.
     pub(crate) fn has_ssl_listener(&self) -> bool {
         let mut protocols = self.listener_names().filter_map(|name| self.protocol_of(name).ok());

@@ -28,7 +28,9 @@ use crate::http::{self, HttpAuth};
 use crate::platform;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
 use crate::server::limits::has_allowlist;
-use crate::server::{ConnectionRegistry, Endpoint, KafkaListener, ListenerSecurity, ServerState};
+use crate::server::{
+    ConnectionRegistry, Endpoint, KafkaListener, ListenerSecurity, ServerState, check_client_auth_applies,
+};
 use crate::state::coordinator::Assignors;
 use crate::types::TimestampMs;
 
@@ -467,6 +469,9 @@ impl ServerBuilder {
         self.config.report_in_use("listeners", bound_texts.join(","));
         self.config.report_in_use("advertised.listeners", advertised_texts.join(","));
         self.config.check_listener_prefixes()?;
+        let specs = std::iter::once(&self.listen).chain(&self.extra_listeners);
+        let names: Vec<&str> = specs.filter_map(|spec| spec.name.as_deref()).collect();
+        check_client_auth_applies(&self.config, &names)?;
         if !self.users.0.is_empty() && !listeners.iter().any(|listener| listener.security.has_scram()) {
             tracing::warn!(
                 "users are configured, but no listener uses SCRAM: set listeners=SASL_SSL://HOST:PORT and \

@@ -55,7 +55,7 @@ use crate::metrics::Metrics;
 use crate::protocol::{Numbering, StrBytes};
 use crate::runtime::Handle;
 use authentication::AuthState;
-pub(crate) use authentication::ListenerSecurity;
+pub(crate) use authentication::{ListenerSecurity, check_client_auth_applies};
 use blocking::ReadPool;
 use handlers::fetch::FetchSessionCache;
 use handlers::produce::RulesCache;

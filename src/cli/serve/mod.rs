@@ -217,7 +217,6 @@ fn load_config(arguments: &ServeArguments) -> Result<Config, ServeError> {
     }
 
     let (config, warnings) = Config::from_sources(&settings, &arguments.overrides)?;
-    config.check_client_auth_applies()?;
     data_dir::check(arguments, &config, &settings)?;
     for warning in warnings {
         tracing::warn!("{warning}");

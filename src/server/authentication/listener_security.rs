@@ -38,9 +38,6 @@ impl ListenerSecurity {
 
         let mut tls = None;
         if protocol.has_tls {
-            if protocol.has_sasl {
-                check_unprefixed_client_auth(config, &settings)?;
-            }
             let load = move |settings: &Settings| {
                 let client_auth = ClientAuth::from_settings(settings, protocol.has_sasl)?;
                 ServerTls::new(settings, client_auth)
@@ -112,21 +109,43 @@ impl ListenerSecurity {
     }
 }
 
-/// Without the listener's prefix, `ssl.client.auth` does not apply to a `SASL_SSL` listener (KIP-684). That is an error
-/// if the setting requires certificates and applies to no other listener either.
-fn check_unprefixed_client_auth(config: &Config, settings: &Settings) -> Result<(), ConfigError> {
+/// Fails if `ssl.client.auth=required` applies to none of the `listeners` that are served.
+///
+/// Without a listener's prefix, the setting applies only to `SSL` listeners, and not to `SASL_SSL` (KIP-684). So each
+/// `SASL_SSL` listener should have its own value. If the setting is in effect elsewhere, a missing one is only logged.
+pub(crate) fn check_client_auth_applies(config: &Config, listeners: &[&str]) -> Result<(), ConfigError> {
     const KEY: &str = "ssl.client.auth";
-    let client_auth = ClientAuth::from_settings(settings, false).unwrap_or(ClientAuth::None);
-    if client_auth == ClientAuth::None || settings.is_prefixed(KEY) {
+    let unprefixed = Settings::new(config.explicit_settings().clone());
+    // A listener that reads an invalid value reports it.
+    let client_auth = ClientAuth::from_settings(&unprefixed, false).unwrap_or(ClientAuth::None);
+    if client_auth == ClientAuth::None {
         return Ok(());
     }
-    let reason =
-        format!("does not apply to a SASL_SSL listener; set {} to required or none", settings.prefixed_name(KEY));
-    let error = settings.error(KEY, reason);
-    if client_auth == ClientAuth::Required && !config.has_ssl_listener() {
-        return Err(error);
+
+    let mut has_ssl_listener = false;
+    let mut sasl_ssl_listeners = Vec::new();
+    for name in listeners {
+        let protocol = config.protocol_of(name)?;
+        has_ssl_listener |= protocol.has_tls && !protocol.has_sasl;
+        if protocol.has_tls && protocol.has_sasl {
+            sasl_ssl_listeners.push(Settings::for_listener(config, name));
+        }
     }
-    tracing::warn!("{error}");
+
+    let is_unmet = client_auth == ClientAuth::Required && !has_ssl_listener;
+    if is_unmet && sasl_ssl_listeners.is_empty() {
+        let reason = "no listener has TLS, so clients need no certificate; use an SSL listener, or remove the setting";
+        return Err(unprefixed.error(KEY, reason));
+    }
+    for settings in sasl_ssl_listeners.iter().filter(|settings| !settings.is_prefixed(KEY)) {
+        let reason =
+            format!("does not apply to a SASL_SSL listener; set {} to required or none", settings.prefixed_name(KEY));
+        let error = settings.error(KEY, reason);
+        if is_unmet {
+            return Err(error);
+        }
+        tracing::warn!("{error}");
+    }
     Ok(())
 }
 

@@ -29,7 +29,7 @@ use crate::memory::items_max;
 use crate::security::Stream;
 use crate::security::tls::{self, ServerTls};
 use backoff::AuthBackoff;
-pub(crate) use listener_security::{ListenerSecurity, REFRESH_INTERVAL, apply_stored};
+pub(crate) use listener_security::{ListenerSecurity, REFRESH_INTERVAL, apply_stored, check_client_auth_applies};
 pub(super) use listener_security::{refresh, secured};
 use read_ahead::ReadAhead;
 pub(super) use sasl_session::SaslSession;

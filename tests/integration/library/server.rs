@@ -184,6 +184,7 @@ async fn setting_that_the_server_cannot_honor_stops_the_startup() {
         ("create.topic.policy.class.name", "com.example.Policy", "cannot be loaded"),
         ("listeners", "SASL_PLAINTEXT://127.0.0.1:0", "ServerBuilder::listeners"),
         ("listener.name.outside.ssl.client.auth", "required", "names no listener"),
+        ("ssl.client.auth", "required", "no listener has TLS"),
         ("create.users", "ann", "expected NAME:PASSWORD"),
     ] {
         let mut config = Config::default();

@@ -75,7 +75,7 @@ fn file_access_permits_a_backup_over_tls_without_a_client_certificate() {
 #[test]
 fn one_listener_that_needs_credentials_closes_http_except_for_health_and_local_backups() {
     let secrets = SecretsDir::new();
-    let beside_plaintext = "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0";
+    let beside_plaintext = "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0\nssl.client.auth=none";
     let mutual_tls = "listeners=SSL://127.0.0.1:0";
     for (index, listeners) in [beside_plaintext, mutual_tls].into_iter().enumerate() {
         let server = secrets.start(&format!("{listeners}\nhttp.anonymous.enable=false"));

@@ -37,6 +37,7 @@ authorizer.class.name=com.example.Rights & listeners=PLAINTEXT://127.0.0.1:0 => 
 authoriser.class.name=StandardAuthorizer => did you mean authorizer.class.name?
 listener.name.outside.ssl.client.auth=required => 'outside' names no listener
 listeners=PLAINTEXT://127.0.0.1:0 => ssl.client.auth: no listener has TLS
+listeners=SASL_PLAINTEXT://127.0.0.1:0 => ssl.client.auth: no listener has TLS
 listeners=SASL_SSL://127.0.0.1:0 => set listener.name.sasl_ssl.ssl.client.auth to required or none
 listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0 & ssl.keystore.location=gone => listener SSL://127.0.0.1:0: ssl.keystore
 listeners=PLAINTEXT://127.0.0.1:0,SSL://0.0.0.0:0 => clients cannot connect to 0.0.0.0
