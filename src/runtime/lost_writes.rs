@@ -30,7 +30,7 @@ impl Recovered {
     /// If the data directory is a copy, marks it as rolled back and holds retention, as a restore does.
     pub(super) fn check_for_copy(&self, options: &Options) -> Result<(), OpenError> {
         let dir = &options.data_dir;
-        if origin::is_copy(dir)? {
+        if origin::is_copy(dir, self.journal.sync_marker_path())? {
             tracing::warn!("the data directory or its journal has been copied or replaced since the last startup");
             LossMarker::create(&self.disk, dir, LossMarker::ROLLBACK_LSN)?;
             retention_hold::create(&*self.disk, dir).map_err(StoreError::io("write to", dir))?;

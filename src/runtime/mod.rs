@@ -149,7 +149,7 @@ impl Runtime {
     /// place.
     pub(crate) fn load(options: &Options) -> Result<LoadedRuntime, OpenError> {
         let loaded = LoadedRuntime::load(options, Arc::new(options.durability.disk()))?;
-        origin::renew(&*loaded.disk, &options.data_dir)?;
+        origin::renew(&*loaded.disk, &options.data_dir, loaded.opened.recovered.journal.sync_marker_path())?;
         Ok(loaded)
     }
 }

@@ -17,7 +17,7 @@ mod sync_marker;
 mod tests;
 
 use std::collections::VecDeque;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -242,6 +242,11 @@ impl Journal {
     pub(crate) fn confirm_references(&mut self, through: Lsn) -> Result<(), JournalError> {
         self.unconfirmed.confirm(through);
         self.run_or_poison(Self::advance_marker)
+    }
+
+    /// The path of the sync marker, which may not exist yet.
+    pub(crate) fn sync_marker_path(&self) -> &Path {
+        self.sync_marker.path()
     }
 
     /// Syncs the journal and its sync marker, so that recovery never checks the references written so far and their

@@ -59,6 +59,10 @@ impl SyncMarker {
         Ok(Self { disk: Arc::clone(disk), path, file: None, synced })
     }
 
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// All entries up to this LSN are known to have been durable.
     pub(super) fn synced(&self) -> Lsn {
         self.synced

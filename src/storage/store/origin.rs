@@ -14,36 +14,36 @@ use crate::platform;
 use crate::storage::disk::Disk;
 
 pub(crate) const FILE_NAME: &str = "ORIGIN";
-/// An operator who discards a corrupt journal's entries also removes this file.
-const SYNC_MARKER: &str = "journal/synced";
 
 /// Whether the data directory, or its journal, has been copied or replaced since the last startup.
-pub(crate) fn is_copy(data_dir: &Path) -> Result<bool, StoreError> {
+///
+/// An operator who discards a corrupt journal's entries also removes its `sync_marker`, which counts as a replacement.
+pub(crate) fn is_copy(data_dir: &Path, sync_marker: &Path) -> Result<bool, StoreError> {
     let path = data_dir.join(FILE_NAME);
     let stored = match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         stored => stored.map_err(StoreError::io("read", &path))?,
     };
-    match identities(&path, data_dir) {
+    match identities(&path, sync_marker) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         current => Ok(current.map_err(StoreError::io("read", &path))?.as_bytes() != stored),
     }
 }
 
 /// Marks the data directory as the original, durably. The journal must have been synced.
-pub(crate) fn renew(disk: &dyn Disk, data_dir: &Path) -> Result<(), StoreError> {
+pub(crate) fn renew(disk: &dyn Disk, data_dir: &Path, sync_marker: &Path) -> Result<(), StoreError> {
     let path = data_dir.join(FILE_NAME);
     let write = || {
         // A sync marker that a power loss removes would look like a rollback.
-        disk.sync_dir(&data_dir.join("journal"))?;
-        replace_file_with(disk, &path, |new_path| identities(new_path, data_dir))?;
+        disk.sync_dir(sync_marker.parent().unwrap_or(data_dir))?;
+        replace_file_with(disk, &path, |new_path| identities(new_path, sync_marker))?;
         disk.sync_dir(data_dir)
     };
     write().map_err(StoreError::io("write", &path))
 }
 
-fn identities(file: &Path, data_dir: &Path) -> io::Result<String> {
+fn identities(file: &Path, sync_marker: &Path) -> io::Result<String> {
     let own = platform::system::file_identity(file)?;
-    let sync_marker = platform::system::file_identity(&data_dir.join(SYNC_MARKER))?;
+    let sync_marker = platform::system::file_identity(sync_marker)?;
     Ok(format!("{own} {sync_marker}\n"))
 }
