@@ -46,6 +46,7 @@ pub use header::{
     set_max_timestamp,
 };
 pub use iter::{RecordIter, RecordShape, RecordShapes, records};
+pub(crate) use record::transaction_marker_key;
 pub use record::{Headers, Record};
 pub(crate) use retain::retain;
 pub(crate) use split::split;

@@ -4,6 +4,11 @@ use super::varint::{ByteSource, read_varint, read_varlong, write_varlong};
 use super::{BatchError, FieldKind};
 use crate::types::TimestampMs;
 
+/// The key of the control record that ends a transaction: the version and the marker type, two bytes each.
+pub(crate) fn transaction_marker_key(is_commit: bool) -> [u8; 4] {
+    [0, 0, 0, u8::from(is_commit)]
+}
+
 /// A record that borrows from the bytes of its batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record<'a> {

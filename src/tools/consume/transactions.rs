@@ -11,14 +11,12 @@ use super::admin_error;
 use super::usage::ConsumePlan;
 use crate::client::admin::{Admin, FetchPosition, Isolation, TopicPartition, all};
 use crate::client::records::{BATCH_BYTES_MAX, RecordReader, earliest_and_latest_offsets};
-use crate::protocol::batch::{BatchError, BatchHeader, RecordIter, records, split};
+use crate::protocol::batch::{BatchError, BatchHeader, RecordIter, records, split, transaction_marker_key};
 use crate::tools::{ToolError, output};
 
 /// How long a transaction may stay open without being reported. A running application nearly always has one.
 const TRANSACTION_WAIT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The key of a control record that commits a transaction: version 0 and type 1.
-const COMMIT_KEY: [u8; 4] = [0, 0, 0, 1];
 
 fn applies_to(plan: &ConsumePlan) -> bool {
     !plan.is_console && plan.isolation == Isolation::ReadCommitted
@@ -148,5 +146,5 @@ async fn has_committed_records(
 fn is_commit(header: &BatchHeader, batch: &[u8]) -> Result<bool, BatchError> {
     let decompressed = records(header, batch, BATCH_BYTES_MAX)?;
     let marker = RecordIter::new(header, &decompressed).next().transpose()?;
-    Ok(marker.is_some_and(|marker| marker.key == Some(&COMMIT_KEY[..])))
+    Ok(marker.is_some_and(|marker| marker.key == Some(&transaction_marker_key(true)[..])))
 }

@@ -5,7 +5,7 @@
 //! are stable. Aborted transactions are indexed separately for `read_committed` consumers.
 
 use super::{AbortedTransactionValue, NO_OFFSET, PartitionStates, ProducerState, Record, Reply, STORED_EPOCH, reject};
-use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, NewRecord};
+use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, NewRecord, transaction_marker_key};
 use crate::state::{Decision, Env, ReplyTo};
 use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
@@ -29,8 +29,7 @@ pub(crate) struct TxnMarker {
 impl TxnMarker {
     /// Builds the control batch. Its key and value follow Kafka's `EndTransactionMarker`, version 0.
     pub(crate) fn batch(&self, now: TimestampMs, base_offset: Offset) -> Result<(BatchMeta, bytes::Bytes), BatchError> {
-        // The key is the version and the marker type, two bytes each.
-        let key = [0, 0, 0, u8::from(self.is_commit)];
+        let key = transaction_marker_key(self.is_commit);
         // The value is the version in two bytes, and the coordinator epoch in four.
         let mut value = [0; 6];
         let [_, _, epoch_bytes @ ..] = &mut value;
