@@ -3,8 +3,8 @@
 use std::str::FromStr;
 use std::sync::LazyLock;
 
+use jiff::civil::{Date, Time, date};
 use regex::{Captures, Regex};
-use time::{Date, Month, UtcOffset};
 
 use super::error::Failure;
 use super::exceptions::PARSE;
@@ -37,14 +37,15 @@ fn datetime_ms(parts: &Captures<'_>) -> Option<i64> {
         parts.name(name).map_or("0", |part| part.as_str()).parse().ok()
     }
 
-    let month = Month::try_from(number::<u8>(parts, "month")?).ok()?;
-    let date = Date::from_calendar_date(number(parts, "year")?, month, number(parts, "day")?).ok()?;
-    let local = date.with_hms(number(parts, "hour")?, number(parts, "minute")?, number(parts, "second")?).ok()?;
+    let day = Date::new(number(parts, "year")?, number(parts, "month")?, number(parts, "day")?).ok()?;
+    let time = Time::new(number(parts, "hour")?, number(parts, "minute")?, number(parts, "second")?, 0).ok()?;
+    // `jiff::Timestamp` ends before 9999-12-31, which users pass to mean "never".
+    let local_seconds = day.to_datetime(time).duration_since(date(1970, 1, 1).into()).as_secs();
 
-    let zone_hours = number(parts, "zone_hours").filter(|hours| *hours < 24)?;
-    let zone = UtcOffset::from_hms(zone_hours, number(parts, "zone_minutes")?, 0).ok()?;
+    let zone = Time::new(number(parts, "zone_hours")?, number(parts, "zone_minutes")?, 0, 0).ok()?;
+    let zone_seconds = zone.duration_since(Time::MIN).as_secs();
     let is_west = parts.name("sign").is_some_and(|sign| sign.as_str() == "-");
-    let seconds = local.assume_offset(if is_west { -zone } else { zone }).unix_timestamp();
+    let seconds = if is_west { local_seconds + zone_seconds } else { local_seconds - zone_seconds };
     Some(seconds * 1000 + number::<i64>(parts, "ms")?)
 }
 
@@ -70,6 +71,7 @@ mod tests {
             ("2024-02-29T00:00:00", 1_709_164_800_000),
             ("2000-03-01T00:00:00.000", 951_868_800_000),
             ("1969-12-31T23:59:59.999", -1),
+            ("9999-12-31T23:59:59.999", 253_402_300_799_999),
         ] {
             assert_eq!(parse_datetime(text), Ok(ms), "{text}");
         }
@@ -100,7 +102,9 @@ mod tests {
         ] {
             assert_eq!(parse_duration(text), Ok(ms), "{text}");
         }
-        for text in ["nonsense", "P", "PT", "P1DT", "1D", "P99999999999999999999D", "P9223372036854775807D"] {
+        let malformed = ["nonsense", "P", "PT", "P1DT", "1D", "P99999999999999999999D", "P9223372036854775807D"];
+        let unknown_to_java = ["P1Y", "P1M", "P1W", "PT1.5H", "--PT1S", "P-T1S", "PT1-1S"];
+        for text in malformed.into_iter().chain(unknown_to_java) {
             assert_eq!(parse_duration(text), Err("Text cannot be parsed to a Duration".to_owned()), "{text}");
         }
     }

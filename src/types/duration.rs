@@ -1,54 +1,27 @@
 //! Parses ISO 8601 durations, as used by Kafka's settings and tools.
 
-use std::sync::LazyLock;
+use jiff::fmt::temporal::SpanParser;
 
-use regex::{Captures, Regex};
-
-/// Matches durations such as `P1DT2H3M4.5S`. As in Java's `Duration`, each component and the whole value may have a
-/// sign.
-static DURATION: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(
-        r"(?xi)^ (?<sign>[-+])? P (?:(?<days>[-+]?\d+)D)?
-          (?: T (?:(?<hours>[-+]?\d+)H)? (?:(?<minutes>[-+]?\d+)M)?
-                (?:(?<seconds>[-+]?\d+)(?:[.,](?<fraction>\d{0,9}))?S)? )? $",
-    )
-    .expect("the regex is valid")
-});
-
-/// The components of a duration, by their names in [`DURATION`], with their units in milliseconds.
-const COMPONENTS: [(&str, i64); 4] =
-    [("days", 86_400_000), ("hours", 3_600_000), ("minutes", 60_000), ("seconds", 1_000)];
-
-/// Parses a duration into milliseconds.
+/// Parses a duration such as `P1DT2H3M4.5S` into milliseconds, by the rules of Java's `Duration`.
 pub(crate) fn parse_ms(text: &str) -> Option<i64> {
-    let parts = DURATION.captures(text)?;
-    let has_component = COMPONENTS.iter().any(|(name, _)| parts.name(name).is_some());
-    // The regex also matches `P` without a component, and a trailing `T` as in `P1DT`. Neither is valid.
-    if !has_component || text.ends_with(['T', 't']) {
+    let text = text.to_ascii_uppercase();
+    // Java allows a sign on each component, as in `PT-1H+30M`. ISO 8601 does not, so the signs are applied afterwards.
+    let parts = || text.split_inclusive(char::is_alphabetic);
+    let sign = |unit| if parts().any(|part| part.starts_with('-') && part.ends_with(unit)) { -1 } else { 1 };
+    let unsigned: String = parts().map(|part| part.strip_prefix(['+', '-']).unwrap_or(part)).collect();
+    let span = SpanParser::new().parse_span(&unsigned).ok()?;
+
+    // Java has no unit above days, and allows a fraction only in the seconds.
+    let has_calendar_unit = unsigned.split('T').next()?.contains(['Y', 'M', 'W']);
+    let has_stray_fraction = parts().any(|part| part.contains(['.', ',']) && !part.ends_with('S'));
+    if has_calendar_unit || has_stray_fraction || !unsigned.starts_with('P') || sign('T') < 0 {
         return None;
     }
-    duration_ms(&parts)
-}
 
-fn duration_ms(parts: &Captures<'_>) -> Option<i64> {
-    let part = |name| parts.name(name).map(|part| part.as_str());
-
-    let mut sum = 0_i64;
-    for (name, unit_ms) in COMPONENTS {
-        if let Some(number) = part(name) {
-            let number: i64 = number.parse().ok()?;
-            let component_ms = number.checked_mul(unit_ms)?;
-            sum = sum.checked_add(component_ms)?;
-        }
-    }
-
-    let digits = part("fraction").unwrap_or("");
-    // The first three digits of the fraction are the milliseconds.
-    let padded = format!("{digits:0<3}");
-    let ms_digits = padded.get(..3)?;
-    let fraction_ms: i64 = ms_digits.parse().ok()?;
-    let is_seconds_negative = part("seconds").is_some_and(|seconds| seconds.starts_with('-'));
-    sum = sum.checked_add(if is_seconds_negative { -fraction_ms } else { fraction_ms })?;
-
-    if part("sign") == Some("-") { sum.checked_neg() } else { Some(sum) }
+    // A span is limited to 20,000 years in each unit, so the sum cannot overflow.
+    let ms = sign('D') * i64::from(span.get_days()) * 86_400_000
+        + sign('H') * i64::from(span.get_hours()) * 3_600_000
+        + sign('M') * span.get_minutes() * 60_000
+        + sign('S') * (span.get_seconds() * 1_000 + span.get_milliseconds());
+    Some(sign('P') * ms)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use time::OffsetDateTime;
+use jiff::Timestamp;
 
 use super::{BackupError, Loss, Manifest, Progress, rejected};
 use crate::stdout::print;
@@ -165,9 +165,7 @@ pub(crate) fn describe(manifest: &Manifest) -> String {
 
 /// The time of the backup in RFC 3339 format.
 pub(crate) fn format_time(manifest: &Manifest) -> String {
-    let time =
-        OffsetDateTime::from_unix_timestamp(manifest.origin.time_ms.0 / 1000).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    format!("{}T{:02}:{:02}:{:02}Z", time.date(), time.hour(), time.minute(), time.second())
+    Timestamp::from_second(manifest.origin.time_ms.0 / 1000).unwrap_or_default().to_string()
 }
 
 pub(crate) fn print_loss(Loss { topic, partition, offsets }: &Loss) -> Result<(), BackupError> {

@@ -11,8 +11,8 @@ use super::options::ChaosKind;
 use super::pattern::NamePattern;
 pub(crate) use crate::faults::revocation::RevokeTime;
 use crate::protocol::ApiKey;
-use crate::types::ErrorCode;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use crate::types::{ErrorCode, units};
 
 /// The longest delay, downtime or outage.
 pub(crate) const DURATION_MAX: Duration = Duration::from_mins(10);
@@ -280,11 +280,7 @@ fn parse_error(name: &str) -> Result<ErrorCode, String> {
 }
 
 fn parse_time(text: &str) -> Result<Duration, String> {
-    let time = match text.strip_suffix("ms") {
-        Some(ms) => ms.parse().ok().map(Duration::from_millis),
-        None => text.strip_suffix('s').and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs),
-    };
-    match time {
+    match units::duration_ms(text).map(Duration::from_millis) {
         Some(time) if time <= DURATION_MAX => Ok(time),
         _ => Err("expected a time of at most 10 minutes, such as 200ms or 5s".to_owned()),
     }

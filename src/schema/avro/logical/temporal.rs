@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use time::{Date, Month};
+use jiff::SignedDuration;
+use jiff::civil::{self, Date, Time};
 
-/// The Julian day of 1970-01-01.
-const EPOCH_DAY: i32 = 2_440_588;
+const EPOCH: Date = civil::date(1970, 1, 1);
 const SECONDS_PER_DAY: i64 = 86_400;
 
 /// `digits` gives the unit as decimal places of a second: 3 for milliseconds, 6 for microseconds, 9 for nanoseconds.
@@ -20,32 +20,17 @@ impl Temporal {
     /// Appends the value as a JSON string. Appends nothing and returns `None` for a time outside the day, or a date
     /// outside the years 0 to 9999.
     pub(in crate::schema::avro) fn push(self, out: &mut String, value: i64) -> Option<()> {
-        match self {
-            Self::Date => {
-                let date = date(value)?;
-                out.push('"');
-                push_date(out, date);
-            }
-            Self::Time { digits } => {
-                if !(0..units_per_day(digits)).contains(&value) {
-                    return None;
-                }
-                out.push('"');
-                push_time(out, value, digits);
-            }
+        let written = match self {
+            Self::Date => write!(out, "\"{}\"", date(value)?),
+            Self::Time { digits } => write!(out, "\"{:.*}\"", digits.into(), time(value, digits)?),
             Self::Timestamp { digits, is_utc } => {
                 let date = date(value.div_euclid(units_per_day(digits)))?;
-                out.push('"');
-                push_date(out, date);
-                out.push('T');
-                push_time(out, value.rem_euclid(units_per_day(digits)), digits);
-                if is_utc {
-                    out.push('Z');
-                }
+                let time = time(value.rem_euclid(units_per_day(digits)), digits)?;
+                let zone = if is_utc { "Z" } else { "" };
+                write!(out, "\"{date}T{time:.*}{zone}\"", digits.into())
             }
-        }
-        out.push('"');
-        Some(())
+        };
+        written.ok()
     }
 
     /// Fails if the text is more precise than the type. A UTC timestamp must have an offset, and a local timestamp must
@@ -87,57 +72,34 @@ fn units_per_day(digits: u8) -> i64 {
     SECONDS_PER_DAY * units_per_second(digits)
 }
 
+fn nanos_per_unit(digits: u8) -> i64 {
+    1_000_000_000 / units_per_second(digits)
+}
+
 fn date(days: i64) -> Option<Date> {
-    let days = i32::try_from(days).ok()?;
-    let julian_day = days.checked_add(EPOCH_DAY)?;
-    let date = Date::from_julian_day(julian_day).ok()?;
-    (0..=9999).contains(&date.year()).then_some(date)
+    let date = EPOCH.checked_add(SignedDuration::from_secs(days.checked_mul(SECONDS_PER_DAY)?)).ok()?;
+    (date.year() >= 0).then_some(date)
 }
 
-fn push_date(out: &mut String, date: Date) {
-    let (year, month, day) = date.to_calendar_date();
-    let _ = write!(out, "{year:04}-{:02}-{day:02}", u8::from(month));
+fn time(units: i64, digits: u8) -> Option<Time> {
+    Time::MIN.checked_add(SignedDuration::from_nanos(units.checked_mul(nanos_per_unit(digits))?)).ok()
 }
 
-fn push_time(out: &mut String, units: i64, digits: u8) {
-    let seconds = units / units_per_second(digits);
-    let fraction = units % units_per_second(digits);
-    let hour = seconds / 3600;
-    let minute = seconds / 60 % 60;
-    let second = seconds % 60;
-    let width = usize::from(digits);
-    let _ = write!(out, "{hour:02}:{minute:02}:{second:02}.{fraction:0width$}");
-}
-
-/// Parses exactly `width` digits.
-fn number<T: std::str::FromStr>(text: &str, width: usize) -> Option<T> {
-    if text.len() != width || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    text.parse().ok()
-}
-
+/// Parses `YYYY-MM-DD`.
 fn parse_date(text: &str) -> Option<i64> {
-    let (year, rest) = text.split_once('-')?;
-    let (month, day) = rest.split_once('-')?;
-    let year: i32 = number(year, 4)?;
-    let month: u8 = number(month, 2)?;
-    let day: u8 = number(day, 2)?;
-    let month = Month::try_from(month).ok()?;
-    let date = Date::from_calendar_date(year, month, day).ok()?;
-    Some((date.to_julian_day() - EPOCH_DAY).into())
+    let date: Date = text.parse().ok()?;
+    // The parser also accepts a time after the date, which would be lost.
+    let is_exact = date.year() >= 0 && date.to_string() == text;
+    is_exact.then(|| date.duration_since(EPOCH).as_secs() / SECONDS_PER_DAY)
 }
 
 /// Parses `HH:MM`, `HH:MM:SS` or `HH:MM:SS.fraction`.
 fn parse_time(text: &str, digits: u8) -> Option<i64> {
-    let below = |text, limit| number::<i64>(text, 2).filter(|number| *number < limit);
-    let (hour, rest) = text.split_once(':')?;
-    let (minute, rest) = rest.split_once(':').unwrap_or((rest, "00"));
-    let (second, fraction) = rest.split_once('.').unwrap_or((rest, ""));
-    let seconds = below(hour, 24)? * 3600 + below(minute, 60)? * 60 + below(second, 60)?;
-    let width = usize::from(digits);
-    let fraction: i64 = number(&format!("{:0<width$}", fraction.trim_end_matches('0')), width)?;
-    Some(seconds * units_per_second(digits) + fraction)
+    let time: Time = text.parse().ok()?;
+    let nanos = i64::try_from(time.duration_since(Time::MIN).as_nanos()).ok()?;
+    // The parser also accepts a date, an offset and a leap second, which would be lost.
+    let is_exact = text.contains(':') && format!("{time:.9}").starts_with(text);
+    (is_exact && nanos % nanos_per_unit(digits) == 0).then(|| nanos / nanos_per_unit(digits))
 }
 
 /// Splits off the UTC offset: `Z`, `+HH:MM` or `-HH:MM`. Returns the text before it, and the offset in seconds.
