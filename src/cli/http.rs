@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::client::http;
+use crate::client::url::HttpUrl;
 use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties};
 use crate::http::access::TOOL_HEADER;
 use crate::security::{Settings, tls};
@@ -40,21 +41,14 @@ impl FromStr for Endpoint {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const EXPECTED: &str = "expected HOST:PORT, http://HOST:PORT or https://HOST:PORT";
-        let Some((scheme, rest)) = text.trim().split_once("://") else {
+        if !text.contains("://") {
             return parse_address(text).map(Self::from).ok_or(EXPECTED);
-        };
-        let (is_https, default_port) = match scheme.to_ascii_lowercase().as_str() {
-            "http" => (false, 80),
-            "https" => (true, 443),
-            _ => return Err(EXPECTED),
-        };
-        // Drop the fragment, which a URL copied from the web UI has.
-        let authority = rest.split('#').next().unwrap_or(rest).trim_end_matches('/');
-        if authority.is_empty() || authority.contains(['/', '?', '@']) {
+        }
+        let url = HttpUrl::parse(text.trim()).ok_or(EXPECTED)?;
+        if !url.is_root() {
             return Err("the URL must have a host, and no path, query or user name");
         }
-        let address = parse_address(authority).or_else(|| parse_address(&format!("{authority}:{default_port}")));
-        Ok(Self { address: address.ok_or(EXPECTED)?, is_https })
+        Ok(Self { address: parse_address(&url.address).ok_or(EXPECTED)?, is_https: url.is_https })
     }
 }
 

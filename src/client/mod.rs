@@ -15,6 +15,7 @@ pub(crate) mod registry;
 pub(crate) mod security;
 pub(crate) mod simulated_member;
 mod transport;
+pub(crate) mod url;
 
 pub use self::admin::{Admin, AdminError, AdminOptions};
 pub use self::security::Security;

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST, HeaderName, HeaderValue};
-use hyper::{HeaderMap, Uri};
 use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
 
+use crate::client::url::HttpUrl;
 use crate::config::{ConfigError, PROPERTIES_BYTES_MAX, parse_properties, properties_text, read_bounded};
 use crate::security::{Settings, tls};
 
@@ -144,11 +145,6 @@ fn split_urls(list: &str) -> Vec<&str> {
 /// often contain `/` or `@` and are pasted without escapes.
 fn parse_url(text: &str) -> Option<(BaseUrl, Option<Vec<u8>>)> {
     let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
-    let (is_https, default_port) = match scheme.to_ascii_lowercase().as_str() {
-        "http" => (false, 80),
-        "https" => (true, 443),
-        _ => return None,
-    };
     let (user_info, rest) = match rest.rsplit_once('@') {
         Some((user_info, rest)) => (Some(user_info), rest),
         None => (None, rest),
@@ -157,16 +153,9 @@ fn parse_url(text: &str) -> Option<(BaseUrl, Option<Vec<u8>>)> {
         return None;
     }
 
-    let uri: Uri = format!("http://{rest}").parse().ok()?;
-    let authority = uri.authority().filter(|authority| !authority.host().is_empty())?;
-    let has_port = authority.as_str() != authority.host();
-    let port = if has_port { authority.port_u16()? } else { default_port };
-    let url = BaseUrl {
-        is_https,
-        authority: authority.to_string(),
-        address: format!("{}:{port}", authority.host()),
-        path: uri.path().trim_end_matches('/').to_owned(),
-    };
+    let url = HttpUrl::parse(&format!("{scheme}://{rest}"))?;
+    let path = url.base_path().to_owned();
+    let url = BaseUrl { is_https: url.is_https, authority: url.authority, address: url.address, path };
     Some((url, user_info.map(|text| percent_decode_str(text).collect())))
 }
 

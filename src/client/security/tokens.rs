@@ -8,14 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use hyper::Request;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, RETRY_AFTER};
-use hyper::{Request, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::ClientConfig;
 use rustls::pki_types::UnixTime;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
+use crate::client::url::HttpUrl;
 use crate::client::{ClientError, http, transport};
 use crate::config::ConfigError;
 use crate::security::sasl::write_bearer;
@@ -122,14 +123,10 @@ impl Endpoint {
     fn new(url: &str, settings: &Settings, options: &jaas::Options) -> Result<Self, ConfigError> {
         let no_url =
             || settings.error(TOKEN_URL, "OAUTHBEARER needs the issuer's https: URL, or a file: URL with a token");
-        let url: Uri = url.parse().map_err(|_| no_url())?;
-        let (default_port, tls) = match url.scheme_str() {
-            // As in Java, the trust store for the issuer is configured in the options of the login module.
-            Some("https") => (443, Some(tls::client_config(&Settings::new(options.clone()))?)),
-            Some("http") => (80, None),
-            _ => return Err(no_url()),
-        };
-        let (authority, path) = url.authority().zip(url.path_and_query()).ok_or_else(no_url)?;
+        let url = HttpUrl::parse(url).ok_or_else(no_url)?;
+        let path = url.uri.path_and_query().ok_or_else(no_url)?;
+        // As in Java, the trust store for the issuer is configured in the options of the login module.
+        let tls = url.is_https.then(|| tls::client_config(&Settings::new(options.clone()))).transpose()?;
 
         let find = |key: &str, option: &str| {
             let key = format!("sasl.oauthbearer.{key}");
@@ -150,14 +147,13 @@ impl Endpoint {
         };
 
         let request = Request::post(path.to_string())
-            .header(HOST, authority.as_str())
+            .header(HOST, &url.authority)
             .header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(format!("{id}:{secret}"))))
             .header(ACCEPT, "application/json")
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(format!("grant_type=client_credentials{scope_parameter}"));
-        let address = format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(default_port));
         Ok(Self {
-            address,
+            address: url.address,
             tls,
             request: request.map_err(|_| no_url())?,
             backoff: millis(settings, "sasl.login.retry.backoff.ms", 100)?.max(Duration::from_millis(1)),
