@@ -134,7 +134,7 @@ impl Screen {
         let mut frame = "\x1b[H".to_owned();
         let visible = lines.iter().enumerate().filter(|(index, _)| !scrolled_off.contains(index));
         for (_, line) in visible.take(body_height) {
-            let _ = writeln!(frame, "\x1b[2K{}", styled(&line.text, line.style, width));
+            let _ = write!(frame, "\x1b[2K{}\r\n", styled(&line.text, line.style, width));
         }
         let status_line = match &self.failure {
             Some(error) => styled(&format!("OUT OF DATE: {error}"), Style::Selected, width),

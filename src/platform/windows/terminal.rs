@@ -1,14 +1,13 @@
-//! The console's input modes and size.
+//! Turns off the console's echo while a password is typed.
 
 use std::io;
 
 use winapi_util::HandleRef;
-use winapi_util::console::{mode, screen_buffer_info, set_mode};
+use winapi_util::console::{mode, set_mode};
 
 const ENABLE_PROCESSED_INPUT: u32 = 0x1;
 const ENABLE_LINE_INPUT: u32 = 0x2;
 const ENABLE_ECHO_INPUT: u32 = 0x4;
-const ENABLE_VIRTUAL_TERMINAL_INPUT: u32 = 0x200;
 const ENABLE_PROCESSED_OUTPUT: u32 = 0x1;
 const ENABLE_VIRTUAL_TERMINAL_PROCESSING: u32 = 0x4;
 
@@ -17,19 +16,11 @@ pub(crate) struct InputMode {
 }
 
 impl InputMode {
-    pub(crate) fn keys() -> io::Result<Self> {
-        Self::enter(ENABLE_VIRTUAL_TERMINAL_INPUT, ENABLE_PROCESSED_INPUT | ENABLE_LINE_INPUT | ENABLE_ECHO_INPUT)
-    }
-
     /// Ctrl-C ends the process, and the shell then restores echo. Ctrl-C cannot be disabled, because
     /// `ENABLE_PROCESSED_INPUT` is also needed for Backspace.
     pub(crate) fn hidden_lines() -> io::Result<Self> {
-        Self::enter(ENABLE_PROCESSED_INPUT | ENABLE_LINE_INPUT, ENABLE_ECHO_INPUT)
-    }
-
-    fn enter(enabled: u32, disabled: u32) -> io::Result<Self> {
         let original = mode(HandleRef::stdin())?;
-        set_mode(HandleRef::stdin(), (original | enabled) & !disabled)?;
+        set_mode(HandleRef::stdin(), (original | ENABLE_PROCESSED_INPUT | ENABLE_LINE_INPUT) & !ENABLE_ECHO_INPUT)?;
         Ok(Self { original })
     }
 
@@ -52,10 +43,4 @@ pub(crate) fn enable_escape_sequences() {
             set_mode(&stream, original | ENABLE_PROCESSED_OUTPUT | ENABLE_VIRTUAL_TERMINAL_PROCESSING)
         });
     }
-}
-
-pub(crate) fn size() -> Option<(usize, usize)> {
-    let window = screen_buffer_info(HandleRef::stdout()).ok()?.window_rect();
-    let len = |first: i16, last: i16| usize::from(last.abs_diff(first)) + 1;
-    Some((len(window.left, window.right), len(window.top, window.bottom)))
 }
