@@ -77,6 +77,8 @@ mod metrics;
 #[cfg(feature = "cli")]
 mod offline;
 mod platform;
+#[cfg(feature = "cli")]
+mod progress;
 mod runtime;
 mod security;
 mod server;

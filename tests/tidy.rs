@@ -15,6 +15,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("line_queue", 0),
     ("memory", 0),
     ("platform", 0),
+    ("progress", 0),
     ("stdout", 0),
     ("config", 1),
     ("metrics", 1),

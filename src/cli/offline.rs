@@ -1,6 +1,7 @@
 //! Argument definitions and dispatch for the offline commands.
 
 use std::error::Error;
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
@@ -15,6 +16,7 @@ use crate::config::Config;
 use crate::offline::OwnerKeeper;
 use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
 use crate::platform::permissions::restrict_stdout;
+use crate::progress;
 use crate::stdout::{self, print};
 
 /// The offline subcommands and their arguments.
@@ -184,7 +186,9 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         OfflineCommand::Verify { .. } => {
             // The report is collected first, so that a closed pipe cannot end the check before it finds corruption.
             let mut report = Vec::new();
+            let timer = progress::timer("verifying");
             let verified = verify(dir, &mut report);
+            drop(timer);
             stdout::write(&report)?;
             let corruption_count = verified?;
             if corruption_count > 0 {
@@ -199,7 +203,12 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         }
         OfflineCommand::Dump { state_only, .. } => stdout::stream(|out| -> Result<(), OfflineError> {
             restrict_stdout();
-            dump(dir, !state_only, out)?;
+            // A bar would garble a dump that goes to the same terminal.
+            if io::stdout().is_terminal() {
+                dump(dir, !state_only, out)?;
+            } else {
+                dump(dir, !state_only, progress::bytes("dumping", None).wrap_write(out))?;
+            }
             Ok(())
         })?,
         OfflineCommand::Restore { file, config, overrides, .. } => {
@@ -217,7 +226,9 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         OfflineCommand::Compact { .. } => print(compact(dir)? + "\n")?,
         OfflineCommand::Repair { give_up: Some(partition), .. } => print(give_up(dir, partition, warn)? + "\n")?,
         OfflineCommand::Repair { from, give_up: None, .. } => {
+            let timer = progress::timer("repairing");
             let (dump_path, lsn) = repair(dir, from.as_deref())?;
+            drop(timer);
             print(format_args!(
                 "rebuilt the KV store of {} from {} (LSN {lsn}); the next startup replays later changes from the \
                  journal. Any previous store is kept next to the new one. `streamkeeper verify` checks the rest\n",

@@ -25,7 +25,7 @@ pub(crate) use repair::repair;
 pub(crate) use restore::restore;
 pub(crate) use verify::verify;
 
-use crate::runtime::dump::{DumpError, DumpTrailer};
+use crate::runtime::dump::{DumpError, DumpItem, DumpTrailer};
 use crate::runtime::{OpenError, ReadOnlyDataDir};
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
@@ -62,4 +62,12 @@ impl From<LogError> for OfflineError {
 pub(crate) fn dump(dir: &Path, include_batches: bool, out: impl Write) -> Result<DumpTrailer, OfflineError> {
     let (_, trailer) = ReadOnlyDataDir::open(dir)?.dump(io::BufWriter::with_capacity(1 << 20, out), include_batches)?;
     Ok(trailer)
+}
+
+/// The size of an item of a dump, as a measure of progress.
+fn item_bytes(item: &DumpItem) -> u64 {
+    match item {
+        DumpItem::Record { key, value } => (key.len() + value.len()) as u64,
+        DumpItem::Batch { batch, .. } => batch.len() as u64,
+    }
 }

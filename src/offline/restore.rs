@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::OfflineError;
+use super::{OfflineError, item_bytes};
 use crate::config::Config;
+use crate::progress;
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::dump::{DumpError, DumpItem, DumpTrailer, DumpWriter, read_dump};
 use crate::runtime::{Clock, OpenError, ReadOnlyDataDir, SegmentSettingsResolver, journal_options};
@@ -27,7 +28,13 @@ use crate::types::{Lsn, Offset, TopicId, TopicPartition};
 /// `config` supplies the broker's static defaults for those settings, which a dump does not contain.
 pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTrailer, OfflineError> {
     // Verify the entire dump first, so that a corrupt or truncated dump creates nothing.
-    let (header, _) = read_dump(&RealDisk::new(), file, &mut |_, _| Ok(()))?;
+    let bar = progress::bytes("verifying", None);
+    let (header, _) = read_dump(&RealDisk::new(), file, &mut |_, item| {
+        bar.inc(item_bytes(&item));
+        Ok(())
+    })?;
+    let total_bytes = bar.position();
+    drop(bar);
     if !header.has_batches {
         let file = shell_path(file);
         return Err(OfflineError::Rejected(format!(
@@ -36,33 +43,46 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
         )));
     }
     let dir = Arc::new(DataDir::begin(path, header.cluster_id.clone())?);
-    fill(&dir, file, header.lsn, config).inspect_err(|_| dir.discard())
+    fill(&dir, file, header.lsn, total_bytes, config).inspect_err(|_| dir.discard())
 }
 
-/// Writes the files of the new data directory, `FORMAT` last. `lsn` is that of the dump.
-fn fill(dir: &Arc<DataDir>, file: &Path, lsn: Lsn, config: Config) -> Result<DumpTrailer, OfflineError> {
+/// Writes the files of the new data directory, `FORMAT` last. `lsn` and `total_bytes` are those of the dump.
+fn fill(
+    dir: &Arc<DataDir>,
+    file: &Path,
+    lsn: Lsn,
+    total_bytes: u64,
+    config: Config,
+) -> Result<DumpTrailer, OfflineError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let mut logs = LogRestorer::begin(&disk, dir, config)?;
     let mut store = StoreBuilder::begin(dir, false)?;
     // Compute the trailer that a dump of the restored directory must have. The file's own trailer may have another
     // checksum, because values of an earlier version are converted.
     let mut expected = DumpWriter::begin(std::io::sink(), dir.cluster_id(), lsn, true)?;
-    read_dump(&*disk, file, &mut |_, item| match item {
-        DumpItem::Record { key, value } => {
-            if let Ok(Key::LogEndOffset(partition)) = Key::decode(&key) {
-                let decoded = envelope::decode(&key, &value).and_then(|stored| stored.value::<LogEndOffsetValue>());
-                let log_end = decoded.map_err(DumpError::other)?;
-                logs.end_offsets.insert(partition, log_end.next_offset);
+    let bar = progress::bytes("restoring", Some(total_bytes));
+    read_dump(&*disk, file, &mut |_, item| {
+        bar.inc(item_bytes(&item));
+        match item {
+            DumpItem::Record { key, value } => {
+                if let Ok(Key::LogEndOffset(partition)) = Key::decode(&key) {
+                    let decoded = envelope::decode(&key, &value).and_then(|stored| stored.value::<LogEndOffsetValue>());
+                    let log_end = decoded.map_err(DumpError::other)?;
+                    logs.end_offsets.insert(partition, log_end.next_offset);
+                }
+                expected.record(&key, &value)?;
+                logs.settings_resolver.load(&key, &value)?;
+                Ok(store.put(key, value)?)
             }
-            expected.record(&key, &value)?;
-            logs.settings_resolver.load(&key, &value)?;
-            Ok(store.put(key, value)?)
-        }
-        DumpItem::Batch { partition, batch } => {
-            expected.batch(partition, &batch)?;
-            logs.append(partition, &batch)
+            DumpItem::Batch { partition, batch } => {
+                expected.batch(partition, &batch)?;
+                logs.append(partition, &batch)
+            }
         }
     })?;
+    drop(bar);
+
+    let _timer = progress::timer("checking");
     let (_, trailer) = expected.finish()?;
     logs.finish(lsn)?;
     drop(store.finish(lsn)?);

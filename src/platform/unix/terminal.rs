@@ -34,6 +34,3 @@ impl Drop for InputMode {
         let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.original);
     }
 }
-
-/// Makes the terminal interpret escape sequences in stdout and stderr. Unix terminals always do.
-pub(crate) fn enable_escape_sequences() {}

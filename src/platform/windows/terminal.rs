@@ -8,8 +8,6 @@ use winapi_util::console::{mode, set_mode};
 const ENABLE_PROCESSED_INPUT: u32 = 0x1;
 const ENABLE_LINE_INPUT: u32 = 0x2;
 const ENABLE_ECHO_INPUT: u32 = 0x4;
-const ENABLE_PROCESSED_OUTPUT: u32 = 0x1;
-const ENABLE_VIRTUAL_TERMINAL_PROCESSING: u32 = 0x4;
 
 pub(crate) struct InputMode {
     original: u32,
@@ -33,14 +31,5 @@ impl InputMode {
 impl Drop for InputMode {
     fn drop(&mut self) {
         let _ = set_mode(HandleRef::stdin(), self.original);
-    }
-}
-
-pub(crate) fn enable_escape_sequences() {
-    for stream in [HandleRef::stdout(), HandleRef::stderr()] {
-        // This fails for a stream that is not a console.
-        let _ = mode(&stream).and_then(|original| {
-            set_mode(&stream, original | ENABLE_PROCESSED_OUTPUT | ENABLE_VIRTUAL_TERMINAL_PROCESSING)
-        });
     }
 }
