@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::client::http;
 use crate::client::url::HttpUrl;
-use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties};
+use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties, properties_text};
 use crate::http::access::TOOL_HEADER;
 use crate::security::{Settings, tls};
 use crate::types::CollectMap;
@@ -94,7 +94,7 @@ impl AuthArguments {
     pub(super) fn read(&self) -> Result<Credentials, ConfigError> {
         let mut properties = Vec::new();
         if let Some(path) = &self.command_config {
-            let text = Settings::default().read_text("--command-config", path)?;
+            let text = properties_text(&Settings::default().read("--command-config", path)?);
             properties = parse_properties(&path.display().to_string(), &text)?;
         }
         let settings = http_settings(properties);

@@ -76,7 +76,7 @@ pub(crate) use names::{broker_key, is_broker_setting, listener_key, unknown_sett
 #[cfg(feature = "cli")]
 pub(crate) use new_user::parse_user;
 pub(crate) use security::{IP_OVERRIDES, JAAS_FILE, security_key};
-pub(crate) use text::{LIST_BYTES_MAX, PROPERTIES_BYTES_MAX, read_bounded, unicode_text};
+pub(crate) use text::{LIST_BYTES_MAX, PROPERTIES_BYTES_MAX, check_decoded, read_bounded, unicode_text};
 pub(crate) use topic::RETENTION_HOLD;
 
 /// Iterates over stored configs as name-value pairs.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use super::text::strip_bom;
+use super::text::{check_decoded, strip_bom};
 use super::{Config, ConfigError};
 use crate::types::CollectMap;
 
@@ -68,8 +68,9 @@ impl NewTopic {
             if line.is_empty() {
                 continue;
             }
-            let topic = Self::from_str(line).map_err(|error| error.at(&format!("{file}, line {}", index + 1)))?;
-            topics.push(topic);
+            let place = format!("{file}, line {}", index + 1);
+            check_decoded(line).map_err(|cause| ConfigError::new("", cause).at(&place))?;
+            topics.push(Self::from_str(line).map_err(|error| error.at(&place))?);
         }
         Ok(topics)
     }

@@ -2,7 +2,7 @@
 //! mistyped key.
 
 use super::ConfigError;
-use super::text::strip_bom;
+use super::text::{check_decoded, strip_bom};
 
 /// A key-value pair and its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,11 +27,12 @@ pub(super) fn last_setting<'a>(settings: &'a [Setting], key: &str) -> Option<&'a
 ///
 /// # Errors
 /// [`ConfigError`] with the file and line number if `\u` is not followed by four hexadecimal digits, or if a line has
-/// no key.
+/// no key or could not be decoded.
 pub fn parse_properties(file: &str, text: &str) -> Result<Vec<Setting>, ConfigError> {
     let mut settings = Vec::new();
     for (number, line) in logical_lines(strip_bom(text)) {
         let place = format!("{file}, line {number}");
+        check_decoded(&line).map_err(|cause| ConfigError::new("", cause).at(&place))?;
         let (key, value) = split(&line);
         let (Some(key), Some(value)) = (unescape(key), unescape(value)) else {
             let message = "\\u must be followed by four hexadecimal digits, as in \\u00e9";

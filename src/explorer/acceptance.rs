@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::finding::{Cause, HANG};
-use crate::config::{PROPERTIES_BYTES_MAX, properties_text, read_bounded};
+use crate::config::{PROPERTIES_BYTES_MAX, check_decoded, properties_text, read_bounded};
 use crate::faults::chaos::pattern::NamePattern;
 use crate::types::printable::{printable_json, quoted};
 
@@ -36,6 +36,9 @@ impl Acceptance {
         let mut entries = Vec::new();
         for (line, text) in (1..).zip(text.replace("\r\n", "\n").split(['\r', '\n'])) {
             let rule = parse_line(text).map_err(|reason| format!("line {line}: {reason}"))?;
+            if rule.is_some() {
+                check_decoded(text).map_err(|cause| format!("line {line}: {cause}"))?;
+            }
             entries.extend(rule.map(|rule| Entry { line, text: text.trim().to_owned(), rule }));
         }
         Ok(Self { entries })

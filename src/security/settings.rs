@@ -9,7 +9,7 @@ use std::{fs, io};
 use percent_encoding::percent_decode_str;
 use rustls::pki_types::UnixTime;
 
-use crate::config::{Config, ConfigError, list_elements, properties_text, security_key};
+use crate::config::{Config, ConfigError, list_elements, security_key, unicode_text};
 use crate::platform;
 
 /// The maximum size of a file that a setting refers to. For comparison, a bundle of all public CAs is about 300 KiB.
@@ -193,7 +193,10 @@ impl Settings {
 
     /// Reads the file that `key` refers to as trimmed text, and records its stamp to detect changes.
     pub(crate) fn read_text(&self, key: &str, path: impl AsRef<Path>) -> Result<String, ConfigError> {
-        Ok(properties_text(&self.read(key, path)?).trim().to_owned())
+        let path = path.as_ref();
+        let text = unicode_text(&self.read(key, path)?)
+            .map_err(|error| self.error(key, format!("cannot read {}: {error}", path.display())))?;
+        Ok(text.trim().to_owned())
     }
 
     /// Requests another load at `time`.
@@ -234,7 +237,7 @@ pub(crate) fn file_of_url(url: &str) -> Option<PathBuf> {
 
 /// Reads a small file as trimmed text.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
-    Ok(properties_text(&read(path)?).trim().to_owned())
+    Ok(unicode_text(&read(path)?)?.trim().to_owned())
 }
 
 fn read(path: &Path) -> io::Result<Vec<u8>> {

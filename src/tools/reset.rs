@@ -18,7 +18,7 @@ use super::table::{Cell, Table, Width};
 use super::usage::Action;
 use super::{GroupTool, ToolError, advice, internal_topics};
 use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
-use crate::config::{read_bounded, unicode_text};
+use crate::config::{check_decoded, properties_text, read_bounded, unicode_text};
 use crate::memory::process_limit;
 use crate::types::CollectMap;
 use crate::types::printable::pluralize;
@@ -167,10 +167,11 @@ pub(super) fn read_file(path: &str) -> Result<String, ToolError> {
         return Err(ToolError::failed(message));
     }
     // Do not guess a legacy encoding: a wrongly decoded group ID could name a different group.
-    unicode_text(&bytes).ok_or_else(|| {
-        let valid_start = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-        let line = 1 + valid_start.matches('\n').count();
-        ToolError::failed(format!("{path}, line {line}: not valid UTF-8 or UTF-16; save the file as \"CSV UTF-8\""))
+    unicode_text(&bytes).map_err(|_| {
+        let line = 1 + properties_text(&bytes).lines().position(|line| check_decoded(line).is_err()).unwrap_or(0);
+        ToolError::failed(format!(
+            "{path}, line {line}: not valid UTF-8 or UTF-16 with a byte order mark; save the file as \"CSV UTF-8\""
+        ))
     })
 }
 

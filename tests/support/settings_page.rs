@@ -26,6 +26,9 @@ must not hold Kafka's data. An unknown name or an invalid value stops the startu
 variable. A file or the environment may also hold names for other software. Those only produce a warning, unless they resemble a
 setting that has an effect, as `log.retension.ms` and a topic's `retention.ms` do.
 
+Files must be UTF-8, or UTF-16 with a byte order mark. Kafka reads properties as Latin-1, so convert a file that has Latin-1
+characters outside its comments.
+
 If *Dynamic* is `yes`, `streamkeeper configs` or an admin client can change the setting at run time, and the change persists across
 restarts. Topic and group settings are always dynamic.
 

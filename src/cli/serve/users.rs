@@ -2,7 +2,7 @@
 
 use super::arguments::ServeArguments;
 use super::error::ServeError;
-use crate::config::{LIST_BYTES_MAX, parse_user, properties_text, read_bounded};
+use crate::config::{ConfigError, LIST_BYTES_MAX, check_decoded, parse_user, properties_text, read_bounded};
 
 /// Collects (name, password) pairs from `--users` files and `--user`, in that order.
 pub(super) fn users(arguments: &ServeArguments) -> Result<Vec<(String, String)>, ServeError> {
@@ -13,7 +13,9 @@ pub(super) fn users(arguments: &ServeArguments) -> Result<Vec<(String, String)>,
         let text = properties_text(&bytes).replace("\r\n", "\n");
         let lines = text.split(['\n', '\r']).map(str::trim).zip(1..);
         for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
-            users.push(parse_user(line, &format!("{}, line {number}", path.display()))?);
+            let place = format!("{}, line {number}", path.display());
+            check_decoded(line).map_err(|cause| ConfigError::new("", cause).at(&place))?;
+            users.push(parse_user(line, &place)?);
         }
     }
     for text in &arguments.user {

@@ -5,7 +5,7 @@
 use std::{fs, io};
 
 use super::ImageSettings;
-use crate::config::{Config, ConfigError, JAAS_FILE, Listener, list_elements, properties_text};
+use crate::config::{Config, ConfigError, JAAS_FILE, Listener, list_elements, unicode_text};
 
 /// Prefixes of the image's own variables, none of which maps directly to a Kafka setting.
 const PREFIXES: &[&str] = &[
@@ -226,5 +226,5 @@ fn read(file: &str) -> Result<String, ConfigError> {
         return Err(unreadable(io::Error::other("not a regular file, or larger than 1 MiB")));
     }
     let bytes = fs::read(file).map_err(unreadable)?;
-    Ok(properties_text(&bytes).trim().to_owned())
+    Ok(unicode_text(&bytes).map_err(unreadable)?.trim().to_owned())
 }

@@ -17,7 +17,7 @@ pub(super) fn read(path: &str) -> Result<Offsets, [String; 2]> {
         .map_err(|error| [format!("Unable to read file {path}"), format!("  {error}")])?;
     let located = |message: String, location: &str| [message, format!("  in {path}{location}")];
     let invalid = |reason: &str| located("The input string is not a valid JSON".to_owned(), &format!(": {reason}"));
-    let text = unicode_text(&bytes).ok_or_else(|| invalid("not valid UTF-8 or UTF-16"))?;
+    let text = unicode_text(&bytes).map_err(|error| invalid(&error.to_string()))?;
     let document: Value = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
     let entries = entries(&document).map_err(|message| located(message, ""))?;
 

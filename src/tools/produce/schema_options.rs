@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::encode::{EncodePlan, PartPlan, SchemaChoice};
 use crate::client::registry::{RegistryConfig, Version};
-use crate::config::{properties_text, read_bounded};
+use crate::config::{read_bounded, unicode_text};
 use crate::schema::{SCHEMA_BYTES_MAX, SchemaType};
 use crate::tools::options::Options;
 use crate::tools::registry::{self, Part, Parts};
@@ -94,9 +94,10 @@ fn console_part(
         }
         (None, Some(text), None, None) => SchemaChoice::New { schema_type, text },
         (None, None, Some(path), None) => {
-            let bytes = read_bounded(&path, SCHEMA_BYTES_MAX)
+            let text = read_bounded(&path, SCHEMA_BYTES_MAX)
+                .and_then(|bytes| unicode_text(&bytes))
                 .map_err(|error| ToolError::failed(format!("cannot read {path}: {error}")))?;
-            SchemaChoice::New { schema_type, text: properties_text(&bytes) }
+            SchemaChoice::New { schema_type, text }
         }
         (None, None, None, Some(class)) if class.trim().ends_with("StringSerializer") => SchemaChoice::Plain,
         (None, None, None, Some(_)) => return Err(invalid("serializer", "only StringSerializer is supported")),

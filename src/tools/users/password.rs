@@ -29,7 +29,8 @@ fn read_line(input: impl Read) -> io::Result<String> {
     if bytes.len() > usize::from(INPUT_BYTES_MAX) {
         return Err(io::Error::other(format!("it is longer than {INPUT_BYTES_MAX} bytes")));
     }
-    let text = unicode_text(&bytes).ok_or_else(|| io::Error::other("it is not UTF-8 or UTF-16 text"))?;
+    let text =
+        unicode_text(&bytes).map_err(|_| io::Error::other("it is not UTF-8, or UTF-16 with a byte order mark"))?;
     match text.trim_end_matches(['\r', '\n']) {
         "" => Err(io::Error::other("it is empty")),
         line if line.contains(char::is_control) => Err(io::Error::other("it has several lines or a control character")),
