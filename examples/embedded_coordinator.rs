@@ -1,20 +1,22 @@
 //! Embeds the group coordinator, without a network. A member joins a streams group and commits an offset. The
 //! coordinator is then opened again, and replays the group, its topology and the offset from its store.
 //!
-//! Run it with `cargo run --example embedded_coordinator`.
+//! Run it with `cargo run --example embedded_coordinator`. Your program needs only the crate `streamkeeper-coordinator`.
 
 use std::error::Error;
 
-use streamkeeper::protocol::message;
-use streamkeeper::protocol::messages::create_topics_request::CreatableTopic;
-use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use streamkeeper::protocol::messages::streams_group_heartbeat_request::{Subtopology, Topology};
-use streamkeeper::protocol::messages::{
+use streamkeeper_coordinator::protocol::message;
+use streamkeeper_coordinator::protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_coordinator::protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use streamkeeper_coordinator::protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use streamkeeper_coordinator::protocol::messages::streams_group_heartbeat_request::{Subtopology, Topology};
+use streamkeeper_coordinator::protocol::messages::{
     CreateTopicsRequest, OffsetCommitRequest, OffsetFetchRequest, StreamsGroupDescribeRequest,
     StreamsGroupHeartbeatRequest,
 };
-use streamkeeper::{Config, Coordinator};
+use streamkeeper_coordinator::{Config, Coordinator};
 
 const GROUP: &str = "word-count";
 const MEMBER: &str = "member-1";

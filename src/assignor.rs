@@ -47,16 +47,12 @@
 //! # });
 //! ```
 
-pub use crate::state::coordinator::streams::assignor::{
-    Assignment, AssignmentSettings, AssignorError, GroupSpec, MemberSpec, SubtopologySpec, TaskAssignor, TaskOffsets,
-    built_in,
-};
-pub use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet, Tasks};
+pub use streamkeeper_coordinator::assignor::*;
 
 /// The consumer group assignors (KIP-848) as pure functions. Public only for this project's benchmarks.
 #[doc(hidden)]
 pub mod consumer {
-    pub use crate::state::coordinator::consumer::assignor::{
+    pub use streamkeeper_state::coordinator::consumer::assignor::{
         Assignment, GroupSpec, MemberSpec, RANGE, UNIFORM, assign,
     };
 }

@@ -45,61 +45,72 @@
 //!   configured with a schema registry fails to start. Stored schemas are kept.
 //! - `cli`: the `streamkeeper` binary and [`torture`]. It includes `registry`.
 //!
-//! `ARCHITECTURE.md` in the repository describes the private modules.
-
-// Shared modules keep the items that only an optional module uses. The default build finds code that nothing uses.
-#![cfg_attr(not(feature = "cli"), allow(unused))]
+//! `ARCHITECTURE.md` in the repository describes the crates behind this one.
 
 pub mod assignor;
-#[doc(hidden)]
-#[cfg(feature = "cli")]
-pub mod cli;
-pub mod client;
-pub mod config;
-pub mod protocol;
-#[doc(hidden)]
-pub mod schema;
-#[cfg(feature = "cli")]
-pub mod torture;
-pub mod types;
 
-mod backup;
-mod embed;
-#[cfg(feature = "cli")]
-mod explorer;
-mod faults;
-#[cfg(feature = "cli")]
-mod gateway;
-mod http;
-mod line_queue;
-mod memory;
-mod metrics;
-#[cfg(feature = "cli")]
-mod offline;
-mod platform;
-#[cfg(feature = "cli")]
-mod progress;
-mod runtime;
-mod security;
-mod server;
-#[cfg(feature = "cli")]
-mod signals;
-mod state;
-#[cfg(feature = "cli")]
-mod stdout;
-mod storage;
-#[cfg(feature = "cli")]
-mod supervisor;
-#[cfg(feature = "cli")]
-mod tools;
-#[cfg(feature = "cli")]
-mod undo;
-
-pub use config::{Config, NewTopic};
-pub use embed::{
-    Application, ControlError, Coordinator, CoordinatorError, Fault, Faults, Fixture, FixtureError, GroupGoal,
-    GroupMember, GroupOffset, GroupWait, NewApplication, NewSchema, Record, Server, ServerBuilder, ServerFailed,
-    StartError, WaitError,
+pub use streamkeeper_base::clock::Clock;
+pub use streamkeeper_base::config::{Config, NewTopic};
+pub use streamkeeper_broker::embed::{
+    Application, Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState, ControlError,
+    Fault, FaultError, Faults, Fixture, FixtureError, GroupGoal, GroupMember, GroupOffset, GroupWait, NewApplication,
+    NewSchema, Record, Server, ServerBuilder, WaitError,
 };
-pub use embed::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState, FaultError};
-pub use runtime::{Clock, Loaded, OpenError};
+pub use streamkeeper_coordinator::{Coordinator, CoordinatorError, ServerFailed, StartError};
+pub use streamkeeper_runtime::{Loaded, OpenError};
+
+/// A small Kafka client for tools and tests.
+///
+/// [`Admin`](client::Admin) manages a cluster, with retries. A [`Client`](client::Client) is a single connection that
+/// sends request structs and returns response structs.
+pub mod client {
+    pub use streamkeeper_client::{Admin, AdminError, AdminOptions, Client, ClientError, Security, admin, draft};
+}
+
+/// Broker, topic and group settings, under Kafka's names.
+pub mod config {
+    pub use streamkeeper_base::config::{
+        Address, ClassName, CleanupPolicy, CompatibilityLevel, CompressionType, Config, ConfigError, ConsumerAssignor,
+        Durability, GroupConfig, IsolationLevel, Listener, MessageTimestampType, MigrationPolicy, NewTopic,
+        OffsetReset, RebalanceProtocol, Setting, ShareAssignor, Spelled, TopicConfig, TopologyUpdates, Warning,
+        container_listeners, environment_settings, nearest, parse_address, parse_properties, properties_text,
+    };
+    // For this project's tests, which generate `docs/settings.md` from the tables.
+    #[doc(hidden)]
+    pub use streamkeeper_base::config::{
+        BROKER_KEYS, Bounds, GROUP_KEYS, KNOWN_WITHOUT_EFFECT, Key, Kind, SECURITY_KEYS, TOPIC_KEYS,
+    };
+}
+
+/// The Kafka wire protocol.
+///
+/// [`apis`](protocol::apis) is the table of supported APIs, [`messages`](protocol::messages) has their requests and
+/// responses, and [`batch`](protocol::batch) reads and writes record batches.
+pub mod protocol {
+    // For this project's tests.
+    #[doc(hidden)]
+    pub use streamkeeper_protocol::errors;
+    pub use streamkeeper_protocol::{
+        ApiKey, Exchange, Numbering, Request, Response, Segments, StrBytes, WireError, apis, batch, consumer, message,
+        messages, topic_id, wire_uuid,
+    };
+}
+
+// For this project's fuzz targets.
+#[doc(hidden)]
+#[cfg(feature = "registry")]
+pub mod schema {
+    pub use streamkeeper_protocol::schema::{Dependency, SchemaError, SchemaType};
+    pub use streamkeeper_schema::Schema;
+}
+
+#[cfg(feature = "cli")]
+pub use streamkeeper_testing::torture;
+
+/// Ids, numeric newtypes and protocol error codes.
+pub mod types {
+    pub use streamkeeper_base::types::{
+        ClusterId, ErrorCode, GroupId, InstanceId, Lsn, MemberId, Offset, ProcessId, ProducerEpoch, ProducerId,
+        TimestampMs, TopicId, TopicName, TopicPartition, TransactionalId,
+    };
+}

@@ -8,90 +8,71 @@ use std::path::{Path, PathBuf};
 use streamkeeper::config::{BROKER_KEYS, GROUP_KEYS, Key, SECURITY_KEYS, TOPIC_KEYS};
 use streamkeeper::protocol::ApiKey;
 
-/// The modules of `src/` and their layers. A module may import only from lower layers. A path belongs to the longest entry
-/// that it starts with, so the state machines cannot import each other, and neither can the journal, the store and the log.
+/// The layers inside the crates that have some. Cargo enforces those between the crates. A module may import only from lower
+/// layers. A path belongs to the longest entry that it starts with, so the state machines cannot import each other, and neither
+/// can the journal, the store and the log.
 const LAYERS: &[(&str, u8)] = &[
-    ("types", 0),
-    ("line_queue", 0),
-    ("memory", 0),
-    ("platform", 0),
-    ("progress", 0),
-    ("stdout", 0),
-    ("config", 1),
-    ("metrics", 1),
-    ("protocol", 1),
-    ("schema", 1),
-    ("signals", 1),
-    ("storage::disk", 1),
-    ("security", 2),
-    ("state", 2),
-    ("storage", 2),
-    ("client", 3),
-    ("state::access", 3),
-    ("state::coordinator", 3),
-    ("state::metadata", 3),
-    ("state::partitions", 3),
-    ("state::registry", 3),
-    ("state::share_partitions", 3),
-    ("state::transactions", 3),
-    ("storage::journal", 3),
-    ("storage::log", 3),
-    ("storage::store", 3),
-    ("assignor", 4),
-    ("runtime", 4),
-    ("backup", 5),
-    ("offline", 5),
-    ("tools", 5),
-    ("faults", 5),
-    ("explorer", 6),
-    ("server", 6),
-    ("undo", 6),
-    ("http", 7),
-    ("embed", 8),
-    ("gateway", 8),
-    ("torture", 8),
-    ("supervisor", 9),
-    ("cli", 10),
+    ("base::line_queue", 0),
+    ("base::platform", 0),
+    ("base::types", 0),
+    ("base::clock", 1),
+    ("base::memory", 1),
+    ("base::stored", 1),
+    ("base::config", 2),
+    ("broker::faults", 0),
+    ("broker::server", 1),
+    ("broker::http", 2),
+    ("broker::embed", 3),
+    ("broker::gateway", 3),
+    ("state", 0),
+    ("state::access", 1),
+    ("state::coordinator", 1),
+    ("state::metadata", 1),
+    ("state::partitions", 1),
+    ("state::registry", 1),
+    ("state::share_partitions", 1),
+    ("state::transactions", 1),
+    ("state::stored", 2),
+    ("storage::disk", 0),
+    ("storage::journal", 1),
+    ("storage::log", 1),
+    ("storage::store", 1),
+    ("testing::explorer", 0),
+    ("testing::supervisor", 0),
+    ("testing::torture", 0),
 ];
-
-/// The only modules that may import from `state`. Storage and the client, for example, must not.
-const STATE_USERS: &[&str] = &["state", "assignor", "runtime", "server", "http", "embed", "gateway", "offline", "cli"];
 
 /// State machines have no I/O, clock or tasks, and no iteration order that depends on a hash.
-const FORBIDDEN_IN_STATE: &[&str] =
-    &["crate::storage", "tokio", "std::fs", "std::net", "std::thread", "Instant", "SystemTime", "HashMap", "HashSet"];
-
-/// The modules that may contain async code.
-const ASYNC_MODULES: &[&str] = &[
-    "memory",
-    "runtime",
-    "server",
-    "http",
-    "client",
-    "torture",
-    "embed",
-    "gateway",
-    "cli",
-    "tools",
-    "bin",
-    "platform",
-    "faults",
-    "explorer",
-    "undo",
-    "supervisor",
-    "signals",
+const FORBIDDEN_IN_STATE: &[&str] = &[
+    "std::fs",
+    "std::net",
+    "std::thread",
+    "platform::",
+    "clock::",
+    "random_seed",
+    "Instant",
+    "SystemTime",
+    "HashMap",
+    "HashSet",
 ];
 
-/// Crates that only one module may use, so that they can be replaced.
-const CONFINED_CRATES: &[(&str, &str)] = &[
-    ("kafka_wire", "protocol"),
-    ("sled", "storage::store"),
-    ("bincode", "storage::store"),
-    ("prometheus", "metrics"),
-    ("clap", "cli"),
-    ("protox", "schema"),
-    ("prost_reflect", "schema"),
+/// The modules without async code.
+const SYNC_MODULES: &[&str] = &[
+    "base::config",
+    "base::stored",
+    "base::types",
+    "protocol",
+    "runtime::metrics",
+    "runtime::offline",
+    "schema",
+    "security",
+    "state",
+    "storage",
 ];
+
+/// Dependencies that only one module of their crate may use, so that they can be replaced.
+const CONFINED_CRATES: &[(&str, &str)] =
+    &[("sled", "storage::store"), ("bincode", "base::stored"), ("prometheus", "runtime::metrics")];
 
 /// What only `platform` may use, outside tests.
 const PLATFORM_WORDS: &[&str] = &[
@@ -107,14 +88,15 @@ const PLATFORM_WORDS: &[&str] = &[
     "\"/proc",
 ];
 
-/// The fault injection of `torture`, which exists only on Linux, and the module that declares it.
-const LINUX_ONLY_MODULES: &[&str] = &["torture", "torture::shim", "torture::power_loss"];
+/// The fault injection of `torture`, which exists only on Linux, the module that declares it, and the system's CAs.
+const OTHER_PLATFORM_MODULES: &[&str] =
+    &["testing::torture", "testing::torture::shim", "testing::torture::power_loss", "security::system_roots"];
 
 const LINES_MAX: usize = 800;
 
 struct Source {
     path: PathBuf,
-    /// The module path below the crate root, such as `storage::log`.
+    /// The crate's directory and the module path below it, such as `storage::log`.
     module: String,
     text: String,
 }
@@ -162,7 +144,8 @@ fn sources() -> Vec<Source> {
         let text = fs::read_to_string(&path).expect("a source file is text");
         let inside = path.strip_prefix(&src).expect("the file is in src");
         let inside = inside.to_string_lossy().replace('\\', "/");
-        let module = inside.trim_end_matches(".rs").trim_end_matches("/mod").replace('/', "::");
+        let module =
+            inside.trim_end_matches(".rs").trim_end_matches("/mod").trim_end_matches("/lib").replace('/', "::");
         Source { module, text, path: path.clone() }
     };
     paths.into_iter().map(source).collect()
@@ -211,19 +194,15 @@ fn crate_paths(source: &Source) -> Vec<(usize, String)> {
 #[test]
 fn imports_point_down() {
     let mut violations = Vec::new();
-    for source in sources().iter().filter(|source| !["lib", "bin::streamkeeper"].contains(&source.module.as_str())) {
-        let Some((own, own_layer)) = layer_of(&source.module) else {
-            violations.push(format!("{}: `{}` has no layer in tests/tidy.rs", at(source, 1), source.module));
-            continue;
-        };
-        for (number, path) in crate_paths(source) {
-            let Some((other, layer)) = layer_of(&path) else { continue };
-            let is_lower = other == own || layer < own_layer || (own, other) == ("memory", "platform");
-            let may_use_state = STATE_USERS.iter().any(|user| is_within(own, user));
-            if !is_lower || (is_within(other, "state") && !may_use_state) {
+    for source in sources() {
+        let Some((own, own_layer)) = layer_of(&source.module) else { continue };
+        let directory = own.split("::").next().unwrap_or_default();
+        for (number, path) in crate_paths(&source) {
+            let Some((other, layer)) = layer_of(&format!("{directory}::{path}")) else { continue };
+            if other != own && layer >= own_layer {
                 violations.push(format!(
                     "{}: `{own}` (layer {own_layer}) uses `{other}` (layer {layer})",
-                    at(source, number)
+                    at(&source, number)
                 ));
             }
         }
@@ -246,14 +225,13 @@ fn state_machines_are_deterministic() {
 #[test]
 fn async_code_stays_in_its_modules() {
     let has_await = |line: &str| line.split(".await").skip(1).any(|rest| !rest.starts_with(char::is_alphabetic));
-    let may_be_async =
-        |source: &Source| ASYNC_MODULES.contains(&layer_of(&source.module).map_or("bin", |(module, _)| module));
+    let is_sync = |source: &&Source| SYNC_MODULES.iter().any(|module| is_within(&source.module, module));
     let mut violations = Vec::new();
-    for source in sources().iter().filter(|source| !may_be_async(source)) {
+    for source in sources().iter().filter(|source| is_sync(source) && !source.is_test()) {
         let lines = source.code().filter(|(_, line)| line.contains("async ") || has_await(line));
         violations.extend(lines.map(|(number, _)| at(source, number)));
     }
-    fail_if_any(&format!("only {ASYNC_MODULES:?} may contain async code"), &violations);
+    fail_if_any(&format!("{SYNC_MODULES:?} must contain no async code"), &violations);
 }
 
 #[test]
@@ -274,7 +252,9 @@ fn replaceable_crates_are_used_in_one_module() {
 #[test]
 fn differences_between_systems_stay_in_the_platform_module() {
     let is_exempt = |source: &Source| {
-        source.is_test() || is_within(&source.module, "platform") || LINUX_ONLY_MODULES.contains(&&*source.module)
+        source.is_test()
+            || is_within(&source.module, "base::platform")
+            || OTHER_PLATFORM_MODULES.contains(&&*source.module)
     };
     let mut violations = Vec::new();
     for source in sources().iter().filter(|source| !is_exempt(source)) {
@@ -283,14 +263,15 @@ fn differences_between_systems_stay_in_the_platform_module() {
             violations.extend(found.map(|word| format!("{}: `{word}`", at(source, number))));
         }
     }
-    fail_if_any("code that depends on the operating system belongs in src/platform", &violations);
+    fail_if_any("code that depends on the operating system belongs in src/base/platform", &violations);
 }
 
 #[test]
 fn durable_files_are_accessed_through_the_disk_trait() {
     let is_checked = |source: &&Source| {
-        // The read-only open sorts in a temporary file, which need not be durable.
-        let is_exempt = source.is_test() || source.module == "runtime::recovery::read_only";
+        // These do not write the files of a running broker's state.
+        let exempt = ["runtime::recovery::read_only", "runtime::offline", "runtime::backup::access"];
+        let is_exempt = source.is_test() || exempt.iter().any(|module| is_within(&source.module, module));
         !is_exempt
             && ["storage::journal", "storage::log", "runtime"].iter().any(|module| is_within(&source.module, module))
     };
@@ -347,12 +328,12 @@ fn each_dependency_is_justified() {
     let mut is_in_table = false;
     for ((previous, line), number) in manifest.lines().zip(manifest.lines().skip(1)).zip(2..) {
         if let Some(table) = line.strip_prefix('[') {
-            is_in_table = table.contains("dependencies");
+            is_in_table = table == "workspace.dependencies]";
             continue;
         }
         let Some((name, _)) = line.split_once('=') else { continue };
         let name = name.trim();
-        if is_in_table && !name.starts_with('#') && !previous.starts_with("# ") {
+        if is_in_table && !name.starts_with('#') && !name.starts_with("streamkeeper-") && !previous.starts_with("# ") {
             violations.push(format!("Cargo.toml:{number}: {name}"));
         }
     }
@@ -509,13 +490,10 @@ fn property_tests_have_a_fixed_seed() {
     for source in sources() {
         let lines: Vec<&str> = source.text.lines().collect();
         for (pair, number) in lines.windows(2).zip(1..) {
-            if matches!(pair, [first, next] if first.ends_with("proptest! {") && !next.contains("property::seeded(")) {
+            if matches!(pair, [first, next] if first.ends_with("proptest! {") && !next.contains("::seeded!(")) {
                 violations.push(at(&source, number));
             }
         }
     }
-    fail_if_any(
-        "each proptest! block starts with #![proptest_config(crate::types::property::seeded(CASES))]",
-        &violations,
-    );
+    fail_if_any("each proptest! block starts with #![proptest_config(streamkeeper_base::seeded!(CASES))]", &violations);
 }

@@ -6,16 +6,16 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-
-use super::values::parse_duration;
-use crate::explorer::{
+use streamkeeper_base::signals::StopSignals;
+use streamkeeper_base::stdout::print;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_broker::faults::chaos::ChaosKind;
+use streamkeeper_broker::faults::chaos::plan::DURATION_MAX;
+use streamkeeper_testing::explorer::{
     self, Acceptance, ChaosError, NO_VERDICT, Options, Report, ReportDirectory, Scope, Shard, notice,
 };
-use crate::faults::chaos::ChaosKind;
-use crate::faults::chaos::plan::DURATION_MAX;
-use crate::signals::StopSignals;
-use crate::stdout::print;
-use crate::types::printable::printable;
+
+use super::values::parse_duration;
 
 /// Arguments of `chaos`.
 #[derive(Args, Debug)]

@@ -3,12 +3,12 @@
 use std::error::Error;
 
 use clap::Args;
+use streamkeeper_base::signals::until_signal;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_tools::schema_registry::RegistryConfig;
+use streamkeeper_tools::schema_registry::copy::{Copier, READWRITE, describe};
 
 use super::print;
-use crate::client::registry::RegistryConfig;
-use crate::client::registry::copy::{Copier, READWRITE, describe};
-use crate::signals::until_signal;
-use crate::types::printable::printable;
 
 const UNFINISHED: &str = "The target stays in IMPORT mode, which rejects new schemas unless their subject has its own \
     mode. To finish, remove the cause and repeat the command. To use the incomplete target, send it PUT /mode \

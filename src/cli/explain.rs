@@ -10,15 +10,15 @@ use hyper::StatusCode;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use streamkeeper_base::config::ConfigError;
+use streamkeeper_base::types::printable::{printable, printable_json};
+use streamkeeper_broker::http::GroupWait;
+use streamkeeper_broker::http::explain::{Explanation, with_suggestion};
+use streamkeeper_state::coordinator::ClassicGroupState;
 
 use super::http::{self, RequestFailed};
 use super::print;
 use super::values::{Output, parse_name, parse_timeout};
-use crate::config::ConfigError;
-use crate::http::GroupWait;
-use crate::http::explain::{Explanation, with_suggestion};
-use crate::state::coordinator::ClassicGroupState;
-use crate::types::printable::{printable, printable_json};
 
 /// Timeout of the HTTP request. With `--wait`, it is added to `--timeout`.
 const TIMEOUT: Duration = Duration::from_secs(30);

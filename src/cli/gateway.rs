@@ -9,24 +9,24 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::{Address, Config, Setting, parse_address};
+use streamkeeper_base::platform;
+use streamkeeper_base::platform::system::raise_open_file_limit;
+use streamkeeper_base::signals::StopSignals;
+use streamkeeper_base::types::{CollectMap, random_seed};
+use streamkeeper_broker::gateway::{self, Options, Role, SystemHost, watchdog};
+use streamkeeper_broker::http::access::{AccessRule, Deployment};
+use streamkeeper_broker::http::ui::WebUi;
+use streamkeeper_broker::http::{HttpAuth, HttpContext};
+use streamkeeper_broker::server::ServerState;
+use streamkeeper_client::Security;
+use streamkeeper_state::coordinator::Assignors;
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::serve::{parse_host_port, parse_key_value, read_settings};
-use crate::client::Security;
-use crate::config::{Address, Config, Setting, parse_address};
-use crate::gateway::{self, Options, Role, SystemHost, watchdog};
-use crate::http::access::{AccessRule, Deployment};
-use crate::http::ui::WebUi;
-use crate::http::{HttpAuth, HttpContext};
-use crate::platform;
-use crate::platform::system::raise_open_file_limit;
-use crate::runtime::{Clock, random_seed};
-use crate::server::ServerState;
-use crate::signals::StopSignals;
-use crate::state::coordinator::Assignors;
-use crate::types::CollectMap;
 
 const NAME_CHARS_MAX: usize = 200;
 const WATCHDOG_TIMEOUT_MS: std::ops::RangeInclusive<u64> = 500..=3_600_000;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use hyper::StatusCode;
+use streamkeeper_base::config::{Address, container_listeners, parse_address};
 
 use super::{environment, http, print};
-use crate::config::{Address, container_listeners, parse_address};
 
 /// Timeout of the HTTP request. It is short because supervisors retry.
 const TIMEOUT: Duration = Duration::from_secs(3);

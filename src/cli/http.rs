@@ -13,14 +13,13 @@ use hyper::{Method, Request, StatusCode};
 use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-
-use crate::client::http;
-use crate::client::url::HttpUrl;
-use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties, properties_text};
-use crate::http::access::TOOL_HEADER;
-use crate::security::{Settings, tls};
-use crate::types::CollectMap;
-use crate::types::printable::printable;
+use streamkeeper_base::config::{Address, ConfigError, Setting, parse_address, parse_properties, properties_text};
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_broker::http::access::TOOL_HEADER;
+use streamkeeper_client::http;
+use streamkeeper_client::url::HttpUrl;
+use streamkeeper_security::{Settings, tls};
 
 const TOKEN_VARIABLE: &str = "STREAMKEEPER_HTTP_TOKEN";
 const CONFIG_HELP: &str = "Client properties for an HTTP server that requires a token or TLS. They are http.token or http.token.file, and \

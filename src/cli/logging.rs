@@ -4,11 +4,10 @@ use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, Write};
 use std::panic::PanicHookInfo;
 
+use streamkeeper_base::line_queue::STDERR;
+use streamkeeper_base::platform::fs::stderr_file;
+use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 use tracing_subscriber::EnvFilter;
-
-use crate::line_queue::STDERR;
-use crate::platform::fs::stderr_file;
-use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
 /// Starts logging. `STREAMKEEPER_LOG` is the filter (default `info`).
 pub(super) fn start() {

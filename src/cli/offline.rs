@@ -5,19 +5,20 @@ use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
+use streamkeeper_base::config::Config;
+use streamkeeper_base::platform::permissions::restrict_stdout;
+use streamkeeper_base::progress;
+use streamkeeper_base::stdout::{self, print};
+use streamkeeper_runtime::offline::{
+    InspectOptions, OfflineError, OwnerKeeper, compact, dump, give_up, inspect, repair, restore, verify,
+};
 
-use crate::backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
-use crate::cli::backup::{self, UndoArguments};
-use crate::cli::serve::{parse_key_value, read_settings};
-use crate::cli::small_memory::tune_allocator;
-use crate::cli::values::{Output, path_operand};
-use crate::cli::warn;
-use crate::config::Config;
-use crate::offline::OwnerKeeper;
-use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
-use crate::platform::permissions::restrict_stdout;
-use crate::progress;
-use crate::stdout::{self, print};
+use crate::backup::{self, UndoArguments};
+use crate::serve::{parse_key_value, read_settings};
+use crate::small_memory::tune_allocator;
+use crate::values::{Output, path_operand};
+use crate::warn;
 
 /// The offline subcommands and their arguments.
 #[derive(Debug, Subcommand)]

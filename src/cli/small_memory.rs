@@ -2,10 +2,9 @@
 
 use std::io;
 
+use streamkeeper_base::memory::process_limit;
+use streamkeeper_base::platform::system::restart_with_glibc_variables;
 use tokio::runtime::{Builder, Runtime};
-
-use crate::memory::process_limit;
-use crate::platform::system::restart_with_glibc_variables;
 
 const MIB: usize = 1024 * 1024;
 const BYTES_PER_THREAD: usize = 32 * MIB;

@@ -4,8 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::supervisor::{self, SuperviseError};
+use streamkeeper_testing::supervisor::{self, SuperviseError};
 
 /// Arguments of `supervise`.
 #[derive(Args, Debug)]

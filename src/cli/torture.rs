@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use streamkeeper_base::platform::signals::{SignalKind, signal};
+use streamkeeper_testing::torture::{self, ClientKind, Mode, Plan, Report, TortureError};
 
 use super::print;
 use super::values::Output;
-use crate::platform::signals::{SignalKind, signal};
-use crate::torture::{self, ClientKind, Mode, Plan, Report, TortureError};
 
 /// Arguments of `torture`.
 #[derive(Args, Debug)]

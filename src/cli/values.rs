@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-
-use crate::tools::operands;
-use crate::types::units;
+use streamkeeper_base::types::units;
+use streamkeeper_tools::operands;
 
 /// The value of `--output`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -11,18 +11,18 @@
 //! If a response is lost, call [`DraftMember::reconnect`]. The next heartbeat is then a full request. A fenced member
 //! rejoins with its next heartbeat, and the caller must have stopped all its tasks by then.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
+use streamkeeper_protocol::messages::draft::{Status, Subtopology, TaskIds};
+use streamkeeper_protocol::messages::{
+    DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse, StreamsGroupInitializeRequest,
+    StreamsGroupInitializeResponse,
+};
+use streamkeeper_protocol::{Response, message};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::{Client, ClientError};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
-use crate::protocol::messages::draft::{Status, Subtopology, TaskIds};
-use crate::protocol::messages::{
-    DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse, StreamsGroupInitializeRequest,
-    StreamsGroupInitializeResponse,
-};
-use crate::protocol::{Response, message};
-use crate::types::ErrorCode;
 
 /// The only version of each API.
 const VERSION: i16 = 0;

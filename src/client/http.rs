@@ -10,21 +10,21 @@ use hyper::http::response::Parts;
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
+use streamkeeper_security::{Stream, tls};
 
 use super::transport;
-use crate::security::{Stream, tls};
 
-pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
+pub type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-pub(crate) const CHECKSUM_HEADER: HeaderName = HeaderName::from_static("streamkeeper-crc32c");
+pub const CHECKSUM_HEADER: HeaderName = HeaderName::from_static("streamkeeper-crc32c");
 
 /// Marks a request whose successful response must have a matching [`CHECKSUM_HEADER`].
 #[derive(Clone, Copy)]
-pub(crate) struct ChecksumRequired;
+pub struct ChecksumRequired;
 
 /// A response failed the check of its [`CHECKSUM_HEADER`].
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ChecksumError {
+pub enum ChecksumError {
     #[error(
         "the response has no Streamkeeper-Crc32c header, so it cannot be checked; make any proxy forward that header, \
          and check that the server is Streamkeeper 0.4.0 or later"
@@ -35,13 +35,13 @@ pub(crate) enum ChecksumError {
 }
 
 /// The value of [`CHECKSUM_HEADER`]. It covers the path and query, so that the response to a changed request is rejected.
-pub(crate) fn checksum_header(uri: &Uri, body: &[u8]) -> HeaderValue {
+pub fn checksum_header(uri: &Uri, body: &[u8]) -> HeaderValue {
     let target = uri.path_and_query().map_or("", |target| target.as_str());
     crc32c::crc32c_append(crc32c::crc32c(target.as_bytes()), body).into()
 }
 
 /// Sends a request and returns the response's status and body. Fails if the body is larger than `bytes_max`.
-pub(crate) async fn send(
+pub async fn send(
     stream: Box<dyn Stream>,
     request: Request<Full<Bytes>>,
     bytes_max: usize,
@@ -68,7 +68,7 @@ pub(crate) async fn exchange(
 }
 
 /// A connection that is opened by the first request and kept open between requests.
-pub(crate) struct Connection {
+pub struct Connection {
     address: String,
     tls: Option<Arc<ClientConfig>>,
     response_bytes_max: usize,
@@ -77,13 +77,13 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(crate) fn new(address: String, tls: Option<Arc<ClientConfig>>, response_bytes_max: usize) -> Self {
+    pub fn new(address: String, tls: Option<Arc<ClientConfig>>, response_bytes_max: usize) -> Self {
         Self { address, tls, response_bytes_max, sender: None }
     }
 
     /// Sends a request and returns the response's status and body. If the request fails on a reused connection, it is
     /// sent again on a new one, because the server may have closed the old one.
-    pub(crate) async fn request(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
+    pub async fn request(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
         let is_reused = self.sender.is_some();
         match self.request_once(request.clone()).await {
             Err(_) if is_reused => self.request_once(request).await,
@@ -92,7 +92,7 @@ impl Connection {
     }
 
     /// Like [`Connection::request`], but never repeats the request.
-    pub(crate) async fn request_once(&mut self, mut request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
+    pub async fn request_once(&mut self, mut request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
         request.headers_mut().entry(HOST).or_insert(self.address.parse()?);
         let (mut sender, driver) = if let Some(sender) = self.sender.take() {
             (sender, None)
@@ -138,17 +138,17 @@ async fn round_trip(
 }
 
 /// Whether a response with this status is worth another attempt.
-pub(super) fn is_retriable(status: StatusCode) -> bool {
+pub fn is_retriable(status: StatusCode) -> bool {
     status.is_server_error() || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
 }
 
 /// Whether a request failed because the response was not HTTP, which suggests that the server uses TLS.
-pub(crate) fn is_not_http(error: &AnyError) -> bool {
+pub fn is_not_http(error: &AnyError) -> bool {
     error.downcast_ref().is_some_and(hyper::Error::is_parse)
 }
 
 /// Explains why a request failed, if the cause is TLS.
-pub(crate) fn describe_tls_failure(error: &AnyError) -> Option<String> {
+pub fn describe_tls_failure(error: &AnyError) -> Option<String> {
     // The I/O error is either the error itself or its source.
     let io_error = match error.downcast_ref() {
         Some(io_error) => io_error,

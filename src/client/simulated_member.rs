@@ -1,34 +1,34 @@
 //! The heartbeats of a simulated Kafka Streams instance (KIP-1071), for the demo and the crash test.
 
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::message;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, TopicInfo, Topology};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, TopicInfo, Topology};
 
 /// The id of the only subtopology. A task is therefore identified by its partition.
-pub(crate) const SUBTOPOLOGY: &str = "0";
+pub const SUBTOPOLOGY: &str = "0";
 /// How long a member may take to revoke its tasks.
-pub(crate) const REBALANCE_TIMEOUT_MS: i32 = 60_000;
+pub const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 
 /// The changelog topic of the application's only store.
-pub(crate) fn changelog_topic(group: &str) -> String {
+pub fn changelog_topic(group: &str) -> String {
     format!("{group}-counts-changelog")
 }
 
 /// A member of an application that reads one topic into one store. It is the only member of its process.
-pub(crate) struct SimulatedMember<'a> {
-    pub(crate) group: &'a str,
-    pub(crate) source_topic: &'a str,
-    pub(crate) id: &'a str,
-    pub(crate) instance_id: Option<&'a str>,
-    pub(crate) epoch: i32,
-    pub(crate) active: Vec<i32>,
-    pub(crate) warmup: Vec<i32>,
+pub struct SimulatedMember<'a> {
+    pub group: &'a str,
+    pub source_topic: &'a str,
+    pub id: &'a str,
+    pub instance_id: Option<&'a str>,
+    pub epoch: i32,
+    pub active: Vec<i32>,
+    pub warmup: Vec<i32>,
 }
 
 impl SimulatedMember<'_> {
     /// Builds the heartbeat with which the member joins, stays or leaves, depending on its epoch.
-    pub(crate) fn heartbeat(self) -> StreamsGroupHeartbeatRequest {
+    pub fn heartbeat(self) -> StreamsGroupHeartbeatRequest {
         let mut request = message!(StreamsGroupHeartbeatRequest {
             group_id: self.group.into(),
             member_id: self.id.into(),

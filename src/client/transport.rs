@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use streamkeeper_base::config::parse_address;
+use streamkeeper_security::Stream;
 use tokio_rustls::TlsConnector;
-
-use crate::config::parse_address;
-use crate::security::Stream;
 
 /// Connects to `host:port`, and performs the TLS handshake if `tls` is set.
 pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Stream>> {
-    let stream = crate::platform::net::connect(address).await?;
+    let stream = streamkeeper_base::platform::net::connect(address).await?;
     stream.set_nodelay(true)?;
     let Some(tls) = tls else { return Ok(Box::new(stream)) };
     let host = parse_address(address).map(|address| address.host).unwrap_or_default();

@@ -4,18 +4,18 @@ use hyper::Uri;
 
 /// An absolute HTTP URL without a user name.
 #[derive(Clone, Debug)]
-pub(crate) struct HttpUrl {
-    pub(crate) is_https: bool,
+pub struct HttpUrl {
+    pub is_https: bool,
     /// The value of the `Host` header.
-    pub(crate) authority: String,
+    pub authority: String,
     /// `HOST:PORT`, with the scheme's default port if the URL has none.
-    pub(crate) address: String,
-    pub(crate) uri: Uri,
+    pub address: String,
+    pub uri: Uri,
 }
 
 impl HttpUrl {
     /// Parses a URL and drops its fragment.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let uri: Uri = text.parse().ok()?;
         let (is_https, default_port) = match uri.scheme_str()? {
             "http" => (false, 80),
@@ -33,12 +33,12 @@ impl HttpUrl {
     }
 
     /// The path without trailing slashes.
-    pub(crate) fn base_path(&self) -> &str {
+    pub fn base_path(&self) -> &str {
         self.uri.path().trim_end_matches('/')
     }
 
     /// Whether the URL has neither a path nor a query.
-    pub(crate) fn is_root(&self) -> bool {
+    pub fn is_root(&self) -> bool {
         self.base_path().is_empty() && self.uri.query().is_none()
     }
 }

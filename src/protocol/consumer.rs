@@ -107,7 +107,8 @@ pub fn assignment_for(subscription: &[u8], partitions: &BTreeMap<&str, Vec<i32>>
 }
 
 /// Removes these partition numbers from every topic of an assignment. Returns `None` if it is malformed.
-pub(crate) fn without_partitions(assignment: &Bytes, numbers: &BTreeSet<i32>) -> Option<Vec<u8>> {
+#[doc(hidden)]
+pub fn without_partitions(assignment: &Bytes, numbers: &BTreeSet<i32>) -> Option<Vec<u8>> {
     let decoded: ConsumerProtocolAssignment = decode(assignment, VERSION_MAX)?;
     let mut kept: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for topic in &decoded.assigned_partitions {
@@ -144,14 +145,16 @@ fn write_string(bytes: &mut Vec<u8>, text: &str) {
 }
 
 /// Encodes a version 0 assignment.
-#[cfg(test)]
-pub(crate) fn assignment_bytes(partitions: &BTreeMap<&str, Vec<i32>>) -> Vec<u8> {
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub fn assignment_bytes(partitions: &BTreeMap<&str, Vec<i32>>) -> Vec<u8> {
     assignment_for(&[], partitions)
 }
 
 /// Encodes a version 2 subscription, the first version with a generation.
-#[cfg(test)]
-pub(crate) fn subscription_bytes(topics: &[&str], owned: &BTreeMap<&str, Vec<i32>>, generation: i32) -> Vec<u8> {
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub fn subscription_bytes(topics: &[&str], owned: &BTreeMap<&str, Vec<i32>>, generation: i32) -> Vec<u8> {
     let mut bytes = vec![0, 2];
     write_count(&mut bytes, topics.len());
     for topic in topics {

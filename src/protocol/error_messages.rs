@@ -11,17 +11,17 @@ const MESSAGE_CHARS_MAX: usize = 1_000;
 
 /// Tracks the size of the error messages in one response, which may have very many items.
 #[derive(Debug)]
-pub(crate) struct ErrorMessages {
+pub struct ErrorMessages {
     bytes_left: usize,
 }
 
 impl ErrorMessages {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self { bytes_left: TOTAL_BYTES_MAX }
     }
 
     /// Builds and truncates a message, or returns `None` if the response's message budget is used up.
-    pub(crate) fn add(&mut self, text: impl FnOnce() -> String) -> Option<StrBytes> {
+    pub fn add(&mut self, text: impl FnOnce() -> String) -> Option<StrBytes> {
         if self.bytes_left == 0 {
             return None;
         }
@@ -32,7 +32,7 @@ impl ErrorMessages {
 }
 
 /// Truncates a long message and appends an ellipsis.
-pub(crate) fn shortened(mut text: String) -> String {
+pub fn shortened(mut text: String) -> String {
     if let Some((end, _)) = text.char_indices().nth(MESSAGE_CHARS_MAX) {
         text.truncate(end);
         text.push('…');

@@ -245,7 +245,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::types::property::seeded(256))]
+        #![proptest_config(streamkeeper_base::seeded!(256))]
 
         #[test]
         fn output_matches_the_generic_encoder(

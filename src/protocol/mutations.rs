@@ -1,5 +1,7 @@
 //! Random mutations of valid input, for testing parsers.
 
+#![allow(clippy::indexing_slicing, reason = "only tests use this module")]
+
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
@@ -23,7 +25,7 @@ const TOKENS: [&[u8]; 14] = [
 ];
 
 /// Yields endless copies of `valid`, each with up to four mutations. The sequence is determined by `seed`.
-pub(crate) fn of(valid: &[u8], seed: u64) -> impl Iterator<Item = Vec<u8>> {
+pub fn of(valid: &[u8], seed: u64) -> impl Iterator<Item = Vec<u8>> {
     let mut rng = Xoshiro256PlusPlus::seed_from_u64(seed);
     let mut up_to = move |max: usize| rng.next_u32() as usize % (max + 1);
     std::iter::repeat_with(move || {

@@ -1,9 +1,9 @@
 //! Bounds the memory of a response while it is built (`max.response.bytes`).
 
 use kafka_wire::RetainedSize;
+use streamkeeper_base::types::ErrorCode;
 
 use super::{ErrorMessages, StrBytes};
-use crate::types::ErrorCode;
 
 /// The allocator's header and rounding, per allocation.
 const ALLOCATION_OVERHEAD_BYTES: usize = 16;
@@ -12,19 +12,19 @@ const RESERVED_ITEMS_MAX: usize = 1024;
 
 /// Adding an item would exceed the response size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TooLarge;
+pub struct TooLarge;
 
 impl TooLarge {
     /// The error code for the response. Clients do not retry `POLICY_VIOLATION`, and Kafka returns it for oversized
     /// batch operations.
-    pub(crate) const CODE: ErrorCode = ErrorCode::PolicyViolation;
+    pub const CODE: ErrorCode = ErrorCode::PolicyViolation;
 }
 
 /// Counts the heap memory of one response, which is larger than its encoded size.
 ///
 /// Once an item exceeds the limit, no more items are built, so the limit also bounds CPU time.
 #[derive(Debug)]
-pub(crate) struct ResponseMeter {
+pub struct ResponseMeter {
     bytes_max: usize,
     /// `None` once the limit has been exceeded.
     bytes_left: Option<usize>,
@@ -32,12 +32,12 @@ pub(crate) struct ResponseMeter {
 }
 
 impl ResponseMeter {
-    pub(crate) fn new(bytes_max: usize) -> Self {
+    pub fn new(bytes_max: usize) -> Self {
         Self { bytes_max, bytes_left: Some(bytes_max), messages: ErrorMessages::new() }
     }
 
     /// Builds and counts an item.
-    pub(crate) fn add<T: RetainedSize>(&mut self, build: impl FnOnce() -> T) -> Result<T, TooLarge> {
+    pub fn add<T: RetainedSize>(&mut self, build: impl FnOnce() -> T) -> Result<T, TooLarge> {
         self.check()?;
         let item = build();
         self.count(&item)?;
@@ -45,7 +45,7 @@ impl ResponseMeter {
     }
 
     /// Builds and counts all items of a list. Fails if they do not all fit.
-    pub(crate) fn collect<T: RetainedSize>(&mut self, items: impl Iterator<Item = T>) -> Result<Vec<T>, TooLarge> {
+    pub fn collect<T: RetainedSize>(&mut self, items: impl Iterator<Item = T>) -> Result<Vec<T>, TooLarge> {
         self.check()?;
         let mut list = Vec::with_capacity(items.size_hint().0.min(RESERVED_ITEMS_MAX));
         for item in items {
@@ -57,7 +57,7 @@ impl ResponseMeter {
     }
 
     /// Counts an item that has already been built.
-    pub(crate) fn count<T: RetainedSize>(&mut self, item: &T) -> Result<(), TooLarge> {
+    pub fn count<T: RetainedSize>(&mut self, item: &T) -> Result<(), TooLarge> {
         let heap = item.retained_size();
         let overhead = heap.allocations().saturating_mul(ALLOCATION_OVERHEAD_BYTES);
         let bytes = size_of::<T>().saturating_add(heap.heap_bytes()).saturating_add(overhead);
@@ -66,12 +66,12 @@ impl ResponseMeter {
     }
 
     /// Fails if the limit has been exceeded.
-    pub(crate) fn check(&self) -> Result<(), TooLarge> {
+    pub fn check(&self) -> Result<(), TooLarge> {
         if self.bytes_left.is_some() { Ok(()) } else { Err(TooLarge) }
     }
 
     /// The error message for an item that does not fit. Only the first few hundred items get one.
-    pub(crate) fn message(&mut self) -> Option<StrBytes> {
+    pub fn message(&mut self) -> Option<StrBytes> {
         let max = self.bytes_max;
         self.messages.add(|| {
             format!("The response would take more than {max} bytes. Request fewer items, or raise max.response.bytes.")

@@ -14,12 +14,12 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use streamkeeper_base::types::GroupId;
+use streamkeeper_state::coordinator::{self, AssignmentTask, Assignors, Computed, TaskInput};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::{Handle, Input};
-use crate::state::coordinator::{self, AssignmentTask, Assignors, Computed, TaskInput};
-use crate::types::GroupId;
 
 /// Maximum number of assignments waiting for a thread.
 pub(super) const QUEUED_MAX: usize = 64;

@@ -10,28 +10,28 @@ use tokio::time::Instant;
 /// Accumulated processing time in nanoseconds, shared by all clones. The default value is disabled and measures
 /// nothing.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct BusyTime(Option<Arc<AtomicU64>>);
+pub struct BusyTime(Option<Arc<AtomicU64>>);
 
 /// Adds the elapsed time to its `BusyTime` when dropped.
-pub(crate) struct Stopwatch {
+pub struct Stopwatch {
     total_ns: Arc<AtomicU64>,
     started: Instant,
 }
 
 impl BusyTime {
     /// Creates a `BusyTime` that is enabled and starts at zero.
-    pub(crate) fn enabled() -> Self {
+    pub fn enabled() -> Self {
         Self(Some(Arc::default()))
     }
 
     /// Starts a measurement. Returns `None` if measuring is disabled.
-    pub(crate) fn start(&self) -> Option<Stopwatch> {
+    pub fn start(&self) -> Option<Stopwatch> {
         let total_ns = Arc::clone(self.0.as_ref()?);
         Some(Stopwatch { total_ns, started: Instant::now() })
     }
 
     /// Returns the time accumulated since the last call.
-    pub(crate) fn take(&self) -> Duration {
+    pub fn take(&self) -> Duration {
         let Some(total_ns) = &self.0 else { return Duration::ZERO };
         Duration::from_nanos(total_ns.swap(0, Ordering::Relaxed))
     }

@@ -3,23 +3,24 @@
 //! The engine sends all replies as one enum. A [`Call`] pairs an input with the variant of its reply, so that callers
 //! never see the other variants.
 
+use streamkeeper_base::types::{ErrorCode, GroupId, Offset, TimestampMs, TopicPartition};
+use streamkeeper_protocol::Response;
+use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use streamkeeper_state::coordinator::GroupExplanation;
+use streamkeeper_state::coordinator::remote::{GatewayQuery, GatewayReply};
+use streamkeeper_state::coordinator::stats::{StatsPage, StatsQuery};
+use streamkeeper_state::coordinator::streams::TopicOffsets;
+use streamkeeper_state::metadata::TopicSpec;
+use streamkeeper_state::partitions::{self, Append, ProducerDescription, TxnMarker};
+use streamkeeper_state::share_partitions::{self, DeadLetters, SessionUpdate, ShareRequest};
+use streamkeeper_state::transactions::TxnWrite;
+use streamkeeper_state::{ReplyTo, RequestContext, registry};
+
 use super::engine::inputs::{Expiry, Input, Reply};
 use super::engine::{offsets_topic, remote};
-use crate::protocol::Response;
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::GroupExplanation;
-use crate::state::coordinator::remote::{GatewayQuery, GatewayReply};
-use crate::state::coordinator::stats::{StatsPage, StatsQuery};
-use crate::state::coordinator::streams::TopicOffsets;
-use crate::state::metadata::TopicSpec;
-use crate::state::partitions::{self, Append, ProducerDescription, TxnMarker};
-use crate::state::share_partitions::{self, DeadLetters, SessionUpdate, ShareRequest};
-use crate::state::transactions::TxnWrite;
-use crate::state::{ReplyTo, RequestContext, registry};
-use crate::types::{ErrorCode, GroupId, Offset, TimestampMs, TopicPartition};
 
 /// An input whose reply is a `T`.
-pub(crate) struct Call<T> {
+pub struct Call<T> {
     pub(super) input: Input,
     /// Returns `None` for a reply that this input never gets.
     pub(super) extract: fn(Reply) -> Option<T>,
@@ -27,7 +28,7 @@ pub(crate) struct Call<T> {
 
 /// The reply to [`Call::append`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum AppendReply {
+pub enum AppendReply {
     /// The batch was appended, either now or (for a duplicate) earlier.
     Appended { base_offset: Offset, log_append_time: TimestampMs, log_start_offset: Offset },
     /// The batch was rejected. The log start offset is -1 in the cases where Kafka's response omits it.
@@ -56,7 +57,7 @@ impl Call<Response> {
 
 impl Call<()> {
     /// Waits until an input has been processed, and discards the contents of its reply.
-    pub(crate) fn completion(input: Input) -> Self {
+    pub fn completion(input: Input) -> Self {
         Self { input, extract: |_| Some(()) }
     }
 }
@@ -70,7 +71,7 @@ impl Call<bool> {
 
 impl Call<AppendReply> {
     /// Appends a batch. A transactional batch has a `txn_write`.
-    pub(crate) fn append(append: Append, txn_write: Option<TxnWrite>) -> Self {
+    pub fn append(append: Append, txn_write: Option<TxnWrite>) -> Self {
         let input = match txn_write {
             Some(txn_write) => Input::TransactionalAppend(txn_write, append),
             None => Input::Partitions(partitions::Input::Append(append)),
@@ -87,7 +88,7 @@ impl Call<AppendReply> {
 
 impl Call<Result<Offset, ErrorCode>> {
     /// Advances a partition's log start offset. The reply is the resulting log start offset.
-    pub(crate) fn advance_log_start(to: ReplyTo, partition: TopicPartition, offset: Offset) -> Self {
+    pub fn advance_log_start(to: ReplyTo, partition: TopicPartition, offset: Offset) -> Self {
         call!(
             Input::Partitions(partitions::Input::AdvanceLogStartOffset { to, partition, offset }),
             Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark }) => Ok(low_watermark),
@@ -98,7 +99,7 @@ impl Call<Result<Offset, ErrorCode>> {
 
 impl Call<Result<Vec<ProducerDescription>, ErrorCode>> {
     /// Lists the producers that have state in a partition.
-    pub(crate) fn describe_producers(to: ReplyTo, partition: TopicPartition) -> Self {
+    pub fn describe_producers(to: ReplyTo, partition: TopicPartition) -> Self {
         call!(
             Input::Partitions(partitions::Input::DescribeProducers { to, partition }),
             Reply::Partitions(partitions::Reply::Producers(producers)) => Ok(producers),
@@ -109,7 +110,7 @@ impl Call<Result<Vec<ProducerDescription>, ErrorCode>> {
 
 impl Call<Result<(), ErrorCode>> {
     /// Ends a producer's transaction in one partition.
-    pub(crate) fn write_marker(to: ReplyTo, partition: TopicPartition, marker: TxnMarker) -> Self {
+    pub fn write_marker(to: ReplyTo, partition: TopicPartition, marker: TxnMarker) -> Self {
         call!(
             Input::Partitions(partitions::Input::WriteMarker { to, partition, marker }),
             Reply::Partitions(partitions::Reply::Rejected { error, .. }) => Err(error),
@@ -120,7 +121,7 @@ impl Call<Result<(), ErrorCode>> {
 
 impl Call<Result<SessionUpdate, ErrorCode>> {
     /// Updates the session and applies the acknowledgements of a `ShareFetch` or `ShareAcknowledge`.
-    pub(crate) fn begin_share_request(to: ReplyTo, request: ShareRequest) -> Self {
+    pub fn begin_share_request(to: ReplyTo, request: ShareRequest) -> Self {
         call!(
             Input::SharePartitions(share_partitions::Input::Begin { to, request }),
             Reply::SharePartitions(share_partitions::Reply::Begun(update)) => update,
@@ -130,7 +131,7 @@ impl Call<Result<SessionUpdate, ErrorCode>> {
 
 impl Call<share_partitions::Reply> {
     /// One step of a `ShareFetch`.
-    pub(crate) fn share_partitions(input: share_partitions::Input) -> Self {
+    pub fn share_partitions(input: share_partitions::Input) -> Self {
         call!(Input::SharePartitions(input), Reply::SharePartitions(reply) => reply)
     }
 }
@@ -148,21 +149,21 @@ impl Call<Option<DeadLetters>> {
 
 impl Call<registry::Reply> {
     /// Changes the schema registry.
-    pub(crate) fn change_registry(to: ReplyTo, change: registry::Change) -> Self {
+    pub fn change_registry(to: ReplyTo, change: registry::Change) -> Self {
         call!(Input::Registry(registry::Input::Change { to, change }), Reply::Registry(reply) => reply)
     }
 }
 
 impl Call<GroupExplanation> {
     /// Explains a group's current state.
-    pub(crate) fn explain(to: ReplyTo, group: GroupId) -> Self {
+    pub fn explain(to: ReplyTo, group: GroupId) -> Self {
         call!(Input::Explain { to, group }, Reply::Explanation(explanation) => *explanation)
     }
 }
 
 impl Call<StatsPage> {
     /// Collects statistics about groups.
-    pub(crate) fn group_stats(to: ReplyTo, query: StatsQuery) -> Self {
+    pub fn group_stats(to: ReplyTo, query: StatsQuery) -> Self {
         call!(Input::GroupStats { to, query }, Reply::GroupStats(page) => *page)
     }
 }
@@ -176,10 +177,7 @@ impl Call<offsets_topic::Output> {
 
 impl Call<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>)> {
     /// See [`remote::Input::Heartbeat`].
-    pub(crate) fn gateway_heartbeat(
-        context: RequestContext<StreamsGroupHeartbeatRequest>,
-        offsets: TopicOffsets,
-    ) -> Self {
+    pub fn gateway_heartbeat(context: RequestContext<StreamsGroupHeartbeatRequest>, offsets: TopicOffsets) -> Self {
         call!(
             Input::Remote(remote::Input::Heartbeat(context, offsets)),
             Reply::GatewayHeartbeat(response, to_create) => (*response, to_create),
@@ -189,7 +187,7 @@ impl Call<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>)> {
 
 impl Call<GatewayReply> {
     /// See [`remote::Input::Query`].
-    pub(crate) fn gateway_query(to: ReplyTo, query: GatewayQuery) -> Self {
+    pub fn gateway_query(to: ReplyTo, query: GatewayQuery) -> Self {
         call!(Input::Remote(remote::Input::Query(to, query)), Reply::GatewayQuery(reply) => *reply)
     }
 }

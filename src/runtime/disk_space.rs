@@ -17,10 +17,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use streamkeeper_storage::disk::{Disk, Volume};
 use tokio::sync::watch;
 
 use crate::metrics::Metrics;
-use crate::storage::disk::{Disk, Volume};
 
 /// The default floor, enough for two journal files and a checkpoint. On a small volume the default is a tenth of the
 /// volume.
@@ -34,7 +34,7 @@ const POLL_AFTER_BYTES: u64 = MIB;
 
 /// Describes a nearly full disk, whose free space has dropped below the floor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LowDiskSpace {
+pub struct LowDiskSpace {
     /// The free space.
     pub(crate) usable_bytes: u64,
     /// The space that must stay free.
@@ -67,7 +67,7 @@ fn recovery_bytes(floor_bytes: u64) -> u64 {
 }
 
 /// The default of `disk.free.min.bytes` on a volume of this size.
-pub(crate) fn default_floor_bytes(total_bytes: u64) -> u64 {
+pub fn default_floor_bytes(total_bytes: u64) -> u64 {
     DEFAULT_FLOOR_BYTES.min(total_bytes / 10)
 }
 
@@ -114,7 +114,7 @@ impl Floor {
 }
 
 /// Tracks free disk space. Shared by the threads that write and the tasks that check for space.
-pub(crate) struct DiskMonitor {
+pub struct DiskMonitor {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     floor: Mutex<Floor>,
@@ -136,7 +136,7 @@ pub(crate) struct DiskMonitor {
 
 impl DiskMonitor {
     /// Monitors the volume that contains `dir`. See [`DiskMonitor::set_min`] for `min_bytes`.
-    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, min_bytes: Option<i64>, metrics: Arc<Metrics>) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, min_bytes: Option<i64>, metrics: Arc<Metrics>) -> Self {
         let space = Self {
             disk,
             dir,
@@ -156,7 +156,7 @@ impl DiskMonitor {
     }
 
     /// The monitored directory.
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         &self.dir
     }
 
@@ -181,7 +181,7 @@ impl DiskMonitor {
     }
 
     /// Whether a write waits for space. With a quota or without inodes, that happens above the floor too.
-    pub(crate) fn has_waiting_write(&self) -> bool {
+    pub fn has_waiting_write(&self) -> bool {
         Arc::strong_count(&self.waiting_writes) > 1
     }
 
@@ -197,17 +197,17 @@ impl DiskMonitor {
     }
 
     /// A receiver that is notified at least once a second while free space is near or below the floor.
-    pub(crate) fn near_floor_polls(&self) -> watch::Receiver<()> {
+    pub fn near_floor_polls(&self) -> watch::Receiver<()> {
         self.near_floor_polls.subscribe()
     }
 
     /// The space that must stay free, or 0 if the floor is disabled.
-    pub(crate) fn floor_bytes(&self) -> u64 {
+    pub fn floor_bytes(&self) -> u64 {
         self.floor_bytes.load(Ordering::Acquire)
     }
 
     /// The free space at the last poll, minus the bytes written since.
-    pub(crate) fn usable_bytes(&self) -> u64 {
+    pub fn usable_bytes(&self) -> u64 {
         self.usable_bytes.load(Ordering::Acquire).saturating_sub(self.written_bytes.load(Ordering::Relaxed))
     }
 
@@ -231,7 +231,7 @@ impl DiskMonitor {
     }
 
     /// Sets `disk.free.min.bytes` and polls the disk.
-    pub(crate) fn set_min(&self, min_bytes: Option<i64>) {
+    pub fn set_min(&self, min_bytes: Option<i64>) {
         self.update_and_poll(|floor| floor.min_bytes = min_bytes.map(|bytes| u64::try_from(bytes).unwrap_or(0)));
     }
 
@@ -244,7 +244,7 @@ impl DiskMonitor {
     }
 
     /// Records a write of `bytes`, and polls the disk if enough has been written since the last poll.
-    pub(crate) fn record_write(&self, bytes: u64) {
+    pub fn record_write(&self, bytes: u64) {
         let floor_bytes = self.floor_bytes();
         let poll_after = if floor_bytes == 0 { POLL_AFTER_BYTES } else { POLL_AFTER_BYTES.min(floor_bytes / 8) };
         let written_before = self.written_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -254,7 +254,7 @@ impl DiskMonitor {
     }
 
     /// Reads the free space from the file system.
-    pub(crate) fn poll(&self) {
+    pub fn poll(&self) {
         self.update_and_poll(|_| ());
     }
 

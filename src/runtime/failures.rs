@@ -3,16 +3,18 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use streamkeeper_base::types::{ClusterId, ErrorCode, Lsn, TopicName};
+use streamkeeper_state::registry::RegistryError;
+use streamkeeper_storage::disk::shell_path;
+use streamkeeper_storage::journal::JournalError;
+use streamkeeper_storage::log::LogError;
+use streamkeeper_storage::store::StoreError;
+
 use super::disk_space::LowDiskSpace;
-use crate::storage::disk::shell_path;
-use crate::storage::journal::JournalError;
-use crate::storage::log::LogError;
-use crate::storage::store::StoreError;
-use crate::types::{ClusterId, ErrorCode, Lsn, TopicName};
 
 /// The runtime's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
+pub enum Status {
     /// Loaded and serving requests.
     Serving,
     /// Shut down gracefully.
@@ -23,7 +25,7 @@ pub(crate) enum Status {
 
 /// A description of the fatal error that stopped the runtime, usually a failed write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure(String);
+pub struct Failure(String);
 
 impl Failure {
     pub(super) fn panicked(task: &str) -> Self {
@@ -59,7 +61,7 @@ impl fmt::Display for Failure {
 
 /// The reason an input got no reply from its state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unavailable {
+pub enum Unavailable {
     /// The broker is stopping, or the soft state of the caller's group was rebuilt. The client should rediscover the
     /// coordinator.
     #[error("the server is stopping")]
@@ -85,13 +87,13 @@ impl Unavailable {
     /// Logs a reply that does not belong to its input, and returns the error for the caller. The reply's contents are
     /// left out because they may be a client's data.
     #[cold]
-    pub(crate) fn unexpected_reply(expected: &str) -> Self {
+    pub fn unexpected_reply(expected: &str) -> Self {
         tracing::error!(expected, "a state machine sent a reply of the wrong type");
         Self::Panicked
     }
 
     /// The error code for a request that reads or writes partition data.
-    pub(crate) fn partition_error_code(self) -> ErrorCode {
+    pub fn partition_error_code(self) -> ErrorCode {
         match self {
             Self::Stopping | Self::NoMemory => ErrorCode::NotLeaderOrFollower,
             Self::Failed | Self::LowDiskSpace(_) => ErrorCode::KafkaStorageError,
@@ -101,7 +103,7 @@ impl Unavailable {
     }
 
     /// The error code for a request to a coordinator.
-    pub(crate) fn coordinator_error_code(self) -> ErrorCode {
+    pub fn coordinator_error_code(self) -> ErrorCode {
         match self {
             Self::Stopping => ErrorCode::NotCoordinator,
             Self::Failed => ErrorCode::CoordinatorNotAvailable,
@@ -161,7 +163,6 @@ pub(super) enum OpenFailure {
 
 impl OpenError {
     /// The path at which an I/O operation of the KV store failed.
-    #[cfg(feature = "cli")]
     pub(crate) fn store_path(&self) -> Option<&PathBuf> {
         if let OpenFailure::Store(StoreError::Io { path, .. }) = &self.0 { Some(path) } else { None }
     }
@@ -170,5 +171,12 @@ impl OpenError {
 impl<E: Into<OpenFailure>> From<E> for OpenError {
     fn from(error: E) -> Self {
         Self(error.into())
+    }
+}
+
+impl From<Unavailable> for RegistryError {
+    fn from(reason: Unavailable) -> Self {
+        const STORE_ERROR: u16 = 50001;
+        Self::new(STORE_ERROR, format!("Error in the backend data store: {reason}"))
     }
 }

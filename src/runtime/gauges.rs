@@ -3,9 +3,12 @@
 
 use std::sync::LazyLock;
 
+use streamkeeper_state::coordinator::{
+    ClassicGroupState, ConsumerGroupState, GroupType, ShareGroupState, StreamsGroupState,
+};
+
 use super::engine::Engine;
 use crate::metrics::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES, ShareCounts};
-use crate::state::coordinator::{ClassicGroupState, ConsumerGroupState, GroupType, ShareGroupState, StreamsGroupState};
 
 /// Maps each label value to the group state or type that it counts. A label value maps to `None` if no group is ever
 /// in that state.

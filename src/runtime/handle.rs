@@ -9,20 +9,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::memory::{Budget, Reservation};
+use streamkeeper_base::types::{AccessImage, ErrorCode, Lsn, MetadataImage, TimestampMs, TopicId, TopicPartition};
+use streamkeeper_protocol::Response;
+use streamkeeper_state::ReplyTo;
+use streamkeeper_state::registry::RegistryImage;
+use streamkeeper_storage::log::{Logs, PartitionLog};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backup::Backups;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
 use super::turn::{Turn, Turns};
-use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Slowness, Status, Unavailable};
-use crate::config::Config;
-use crate::memory::{Budget, Reservation};
-use crate::protocol::Response;
-use crate::state::ReplyTo;
-use crate::state::registry::RegistryImage;
-use crate::storage::log::{Logs, PartitionLog};
-use crate::types::{AccessImage, ErrorCode, Lsn, MetadataImage, TimestampMs, TopicId, TopicPartition};
+use super::{BusyTime, Call, Durability, Expiry, Input, Reply, Slowness, Status, Unavailable};
 
 /// An input and the channel for its reply.
 pub(super) struct Submission {
@@ -60,7 +61,7 @@ pub(super) type OffsetsTopicReader = oneshot::Sender<Result<(), ErrorCode>>;
 
 /// A handle to the runtime. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Handle {
+pub struct Handle {
     pub(super) shared: Arc<Shared>,
 }
 
@@ -96,7 +97,7 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
-    pub(crate) async fn reserve(&self) -> Result<Slot, Unavailable> {
+    pub async fn reserve(&self) -> Result<Slot, Unavailable> {
         let permit = self.shared.inbox.clone().reserve_owned().await.map_err(|_| self.stop_reason())?;
         Ok(Slot {
             permit,
@@ -108,7 +109,7 @@ impl Handle {
         })
     }
 
-    pub(crate) fn turns(&self) -> &Turns {
+    pub fn turns(&self) -> &Turns {
         &self.shared.turns
     }
 
@@ -116,7 +117,7 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the input got no reply.
-    pub(crate) async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, Unavailable> {
+    pub async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, Unavailable> {
         let slot = self.reserve().await?;
         slot.call(build).await
     }
@@ -130,62 +131,62 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
-    pub(crate) async fn expire_now(&self, timer: Expiry) -> Result<bool, Unavailable> {
+    pub async fn expire_now(&self, timer: Expiry) -> Result<bool, Unavailable> {
         self.call(|to| Call::expire_now(to, timer)).await
     }
 
     /// The latest durable metadata image.
-    pub(crate) fn image(&self) -> Arc<MetadataImage> {
+    pub fn image(&self) -> Arc<MetadataImage> {
         Arc::clone(&self.shared.image.borrow())
     }
 
     /// The latest durable ACLs, credentials and quotas.
-    pub(crate) fn access(&self) -> Arc<AccessImage> {
+    pub fn access(&self) -> Arc<AccessImage> {
         Arc::clone(&self.shared.access.borrow())
     }
 
     /// A receiver that is notified of each durable change to the ACLs, credentials and quotas.
-    pub(crate) fn access_changes(&self) -> watch::Receiver<Arc<AccessImage>> {
+    pub fn access_changes(&self) -> watch::Receiver<Arc<AccessImage>> {
         self.shared.access.clone()
     }
 
     /// The latest durable schemas and subjects.
-    pub(crate) fn registry(&self) -> Arc<RegistryImage> {
+    pub fn registry(&self) -> Arc<RegistryImage> {
         Arc::clone(&self.shared.registry.borrow())
     }
 
     /// The static broker configuration.
-    pub(crate) fn config(&self) -> &Arc<Config> {
+    pub fn config(&self) -> &Arc<Config> {
         &self.shared.config
     }
 
     /// The partition logs, for readers.
-    pub(crate) fn logs(&self) -> &Arc<Logs> {
+    pub fn logs(&self) -> &Arc<Logs> {
         &self.shared.logs
     }
 
     /// The logs of a topic's partitions, in order. A partition that has never been written to may have no log.
-    pub(crate) fn logs_of(&self, topic_id: TopicId) -> Vec<Arc<PartitionLog>> {
+    pub fn logs_of(&self, topic_id: TopicId) -> Vec<Arc<PartitionLog>> {
         let count = self.image().topic_by_id(topic_id).map_or(0, |topic| topic.partition_count);
         (0..count).filter_map(|partition| self.logs().get(TopicPartition { topic_id, partition })).collect()
     }
 
-    pub(crate) fn memory(&self) -> &Budget {
+    pub fn memory(&self) -> &Budget {
         &self.shared.memory
     }
 
     /// Monotonic time, for timers.
-    pub(crate) fn now(&self) -> TimestampMs {
+    pub fn now(&self) -> TimestampMs {
         self.shared.clock.now()
     }
 
     /// Whether time passes only when a test advances the clock.
-    pub(crate) fn has_manual_clock(&self) -> bool {
+    pub fn has_manual_clock(&self) -> bool {
         self.shared.clock.is_manual()
     }
 
     /// Wall-clock time, as used in record timestamps.
-    pub(crate) fn wall(&self) -> TimestampMs {
+    pub fn wall(&self) -> TimestampMs {
         self.shared.clock.wall()
     }
 
@@ -195,7 +196,7 @@ impl Handle {
     }
 
     /// Waits until [`Handle::now`] reaches `deadline`.
-    pub(crate) async fn sleep_until(&self, deadline: TimestampMs) {
+    pub async fn sleep_until(&self, deadline: TimestampMs) {
         self.shared.clock.sleep_until(deadline).await;
     }
 
@@ -206,7 +207,7 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
-    pub(crate) async fn catch_up(&self) -> Result<(), Unavailable> {
+    pub async fn catch_up(&self) -> Result<(), Unavailable> {
         // Process timers first, because a group's offsets expire only after its members have expired.
         self.process_due_timers().await?;
         self.expire_now(Expiry::PeriodicChecks).await?;
@@ -218,7 +219,7 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
-    pub(crate) async fn compact_now(&self, topic: TopicId) -> Result<(), Unavailable> {
+    pub async fn compact_now(&self, topic: TopicId) -> Result<(), Unavailable> {
         // Only segments that are closed and checkpointed can be compacted.
         self.run_pass(&self.shared.retention_trigger, Some(topic)).await?;
         self.checkpoint().await?;
@@ -248,22 +249,22 @@ impl Handle {
     }
 
     /// A receiver that is notified of each journaled change once the change is durable and visible to all readers.
-    pub(crate) fn changes(&self) -> watch::Receiver<Lsn> {
+    pub fn changes(&self) -> watch::Receiver<Lsn> {
         self.shared.changes.clone()
     }
 
     /// A receiver for the runtime's status.
-    pub(crate) fn status(&self) -> watch::Receiver<Status> {
+    pub fn status(&self) -> watch::Receiver<Status> {
         self.shared.status.clone()
     }
 
     /// Returns `Some` while the disk is nearly full and inputs that grow the data are rejected.
-    pub(crate) fn low_disk_space(&self) -> Option<LowDiskSpace> {
+    pub fn low_disk_space(&self) -> Option<LowDiskSpace> {
         *self.shared.low_disk_space.borrow()
     }
 
     /// The monitor of the data directory's volume, if the runtime has a data directory.
-    pub(crate) fn disk(&self) -> Option<&Arc<DiskMonitor>> {
+    pub fn disk(&self) -> Option<&Arc<DiskMonitor>> {
         self.shared.disk.as_ref()
     }
 
@@ -276,7 +277,7 @@ impl Handle {
 }
 
 /// A reserved position in the request queue.
-pub(crate) struct Slot {
+pub struct Slot {
     permit: mpsc::OwnedPermit<Vec<Submission>>,
     busy: BusyTime,
     memory: Vec<Arc<Reservation>>,
@@ -287,28 +288,28 @@ pub(crate) struct Slot {
 
 impl Slot {
     /// Adds the time that the engine spends on this request to `busy`.
-    pub(crate) fn timed(self, busy: &BusyTime) -> Self {
+    pub fn timed(self, busy: &BusyTime) -> Self {
         Self { busy: busy.clone(), ..self }
     }
 
     /// Records how long the request takes, if it has one input.
-    pub(crate) fn recording(self, slowness: Option<Slowness>) -> Self {
+    pub fn recording(self, slowness: Option<Slowness>) -> Self {
         Self { slowness, ..self }
     }
 
     /// Passes an expensive request's turn to the sequencer.
-    pub(crate) fn in_turn(self, turn: Option<Turn>) -> Self {
+    pub fn in_turn(self, turn: Option<Turn>) -> Self {
         Self { turn, ..self }
     }
 
     /// Keeps the request's memory reserved until it has been decided and its changes are written.
-    pub(crate) fn holding(mut self, memory: impl IntoIterator<Item = Arc<Reservation>>) -> Self {
+    pub fn holding(mut self, memory: impl IntoIterator<Item = Arc<Reservation>>) -> Self {
         self.memory.extend(memory);
         self
     }
 
     /// Submits a Kafka request without waiting. Any other input is submitted with [`Slot::call`].
-    pub(crate) fn submit(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending<Response> {
+    pub fn submit(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending<Response> {
         self.call(|to| Call::request(build(to)))
     }
 
@@ -319,7 +320,7 @@ impl Slot {
     }
 
     /// Submits one input without waiting.
-    pub(crate) fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Pending<T> {
+    pub fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Pending<T> {
         let (submission, pending) = self.shared.submission(&self.busy, build);
         self.permit.send(vec![Submission {
             memory: self.memory,
@@ -331,10 +332,7 @@ impl Slot {
     }
 
     /// Submits several inputs of one request in order, without waiting. No other request is interleaved with them.
-    pub(crate) fn call_all<T, F: FnOnce(ReplyTo) -> Call<T>>(
-        self,
-        builders: impl IntoIterator<Item = F>,
-    ) -> Vec<Pending<T>> {
+    pub fn call_all<T, F: FnOnce(ReplyTo) -> Call<T>>(self, builders: impl IntoIterator<Item = F>) -> Vec<Pending<T>> {
         let (mut submissions, pending): (Vec<_>, _) =
             builders.into_iter().map(|build| self.shared.submission(&self.busy, build)).unzip();
         // The memory stays reserved until the last input has been written.
@@ -347,7 +345,7 @@ impl Slot {
     }
 
     /// Submits an input that needs no reply.
-    pub(crate) fn submit_detached(self, input: Input) {
+    pub fn submit_detached(self, input: Input) {
         self.permit.send(vec![Submission {
             busy: self.busy,
             memory: self.memory,
@@ -405,7 +403,7 @@ impl Shared {
 }
 
 /// A future for a reply. It resolves once every change that the reply depends on is durable.
-pub(crate) struct Pending<T> {
+pub struct Pending<T> {
     receiver: oneshot::Receiver<Outcome>,
     extract: fn(Reply) -> Option<T>,
     shared: Arc<Shared>,
@@ -414,7 +412,7 @@ pub(crate) struct Pending<T> {
 impl<T> Pending<T> {
     /// Awaits the outcomes in order. This avoids `join_all`, which takes quadratic time because it polls every future
     /// again whenever the task yields.
-    pub(crate) async fn all(pending: Vec<Self>) -> Vec<Result<T, Unavailable>> {
+    pub async fn all(pending: Vec<Self>) -> Vec<Result<T, Unavailable>> {
         let mut outcomes = Vec::with_capacity(pending.len());
         for reply in pending {
             outcomes.push(reply.await);

@@ -6,14 +6,14 @@
 //! A marker file distinguishes a power loss from a kill, because fencing producers after a kill would leave the outcome
 //! of their last commit unknown.
 
+use streamkeeper_base::types::Lsn;
+use streamkeeper_state::registry;
+use streamkeeper_state::transactions::{self, TimerKey};
+use streamkeeper_storage::store::{LastRun, LossMarker, StoreError, origin, retention_hold};
 use tracing::subscriber::{NoSubscriber, with_default};
 
 use super::recovery::loader::Recovered;
 use super::{Durability, Input, OpenError, Options};
-use crate::state::registry;
-use crate::state::transactions::{self, TimerKey};
-use crate::storage::store::{LastRun, LossMarker, StoreError, origin, retention_hold};
-use crate::types::Lsn;
 
 /// Where data that may lack acknowledged changes comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]

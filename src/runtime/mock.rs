@@ -3,27 +3,28 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::MetadataImage;
+use streamkeeper_storage::log::Logs;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::engine::inputs::Outcome;
 use super::handle::{Shared, Submission};
-use super::{Clock, Handle, Input, Reply, Status, Unavailable};
-use crate::config::Config;
-use crate::storage::log::Logs;
-use crate::types::MetadataImage;
+use super::{Handle, Input, Reply, Status, Unavailable};
 
 /// The receiving end of a mock handle.
-pub(crate) struct Inbox {
+pub struct Inbox {
     queue: mpsc::Receiver<Vec<Submission>>,
     image: watch::Sender<Arc<MetadataImage>>,
     _status: watch::Sender<Status>,
 }
 
 /// A submitted input that is waiting for its reply.
-pub(crate) struct PendingInput(Submission);
+pub struct PendingInput(Submission);
 
 /// Creates a mock handle whose queue holds `queued_max` requests.
-pub(crate) fn handle(
+pub fn handle(
     config: Config,
     image: MetadataImage,
     logs: Arc<Logs>,
@@ -39,13 +40,13 @@ pub(crate) fn handle(
 
 impl Inbox {
     /// Waits for the next submission: one input, or several that were submitted together.
-    pub(crate) async fn next(&mut self) -> Vec<PendingInput> {
+    pub async fn next(&mut self) -> Vec<PendingInput> {
         let submissions = self.queue.recv().await.unwrap_or_default();
         submissions.into_iter().map(PendingInput::taken).collect()
     }
 
     /// Takes all queued inputs without waiting.
-    pub(crate) fn drain(&mut self) -> Vec<PendingInput> {
+    pub fn drain(&mut self) -> Vec<PendingInput> {
         let mut inputs = Vec::new();
         while let Ok(submissions) = self.queue.try_recv() {
             inputs.extend(submissions.into_iter().map(PendingInput::taken));
@@ -54,7 +55,7 @@ impl Inbox {
     }
 
     /// Publishes a metadata image.
-    pub(crate) fn publish(&self, image: MetadataImage) {
+    pub fn publish(&self, image: MetadataImage) {
         self.image.send_replace(Arc::new(image));
     }
 }
@@ -64,36 +65,36 @@ impl PendingInput {
         Self(Submission { turn: None, ..submission })
     }
 
-    pub(crate) fn input(&self) -> &Input {
+    pub fn input(&self) -> &Input {
         &self.0.input
     }
 
     /// Reports that the sequencer took this long for the input.
-    pub(crate) fn record_time(&self, elapsed: std::time::Duration) {
+    pub fn record_time(&self, elapsed: std::time::Duration) {
         if let Some(slowness) = &self.0.slowness {
             slowness.record(elapsed);
         }
     }
 
     /// Splits this into the input and the sender for its reply.
-    pub(crate) fn into_parts(self) -> (Input, ReplySender) {
+    pub fn into_parts(self) -> (Input, ReplySender) {
         let sender = self.0.caller.map(|(_, sender)| sender);
         (self.0.input, ReplySender(sender))
     }
 
     /// Sends the reply.
-    pub(crate) fn reply(self, outcome: Result<Reply, Unavailable>) {
+    pub fn reply(self, outcome: Result<Reply, Unavailable>) {
         let (_, sender) = self.into_parts();
         sender.send(outcome);
     }
 }
 
 /// Sends a reply to the caller that submitted an input.
-pub(crate) struct ReplySender(Option<oneshot::Sender<Outcome>>);
+pub struct ReplySender(Option<oneshot::Sender<Outcome>>);
 
 impl ReplySender {
     /// Sends the reply. Does nothing if the caller is no longer waiting.
-    pub(crate) fn send(self, outcome: Result<Reply, Unavailable>) {
+    pub fn send(self, outcome: Result<Reply, Unavailable>) {
         if let Some(sender) = self.0 {
             let _ = sender.send(outcome);
         }

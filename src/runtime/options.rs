@@ -3,18 +3,19 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Clock, random_seed};
-use crate::config::{self, Config};
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::{self, Config};
+use streamkeeper_base::types::{ProducerId, random_seed};
+use streamkeeper_state::coordinator::Assignors;
+use streamkeeper_state::registry::RegistryImage;
+use streamkeeper_storage::disk::RealDisk;
+use streamkeeper_storage::store::StoreError;
+
 use crate::metrics::Metrics;
-use crate::state::coordinator::Assignors;
-use crate::state::registry::RegistryImage;
-use crate::storage::disk::RealDisk;
-use crate::storage::store::StoreError;
-use crate::types::ProducerId;
 
 /// When a change counts as durable and can be acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Durability {
+pub enum Durability {
     /// After an fsync.
     Synced,
     /// Once it is written to the operating system. A power loss may lose the changes since the last checkpoint.
@@ -25,7 +26,7 @@ pub(crate) enum Durability {
 
 impl Durability {
     /// The mode selected by the `durability` setting.
-    pub(crate) fn configured(config: &Config) -> Self {
+    pub fn configured(config: &Config) -> Self {
         match config.durability {
             config::Durability::Synced => Self::Synced,
             config::Durability::Relaxed => Self::Relaxed,
@@ -41,7 +42,7 @@ impl Durability {
     }
 
     /// A sentence on what becomes of the data when a failed write stops the broker.
-    pub(crate) const fn after_failure(self) -> &'static str {
+    pub const fn after_failure(self) -> &'static str {
         match self {
             Self::Synced => "Acknowledged data is safe unless stored files were lost or damaged",
             Self::Relaxed => "With durability=relaxed, changes since the last checkpoint may be lost",
@@ -52,16 +53,16 @@ impl Durability {
 
 /// The options for loading and starting a runtime.
 #[derive(Clone)]
-pub(crate) struct Options {
-    pub(crate) data_dir: PathBuf,
-    pub(crate) durability: Durability,
-    pub(crate) config: Arc<Config>,
-    pub(crate) clock: Clock,
-    pub(crate) seed: u64,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) assignors: Assignors,
+pub struct Options {
+    pub data_dir: PathBuf,
+    pub durability: Durability,
+    pub config: Arc<Config>,
+    pub clock: Clock,
+    pub seed: u64,
+    pub metrics: Arc<Metrics>,
+    pub assignors: Assignors,
     /// Set if this runtime replaces another one in the same broker without keeping its data, as after a test reset.
-    pub(crate) predecessor: Option<PredecessorState>,
+    pub predecessor: Option<PredecessorState>,
 }
 
 impl Options {
@@ -82,13 +83,13 @@ impl Options {
 
 /// The state that clients may remember from the predecessor.
 #[derive(Clone, Debug)]
-pub(crate) struct PredecessorState {
+pub struct PredecessorState {
     /// The last leader epoch.
-    pub(crate) leader_epoch: i32,
+    pub leader_epoch: i32,
     /// All producer ids that the predecessor assigned are below this id.
-    pub(crate) producer_ids_below: ProducerId,
+    pub producer_ids_below: ProducerId,
     /// The schemas, whose ids serializers have cached.
-    pub(crate) registry: Arc<RegistryImage>,
+    pub registry: Arc<RegistryImage>,
 }
 
 /// A summary of the state loaded at startup.

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use futures_util::FutureExt;
+use streamkeeper_base::line_queue::STDERR;
 use tokio::sync::watch;
 
 use super::{Failure, Status};
-use crate::line_queue::STDERR;
 
 /// Spawns a task whose panic fails the runtime.
 pub(super) fn spawn_task(

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicU64;
 
-use crate::types::Lsn;
+use streamkeeper_base::types::Lsn;
 
 /// The value of [`Progress::dumped_lsn`] when no dump needs the journal. It is above every LSN.
 pub(super) const NO_DUMP: u64 = u64::MAX;

@@ -12,25 +12,27 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::commit::{CommitBatch, total_bytes};
-pub(crate) use super::engine::remote::{Input, TopicChanges};
+pub use super::engine::remote::{Input, TopicChanges};
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{ClusterId, Lsn, Rng};
+use streamkeeper_state::Env;
+use streamkeeper_state::coordinator::Assignors;
+use streamkeeper_state::coordinator::remote::GroupInventory;
+use streamkeeper_storage::journal::Entry;
+use streamkeeper_storage::log::Logs;
+
 use super::engine::{Engine, Identity};
 use super::handle::Shared;
 use super::persist::{self, PersistError};
 use super::progress::Progress;
 use super::sequencer::Sequencer;
 use super::sequencer::batching::Batcher;
-use super::{BATCHES_QUEUED_MAX, Clock, Handle, Loaded, Status, assignments, inbox_capacity};
-use crate::config::Config;
+use super::{BATCHES_QUEUED_MAX, Handle, Loaded, Status, assignments, inbox_capacity};
 use crate::metrics::Metrics;
-use crate::state::Env;
-use crate::state::coordinator::Assignors;
-use crate::state::coordinator::remote::GroupInventory;
-use crate::storage::journal::Entry;
-use crate::storage::log::Logs;
-use crate::types::{ClusterId, Lsn, Rng};
 
 /// Durable storage for the journal entries of a diskless runtime.
-pub(crate) trait RemoteJournal {
+pub trait RemoteJournal {
     /// A fatal error, after which the entries may or may not be durable.
     type Failure;
 
@@ -39,15 +41,15 @@ pub(crate) trait RemoteJournal {
 }
 
 /// A diskless runtime that has been loaded but not started.
-pub(crate) struct RemoteRuntime {
+pub struct RemoteRuntime {
     engine: Engine,
     clock: Clock,
-    pub(crate) loaded: Loaded,
+    pub loaded: Loaded,
 }
 
 impl RemoteRuntime {
     /// Replays `records`, the latest value of each key.
-    pub(crate) fn load(
+    pub fn load(
         records: &BTreeMap<Bytes, Bytes>,
         config: &Config,
         clock: Clock,
@@ -70,13 +72,13 @@ impl RemoteRuntime {
     }
 
     /// The loaded streams groups and the topics of their topologies.
-    pub(crate) fn group_inventory(&self) -> GroupInventory {
+    pub fn group_inventory(&self) -> GroupInventory {
         self.engine.coordinator().inventory()
     }
 
     /// Returns a handle and the future that drives the runtime. The future completes when a journal commit fails, or
     /// when `stop` is cancelled and all earlier inputs are durable.
-    pub(crate) fn start<R: RemoteJournal>(
+    pub fn start<R: RemoteJournal>(
         self,
         topics: TopicChanges,
         mut journal: R,

@@ -1,8 +1,8 @@
 //! Derives a topic's segment settings from its configs.
 
-use crate::config::{Config, TopicConfig};
-use crate::storage::log::SegmentSettings;
-use crate::types::{MetadataImage, TopicId};
+use streamkeeper_base::config::{Config, TopicConfig};
+use streamkeeper_base::types::{MetadataImage, TopicId};
+use streamkeeper_storage::log::SegmentSettings;
 
 /// The settings that control when a topic's segments roll and how they are indexed.
 pub(crate) fn segment_settings(image: &MetadataImage, config: &Config, topic: TopicId) -> SegmentSettings {

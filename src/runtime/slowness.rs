@@ -12,7 +12,7 @@ pub(super) const SLOW_US: usize = 500;
 
 /// The recent requests of a connection. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Slowness(Arc<History>);
+pub struct Slowness(Arc<History>);
 
 #[derive(Debug, Default)]
 struct History {
@@ -38,7 +38,7 @@ impl Slowness {
     }
 
     /// Notes a request with this many list elements. Returns its estimated microseconds if it is likely to be slow.
-    pub(crate) fn estimate_us(&self, elements: usize) -> Option<usize> {
+    pub fn estimate_us(&self, elements: usize) -> Option<usize> {
         let mut time_us = elements.max(self.0.elements.load(Relaxed) / 2);
         self.0.elements.store(time_us, Relaxed);
         if self.0.has_slow.load(Relaxed) {

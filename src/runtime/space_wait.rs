@@ -9,11 +9,11 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use streamkeeper_storage::disk::{Disk, RetryPolicy, is_out_of_space};
+use streamkeeper_storage::journal;
 use tokio_util::sync::CancellationToken;
 
 use super::disk_space::DiskMonitor;
-use crate::storage::disk::{Disk, RetryPolicy, is_out_of_space};
-use crate::storage::journal;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -1,8 +1,9 @@
 //! Publishes the estimated memory of the hard state, and warns when a kind of state nears its limit. The warning is needed
 //! because several responses have no field for an error message.
 
+use streamkeeper_base::memory::{StateKind, StateShare};
+
 use super::engine::Engine;
-use crate::memory::{StateKind, StateShare};
 use crate::metrics::Metrics;
 
 /// For each kind of state: its share as last published, and whether the warning has been logged.

@@ -5,9 +5,10 @@
 //! they may have seen, and returns errors that make them rejoin instead of fail. `engine/successor.rs` has the
 //! part that applies while the successor serves requests.
 
+use streamkeeper_state::{metadata, partitions, registry};
+
 use super::recovery::loader::Recovered;
 use super::{Input, OpenError, Options};
-use crate::state::{metadata, partitions, registry};
 
 impl Recovered {
     /// Starts a new leader epoch and guards against lost writes. In a successor, also clears the producer state and takes

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::memory::{Flow, Lane, Pool, Reservation, WEIGHT_MIN};
+
 use super::slowness::SLOW_US;
-use crate::memory::{Flow, Lane, Pool, Reservation, WEIGHT_MIN};
 
 /// The total time of the requests that have a turn for [`Expense::Measured`]. These include the regular heartbeats of
 /// large groups, which must not each wait for an expensive request.
@@ -13,7 +14,7 @@ const WEIGHT_PER_US: usize = WEIGHT_MIN / SLOW_US;
 
 /// Why a request needs a [`Turn`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expense {
+pub enum Expense {
     /// It may hold the sequencer for milliseconds.
     Cpu,
     /// It may also change so much that the next checkpoint takes seconds.
@@ -25,7 +26,7 @@ pub(crate) enum Expense {
 /// The right to queue an expensive request. The sequencer releases it after it has processed that request. Other requests
 /// therefore never queue behind a long series of expensive ones. Clones share the turn.
 #[derive(Clone)]
-pub(crate) struct Turn {
+pub struct Turn {
     permit: Arc<Reservation>,
     is_measured: bool,
     /// The right to queue a bulk request. The sequencer keeps it while the checkpoints are behind. Another bulk request
@@ -46,7 +47,7 @@ impl Turn {
     }
 }
 
-pub(crate) struct Turns {
+pub struct Turns {
     predicted: Pool,
     measured: Pool,
     bulk: Pool,
@@ -60,7 +61,7 @@ impl Default for Turns {
 
 impl Turns {
     /// Waits for the turn. The caller must not hold a slot.
-    pub(crate) async fn take(&self, expense: Expense, flow: Flow) -> Turn {
+    pub async fn take(&self, expense: Expense, flow: Flow) -> Turn {
         let bulk = match expense {
             Expense::Cpu | Expense::Measured { .. } => None,
             Expense::Bulk => Some(self.bulk.reserve_for(flow, Lane::Large, 1, 1).await),
@@ -70,7 +71,7 @@ impl Turns {
     }
 
     /// Takes the turn if it is free.
-    pub(crate) fn try_take(&self, expense: Expense) -> Option<Turn> {
+    pub fn try_take(&self, expense: Expense) -> Option<Turn> {
         let bulk = match expense {
             Expense::Cpu | Expense::Measured { .. } => None,
             Expense::Bulk => Some(self.bulk.try_reserve_in(Lane::Large, 1)?),

@@ -5,14 +5,14 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_util::FutureExt;
+use streamkeeper_base::memory::Reservation;
+use streamkeeper_protocol::Response;
 
-use crate::memory::Reservation;
-use crate::protocol::Response;
-use crate::runtime::{Pending, Unavailable};
+use crate::{Pending, Unavailable};
 
 /// The result of handling a request. `T` is the API's response type, or [`Response`] once the type has been erased.
 #[derive(Debug)]
-pub(crate) enum Outcome<T = Response> {
+pub enum Outcome<T = Response> {
     /// Send this response.
     Response(T),
     /// Send this response, then release the memory reserved for it.
@@ -39,7 +39,7 @@ impl<T: Into<Response>> Outcome<T> {
 
 impl Outcome {
     /// The response to send, if there is one.
-    pub(crate) fn response_mut(&mut self) -> Option<&mut Response> {
+    pub fn response_mut(&mut self) -> Option<&mut Response> {
         match self {
             Self::Response(response) | Self::LargeResponse(response, _) => Some(response),
             Self::Unavailable(_) | Self::NoResponse | Self::Close(_) => None,
@@ -51,7 +51,7 @@ impl Outcome {
 /// runtime, except for [`Work::Submitting`].
 ///
 /// A handler returns the `Work<T>` of its own API, so it cannot produce another API's response.
-pub(crate) enum Work<T = Response> {
+pub enum Work<T = Response> {
     /// The outcome is already known.
     Done(Outcome<T>),
     /// The runtime's reply will be the response.
@@ -69,28 +69,28 @@ pub(crate) enum Work<T = Response> {
 
 impl<T: Into<Response> + 'static> Work<T> {
     /// Wraps an async handler.
-    pub(crate) fn running(work: impl Future<Output = Outcome<T>> + Send + 'static) -> Self {
+    pub fn running(work: impl Future<Output = Outcome<T>> + Send + 'static) -> Self {
         Self::Running(Box::pin(work.map(Outcome::erase)))
     }
 
     /// Wraps an async handler that has more to submit.
-    pub(crate) fn submitting(work: impl Future<Output = Outcome<T>> + Send + 'static) -> Self {
+    pub fn submitting(work: impl Future<Output = Outcome<T>> + Send + 'static) -> Self {
         Self::Submitting(Box::pin(work.map(Outcome::erase)))
     }
 
     /// Wraps an async handler that forwards a state machine's response. The response's type is not checked here,
     /// because the state machine has already checked it.
-    pub(crate) fn relaying(reply: impl Future<Output = Result<Response, Unavailable>> + Send + 'static) -> Self {
+    pub fn relaying(reply: impl Future<Output = Result<Response, Unavailable>> + Send + 'static) -> Self {
         Self::Running(Box::pin(reply.map(outcome_of_reply)))
     }
 
     /// A response that is ready immediately.
-    pub(crate) fn respond(response: impl Into<T>) -> Self {
+    pub fn respond(response: impl Into<T>) -> Self {
         Self::Done(Outcome::Response(response.into()))
     }
 
     /// Erases the API's response type.
-    pub(crate) fn erase(self) -> Work {
+    pub fn erase(self) -> Work {
         match self {
             Self::Done(outcome) => Work::Done(outcome.erase()),
             Self::Submitted(pending) => Work::Submitted(pending),
@@ -103,12 +103,12 @@ impl<T: Into<Response> + 'static> Work<T> {
 }
 
 impl Work {
-    pub(crate) async fn outcome(mut self) -> Outcome {
+    pub async fn outcome(mut self) -> Outcome {
         std::future::poll_fn(|context| self.poll_outcome(context)).await
     }
 
     /// Polls for the outcome, which is returned only once.
-    pub(crate) fn poll_outcome(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
+    pub fn poll_outcome(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
         match self {
             Self::Submitted(pending) => Pin::new(pending).poll(context).map(outcome_of_reply),
             Self::Running(work) | Self::Submitting(work) => work.as_mut().poll(context),

@@ -5,15 +5,15 @@ pub(super) const PIECE_BYTES: usize = 4096;
 
 /// A record as compact JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DecodedRecord {
-    pub(crate) json: String,
+pub struct DecodedRecord {
+    pub json: String,
     /// Whether decoding stopped at the limit. Then `json` is only the start, possibly empty, and the rest of the record
     /// has not been checked.
-    pub(crate) is_truncated: bool,
+    pub is_truncated: bool,
     /// Whether a Protobuf record has fields that the schema lacks. `json` omits them.
-    pub(crate) has_unknown_fields: bool,
+    pub has_unknown_fields: bool,
     /// One character for each number in `json`, up to the last Avro decimal: `1` for a decimal, and otherwise `0`.
-    pub(crate) decimal_mask: String,
+    pub decimal_mask: String,
 }
 
 impl DecodedRecord {
@@ -42,7 +42,9 @@ pub(super) fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::schema::{Schema, SchemaType};
+    use streamkeeper_protocol::schema::SchemaType;
+
+    use crate::Schema;
 
     const LIMIT: usize = 64 * 1024;
     const COUNT: usize = 100_000;

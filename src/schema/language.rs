@@ -1,7 +1,8 @@
 //! The operations that each schema language implements, with their options and limits.
 
+use streamkeeper_protocol::schema::{Dependency, SchemaError};
+
 use super::decoded::DecodedRecord;
-use super::types::{Dependency, SchemaError};
 
 /// Maximum nesting depth of a schema or a record.
 pub(crate) const DEPTH_MAX: usize = 200;
@@ -12,13 +13,13 @@ pub(crate) const INCOMPATIBILITIES_MAX: usize = 100;
 
 /// The options of compatibility checks, and the work that they have done.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Comparison {
+pub struct Comparison {
     /// Whether a JSON Schema may add a property to an open object, and remove one from a closed object.
-    pub(crate) is_lenient: bool,
+    pub is_lenient: bool,
     /// The memory for one check, beside that of the two schemas.
-    pub(crate) memory_bytes: usize,
+    pub memory_bytes: usize,
     /// The steps of all checks so far. A step is about one value or name.
-    pub(crate) steps: usize,
+    pub steps: usize,
 }
 
 impl Default for Comparison {
@@ -29,7 +30,7 @@ impl Default for Comparison {
 
 /// The differences that do not count when two schemas are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Spelling {
+pub enum Spelling {
     /// The differences that are lost in the stored text.
     Stored,
     /// The differences that are lost in the stored text or in a Protobuf descriptor.

@@ -1,8 +1,10 @@
 //! Estimates of the memory that a schema takes while it is parsed and printed. They need only the text, so a schema that
 //! would exhaust the memory can be rejected before it is parsed.
 
-use super::{Dependency, SchemaType, protobuf};
-use crate::memory::count_json_values;
+use streamkeeper_base::memory::count_json_values;
+use streamkeeper_protocol::schema::{Dependency, SchemaType};
+
+use super::protobuf;
 
 /// The memory for each byte of text, which exists in several copies.
 const TEXT_COPIES: usize = 8;
@@ -14,7 +16,7 @@ const PROTOBUF_VALUE_BYTES: usize = 2_048;
 const NAME_BYTES_MAX: usize = 48 << 20;
 
 /// An upper bound on the memory for parsing a schema and printing it in any form.
-pub(crate) fn of_schema(schema_type: SchemaType, text: &str, dependencies: &[Dependency<'_>]) -> usize {
+pub fn of_schema(schema_type: SchemaType, text: &str, dependencies: &[Dependency<'_>]) -> usize {
     let texts = dependencies.iter().map(|dependency| dependency.text).chain([text]);
     let text_bytes: usize = texts.clone().map(str::len).sum();
     let structure = match schema_type {
@@ -27,7 +29,7 @@ pub(crate) fn of_schema(schema_type: SchemaType, text: &str, dependencies: &[Dep
 }
 
 /// An upper bound on the memory for encoding a record, without its text and the result.
-pub(crate) fn of_record(schema_type: SchemaType, json: &str) -> usize {
+pub fn of_record(schema_type: SchemaType, json: &str) -> usize {
     match schema_type {
         SchemaType::Avro | SchemaType::Json => of_json_values(json.as_bytes()),
         SchemaType::Protobuf => PROTOBUF_VALUE_BYTES * count_json_values(json.as_bytes()),
@@ -35,7 +37,7 @@ pub(crate) fn of_record(schema_type: SchemaType, json: &str) -> usize {
 }
 
 /// An upper bound on the memory for the values of a JSON document, without the text of its strings.
-pub(crate) fn of_json_values(json: &[u8]) -> usize {
+pub fn of_json_values(json: &[u8]) -> usize {
     JSON_VALUE_BYTES * count_json_values(json)
 }
 

@@ -1,11 +1,12 @@
 //! A parsed schema of any language.
 
+use streamkeeper_protocol::schema::{Dependency, SchemaError, SchemaType};
+
 use super::avro::AvroSchema;
 use super::decoded::DecodedRecord;
 use super::json_schema::JsonSchema;
 use super::language::{Comparison, INCOMPATIBILITIES_MAX, Language, Spelling};
 use super::protobuf::{self, ProtobufSchema};
-use super::types::{Dependency, SchemaError, SchemaType};
 
 /// A parsed schema together with its dependencies. See `Language` for the methods.
 #[derive(Debug)]
@@ -63,16 +64,16 @@ impl Schema {
         dispatch!(self, schema => schema.formatted(format))
     }
 
-    pub(crate) fn identity(&self, spelling: Spelling) -> String {
+    pub fn identity(&self, spelling: Spelling) -> String {
         dispatch!(self, schema => schema.identity(spelling))
     }
 
-    pub(crate) fn has_field(&self, name: &str) -> bool {
+    pub fn has_field(&self, name: &str) -> bool {
         dispatch!(self, schema => schema.has_field(name))
     }
 
     /// Whether the schema was given as a Protobuf descriptor.
-    pub(crate) fn is_compiled(&self) -> bool {
+    pub fn is_compiled(&self) -> bool {
         matches!(&self.0, Parsed::Protobuf(schema) if schema.is_compiled)
     }
 
@@ -80,7 +81,7 @@ impl Schema {
         self.compare(writer, &mut Comparison::default())
     }
 
-    pub(crate) fn compare(&self, writer: &Self, comparison: &mut Comparison) -> Vec<String> {
+    pub fn compare(&self, writer: &Self, comparison: &mut Comparison) -> Vec<String> {
         let mut reasons = match (&self.0, &writer.0) {
             (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.compare(writer, comparison),
             (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => reader.compare(writer, comparison),
@@ -99,16 +100,16 @@ impl Schema {
         dispatch!(self, schema => schema.decode(payload))
     }
 
-    pub(crate) fn decode_whole(&self, payload: &[u8]) -> Result<DecodedRecord, SchemaError> {
+    pub fn decode_whole(&self, payload: &[u8]) -> Result<DecodedRecord, SchemaError> {
         dispatch!(self, schema => schema.decode_whole(payload))
     }
 
-    pub(crate) fn decode_within(&self, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord, SchemaError> {
+    pub fn decode_within(&self, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord, SchemaError> {
         dispatch!(self, schema => schema.decode_within(payload, bytes_max))
     }
 
     /// The full name of the Protobuf message in a payload, as `encode` accepts it.
-    pub(crate) fn message_name(&self, payload: &[u8]) -> Option<String> {
+    pub fn message_name(&self, payload: &[u8]) -> Option<String> {
         if let Parsed::Protobuf(schema) = &self.0 { schema.message_name(payload) } else { None }
     }
 
@@ -121,12 +122,7 @@ impl Schema {
     }
 
     /// Like `encode`, but fails as soon as Avro's defaults make the result larger than `bytes_max`.
-    pub(crate) fn encode_within(
-        &self,
-        json: &str,
-        message: Option<&str>,
-        bytes_max: usize,
-    ) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode_within(&self, json: &str, message: Option<&str>, bytes_max: usize) -> Result<Vec<u8>, SchemaError> {
         match (&self.0, message) {
             (Parsed::Avro(schema), None) => schema.encode_within(json, bytes_max),
             _ => self.encode(json, message),
@@ -134,12 +130,10 @@ impl Schema {
     }
 }
 
-impl SchemaType {
-    /// Whether `text` has this language's basic syntax, so that a registry with other rules might accept it.
-    pub(crate) fn is_well_formed(self, text: &str) -> bool {
-        match self {
-            Self::Avro | Self::Json => serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(),
-            Self::Protobuf => protobuf::is_well_formed(text),
-        }
+/// Whether `text` has its language's basic syntax, so that a registry with other rules might accept it.
+pub fn is_well_formed(schema_type: SchemaType, text: &str) -> bool {
+    match schema_type {
+        SchemaType::Avro | SchemaType::Json => serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(),
+        SchemaType::Protobuf => protobuf::is_well_formed(text),
     }
 }

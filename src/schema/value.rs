@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::de::IgnoredAny;
+use streamkeeper_protocol::schema::SchemaError;
 
+use super::DEPTH_MAX;
 use super::json_string::{HexCase, push_string};
-use super::{DEPTH_MAX, SchemaError};
 
 /// `Display` prints the value without whitespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -224,7 +225,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::types::property::seeded(200))]
+        #![proptest_config(streamkeeper_base::seeded!(200))]
 
         #[test]
         fn agrees_with_serde_json(json in any_json()) {

@@ -3,6 +3,6 @@
 use rustls::crypto::CryptoProvider;
 
 #[allow(deprecated, reason = "ring has no post-quantum key exchange; docs/security.md says so")]
-pub(crate) fn provider() -> CryptoProvider {
+pub fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

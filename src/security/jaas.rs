@@ -5,15 +5,16 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::{ConfigError, JAAS_FILE};
+use streamkeeper_base::types::CollectMap;
+
 use super::Settings;
-use crate::config::{ConfigError, JAAS_FILE};
-use crate::types::CollectMap;
 
 /// The setting that holds an inline JAAS configuration.
-pub(crate) const INLINE_CONFIG: &str = "sasl.jaas.config";
+pub const INLINE_CONFIG: &str = "sasl.jaas.config";
 const SYNTAX_ERROR: &str = "it is not of the form: LoginModule required name=\"value\" ...;";
 
-pub(crate) type Options = BTreeMap<String, String>;
+pub type Options = BTreeMap<String, String>;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Token {
@@ -29,7 +30,7 @@ struct Entry {
 }
 
 /// The client's login options, from the inline configuration or else from the file's `KafkaClient` section.
-pub(crate) fn client_options(settings: &Settings) -> Result<Options, ConfigError> {
+pub fn client_options(settings: &Settings) -> Result<Options, ConfigError> {
     let entries = match inline_entries(settings)? {
         Some(entries) => Some(entries),
         None => section(settings, &["KafkaClient"])?,
@@ -43,7 +44,7 @@ pub(crate) fn client_options(settings: &Settings) -> Result<Options, ConfigError
 ///
 /// As in Kafka, an inline configuration with the mechanism's prefix takes precedence over the file. Kafka ignores an
 /// inline configuration without that prefix, but here it is used if the file has no users.
-pub(crate) fn plain_users(settings: &Settings, listener: &str) -> Result<Option<(Options, &'static str)>, ConfigError> {
+pub fn plain_users(settings: &Settings, listener: &str) -> Result<Option<(Options, &'static str)>, ConfigError> {
     let inline_users = || Ok(inline_entries(settings)?.map(|entries| (users(entries), INLINE_CONFIG)));
     let has_inline = settings.text(INLINE_CONFIG).is_some();
     if has_inline && settings.has_mechanism_prefix(INLINE_CONFIG) {
@@ -76,7 +77,7 @@ fn users(entries: Vec<Entry>) -> Options {
 
 /// Whether the listener's section of the JAAS file exists but does not list `module`. Always `false` if the mechanism
 /// has its own inline configuration, which overrides the file.
-pub(crate) fn file_omits(settings: &Settings, listener: &str, module: &str) -> Result<bool, ConfigError> {
+pub fn file_omits(settings: &Settings, listener: &str, module: &str) -> Result<bool, ConfigError> {
     if settings.has_mechanism_prefix(INLINE_CONFIG) {
         return Ok(false);
     }
@@ -206,7 +207,7 @@ mod tests {
         let users = |key: &str, modules: &str| {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(&file, format!("KafkaServer {{ {modules} }};")).unwrap();
-            let mut config = crate::config::Config::default();
+            let mut config = streamkeeper_base::config::Config::default();
             config.set(JAAS_FILE, file.path().to_str().unwrap()).unwrap().unwrap();
             config.set(key, "PlainLoginModule required user_line=1;").unwrap().unwrap();
             let settings = Settings::for_listener(&config, "PLAIN");

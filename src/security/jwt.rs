@@ -9,14 +9,14 @@ use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, Verificat
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use streamkeeper_base::config::ConfigError;
 
 use super::{Settings, file_of_url};
-use crate::config::ConfigError;
 
-pub(crate) const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+pub const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 
 /// The trusted token issuer: its public keys and the claims that its tokens must have.
-pub(crate) struct Issuer {
+pub struct Issuer {
     keys: Vec<Key>,
     name: Option<String>,
     audiences: Vec<String>,
@@ -52,7 +52,7 @@ struct Header {
 }
 
 impl Issuer {
-    pub(crate) fn new(settings: &Settings) -> Result<Self, ConfigError> {
+    pub fn new(settings: &Settings) -> Result<Self, ConfigError> {
         settings.reject_custom_class("sasl.oauthbearer.jwt.validator.class")?;
         let no_file =
             || settings.error(JWKS_URL, "OAUTHBEARER needs the issuer's keys in a file, as in file:/etc/jwks.json");
@@ -83,7 +83,7 @@ impl Issuer {
 
     /// Validates a token at `now`, the time since the Unix epoch. Returns its subject and remaining lifetime, or the
     /// reason for rejecting it.
-    pub(crate) fn check(&self, token: &str, now: Duration) -> Result<(String, Duration), &'static str> {
+    pub fn check(&self, token: &str, now: Duration) -> Result<(String, Duration), &'static str> {
         let claims = self.verified_claims(token)?;
         let seconds_until = |time: &Value| time.as_f64().map(|seconds| seconds - now.as_secs_f64());
         let remaining = claims.get("exp").and_then(seconds_until).ok_or("the token has no valid expiration time")?;
@@ -144,7 +144,7 @@ impl Issuer {
 
 /// A token's `exp` claim, in seconds since the Unix epoch. The signature is not verified, so use this only to decide
 /// how long to cache the token.
-pub(crate) fn expiry(token: &str) -> Option<u64> {
+pub fn expiry(token: &str) -> Option<u64> {
     let claims = token.split('.').nth(1)?;
     let claims: Value = serde_json::from_slice(&decode_base64(claims)).ok()?;
     claims.get("exp")?.as_u64()
@@ -266,7 +266,7 @@ mod tests {
         let valid = valid.to_string();
         let count = std::env::var("STREAMKEEPER_MUTATIONS").map_or(1000, |count| count.parse().unwrap());
         let mut parsed = 0;
-        for bytes in crate::protocol::mutations::of(valid.as_bytes(), 1).take(count) {
+        for bytes in streamkeeper_protocol::mutations::of(valid.as_bytes(), 1).take(count) {
             let Ok(KeySet { keys }) = serde_json::from_slice(&bytes) else { continue };
             issuer.keys = keys;
             parsed += 1;

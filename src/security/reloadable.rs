@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use streamkeeper_base::config::ConfigError;
 use tokio::sync::watch;
 
 use super::Settings;
-use crate::config::ConfigError;
 
 type Loader<T> = Box<dyn Fn(&Settings) -> Result<T, ConfigError> + Send + Sync>;
 
 /// Holds the most recent `T` that loaded successfully.
-pub(crate) struct Reloadable<T> {
+pub struct Reloadable<T> {
     /// Describes the value in log messages.
     description: String,
     load: Loader<T>,
@@ -23,7 +23,7 @@ pub(crate) struct Reloadable<T> {
 }
 
 impl<T> Reloadable<T> {
-    pub(crate) fn new(
+    pub fn new(
         description: String,
         settings: Settings,
         load: impl Fn(&Settings) -> Result<T, ConfigError> + Send + Sync + 'static,
@@ -38,17 +38,17 @@ impl<T> Reloadable<T> {
         })
     }
 
-    pub(crate) fn get(&self) -> Arc<T> {
+    pub fn get(&self) -> Arc<T> {
         Arc::clone(&self.current.borrow())
     }
 
     /// A receiver that is notified of each reload.
-    pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<T>> {
+    pub fn subscribe(&self) -> watch::Receiver<Arc<T>> {
         self.current.subscribe()
     }
 
     /// Fails if `dynamic` changes this value's settings so that it cannot be loaded. The value itself stays as it is.
-    pub(crate) fn try_dynamic(&self, dynamic: &BTreeMap<String, String>) -> Result<(), ConfigError> {
+    pub fn try_dynamic(&self, dynamic: &BTreeMap<String, String>) -> Result<(), ConfigError> {
         let mut settings = self.settings.lock().clone();
         let has_changed = settings.set_dynamic(dynamic);
         if has_changed { (self.load)(&settings).map(drop) } else { Ok(()) }
@@ -56,7 +56,7 @@ impl<T> Reloadable<T> {
 
     /// Reloads the value if its files or its dynamic settings have changed. `dynamic` holds all current dynamic
     /// settings. This method blocks, but concurrent calls to `get` do not wait for the load.
-    pub(crate) fn refresh(&self, dynamic: &BTreeMap<String, String>) {
+    pub fn refresh(&self, dynamic: &BTreeMap<String, String>) {
         let mut settings = self.settings.lock();
         let has_usable_version = !settings.is_provisional() && !self.is_blocked();
         if !settings.update(dynamic) {
@@ -92,13 +92,13 @@ impl<T> Reloadable<T> {
 
     /// Whether the stored dynamic settings could not be applied since the startup. The value then has only the static
     /// settings. It must not be used, because those may admit clients that the dynamic ones exclude.
-    pub(crate) fn is_blocked(&self) -> bool {
+    pub fn is_blocked(&self) -> bool {
         self.blocked_by.lock().is_some()
     }
 
     /// Fails if the value is blocked although it has no dynamic settings. Those can be corrected only while the broker
     /// runs, so they do not stop the startup.
-    pub(crate) fn check_static(&self) -> Result<(), ConfigError> {
+    pub fn check_static(&self) -> Result<(), ConfigError> {
         let has_dynamic = self.settings.lock().has_dynamic();
         let blocked_by = self.blocked_by.lock().clone();
         blocked_by.filter(|_| !has_dynamic).map_or(Ok(()), Err)

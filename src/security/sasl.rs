@@ -1,11 +1,11 @@
 //! The supported SASL mechanisms, and the messages of the single-step ones: PLAIN (RFC 4616) and OAUTHBEARER (RFC
 //! 7628).
 
-use crate::types::ScramMechanism;
+use streamkeeper_base::types::ScramMechanism;
 
 /// A SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mechanism {
+pub enum Mechanism {
     Plain,
     Scram(ScramMechanism),
     Bearer,
@@ -15,7 +15,7 @@ impl Mechanism {
     const ALL: [Self; 4] =
         [Self::Plain, Self::Scram(ScramMechanism::Sha256), Self::Scram(ScramMechanism::Sha512), Self::Bearer];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Plain => "PLAIN",
             Self::Scram(scram) => scram.name(),
@@ -23,19 +23,19 @@ impl Mechanism {
         }
     }
 
-    pub(crate) fn parse(name: &str) -> Result<Self, String> {
+    pub fn parse(name: &str) -> Result<Self, String> {
         let matching = Self::ALL.into_iter().find(|mechanism| mechanism.name().eq_ignore_ascii_case(name));
         matching.ok_or_else(|| format!("'{name}' is not one of {}", Self::ALL.map(Self::name).join(", ")))
     }
 }
 
-pub(crate) fn write_plain(user: &str, password: &str) -> String {
+pub fn write_plain(user: &str, password: &str) -> String {
     format!("\0{user}\0{password}")
 }
 
 /// Parses a PLAIN message into user name and password. Rejects an empty password, and an authorization id other than
 /// the user name.
-pub(crate) fn read_plain(message: &str) -> Option<(&str, &str)> {
+pub fn read_plain(message: &str) -> Option<(&str, &str)> {
     let (authzid, rest) = message.split_once('\0')?;
     let (user, password) = rest.split_once('\0')?;
     let is_impersonating = !authzid.is_empty() && authzid != user;
@@ -45,13 +45,13 @@ pub(crate) fn read_plain(message: &str) -> Option<(&str, &str)> {
     Some((user, password))
 }
 
-pub(crate) fn write_bearer(token: &str, extensions: &[String]) -> String {
+pub fn write_bearer(token: &str, extensions: &[String]) -> String {
     let extensions: String = extensions.iter().flat_map(|pair| [pair, "\x01"]).collect();
     format!("n,,\x01auth=Bearer {token}\x01{extensions}\x01")
 }
 
 /// Parses an OAUTHBEARER message into the optional authorization id and the token.
-pub(crate) fn read_bearer(message: &str) -> Option<(Option<String>, &str)> {
+pub fn read_bearer(message: &str) -> Option<(Option<String>, &str)> {
     let (authzid, pairs) = read_gs2_header(message)?;
     let auth = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?;
     let (scheme, token) = auth.split_once(' ')?;

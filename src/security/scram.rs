@@ -1,19 +1,18 @@
 //! The client and server sides of SCRAM (RFC 5802). As in Kafka, there is no channel binding, and passwords are used as
 //! raw UTF-8 bytes.
 
-use std::num::NonZeroU32;
 use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ring::rand::{SystemRandom, generate};
-use ring::{digest, hmac, pbkdf2};
+use streamkeeper_base::types::access::scram_keys::{credential, hash, salted_password, sign};
+use streamkeeper_base::types::{ScramCredential, ScramMechanism};
 
 use super::is_same_secret;
 use super::sasl::{escape_name, read_gs2_header, unescape_name};
-use crate::types::{ScramCredential, ScramMechanism};
 
 /// Kafka's default iteration count, and the minimum that the client accepts.
-pub(crate) const ITERATIONS: u16 = 4096;
+pub const ITERATIONS: u16 = 4096;
 /// The maximum iteration count that the client accepts, so that a server cannot tie up its CPU. Kafka allows up to
 /// 16,384.
 const ITERATIONS_MAX: u32 = 1_000_000;
@@ -21,7 +20,7 @@ const ITERATIONS_MAX: u32 = 1_000_000;
 const CLIENT_FIRST_BYTES_MAX: usize = 4096;
 
 /// Generates a random string for a nonce or salt.
-pub(crate) fn random_text() -> String {
+pub fn random_text() -> String {
     let random = generate::<[u8; 32]>(&SystemRandom::new()).expect("the system RNG is available");
     base36(&random.expose())
 }
@@ -31,39 +30,8 @@ fn base36(bytes: &[u8]) -> String {
     bytes.iter().take(25).filter_map(|byte| char::from_digit(u32::from(byte % 36), 36)).collect()
 }
 
-fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm) {
-    match mechanism {
-        ScramMechanism::Sha256 => (hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
-        ScramMechanism::Sha512 => (hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512),
-    }
-}
-
-fn sign(mechanism: ScramMechanism, key: &[u8], text: &str) -> Vec<u8> {
-    let (mac, _) = algorithms(mechanism);
-    hmac::sign(&hmac::Key::new(mac, key), text.as_bytes()).as_ref().to_vec()
-}
-
-fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
-    let (mac, _) = algorithms(mechanism);
-    digest::digest(mac.digest_algorithm(), bytes).as_ref().to_vec()
-}
-
 fn xor(left: &[u8], right: &[u8]) -> Vec<u8> {
     left.iter().zip(right).map(|(left, right)| left ^ right).collect()
-}
-
-pub(crate) fn salted_password(mechanism: ScramMechanism, password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
-    let (mac, kdf) = algorithms(mechanism);
-    let mut salted = vec![0; mac.digest_algorithm().output_len()];
-    let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
-    pbkdf2::derive(kdf, iterations, salt, password.as_bytes(), &mut salted);
-    salted
-}
-
-/// Derives the credential that the server stores from a salted password.
-pub(crate) fn credential(mechanism: ScramMechanism, salted: &[u8], salt: Vec<u8>, iterations: u32) -> ScramCredential {
-    let stored_key = hash(mechanism, &sign(mechanism, salted, "Client Key"));
-    ScramCredential { salt, stored_key, server_key: sign(mechanism, salted, "Server Key"), iterations }
 }
 
 /// The values of a message's leading attributes. Returns `None` if their prefixes do not match `names`.
@@ -74,10 +42,10 @@ fn attributes<'a, const N: usize>(message: &'a str, names: [&str; N]) -> Option<
 }
 
 /// The server's state between the client-first and client-final messages.
-pub(crate) struct Challenge {
-    pub(crate) user: String,
+pub struct Challenge {
+    pub user: String,
     /// The server-first message.
-    pub(crate) message: String,
+    pub message: String,
     mechanism: ScramMechanism,
     credential: ScramCredential,
     encoded_gs2_header: String,
@@ -87,7 +55,7 @@ pub(crate) struct Challenge {
 impl Challenge {
     /// Processes the client-first message. An unknown user gets a decoy challenge that cannot be satisfied, so that
     /// user names do not leak.
-    pub(crate) fn new(
+    pub fn new(
         mechanism: ScramMechanism,
         message: &str,
         server_nonce: &str,
@@ -124,12 +92,12 @@ impl Challenge {
     }
 
     /// Whether the challenge was created for this credential. If not, the password has changed during the exchange.
-    pub(crate) fn is_for(&self, credential: Option<&ScramCredential>) -> bool {
+    pub fn is_for(&self, credential: Option<&ScramCredential>) -> bool {
         credential == Some(&self.credential)
     }
 
     /// Verifies the proof in the client-final message. Returns the server-final message if the proof is valid.
-    pub(crate) fn check(&self, message: &str) -> Option<String> {
+    pub fn check(&self, message: &str) -> Option<String> {
         let Self { mechanism, ref credential, .. } = *self;
         let (without_proof, proof) = message.rsplit_once(",p=")?;
         let [header, nonce] = attributes(without_proof, ["c=", "r="])?;
@@ -157,13 +125,13 @@ fn server_final(mechanism: ScramMechanism, credential: &ScramCredential, auth_me
 }
 
 /// Builds the client-first message.
-pub(crate) fn client_first(user: &str, nonce: &str) -> String {
+pub fn client_first(user: &str, nonce: &str) -> String {
     format!("n,,n={},r={nonce}", escape_name(user))
 }
 
 /// Builds the client-final message and the server-final message to expect. Returns `None` if the challenge is
 /// malformed, does not extend the client's nonce, or has an iteration count outside the accepted range.
-pub(crate) fn client_final(
+pub fn client_final(
     mechanism: ScramMechanism,
     password: &str,
     first_message: &str,

@@ -8,9 +8,8 @@ use std::{fs, io};
 
 use percent_encoding::percent_decode_str;
 use rustls::pki_types::UnixTime;
-
-use crate::config::{Config, ConfigError, list_elements, security_key, unicode_text};
-use crate::platform;
+use streamkeeper_base::config::{Config, ConfigError, list_elements, security_key, unicode_text};
+use streamkeeper_base::platform;
 
 /// The maximum size of a file that a setting refers to. For comparison, a bundle of all public CAs is about 300 KiB.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -21,7 +20,7 @@ type FileStamp = Option<[u64; 4]>;
 /// Settings by key. A prefixed key overrides the same key without a prefix. Does not implement `Debug`, because it
 /// holds passwords.
 #[derive(Clone, Default)]
-pub(crate) struct Settings {
+pub struct Settings {
     values: BTreeMap<String, String>,
     /// Dynamic settings, which were changed at run time.
     dynamic: BTreeMap<String, String>,
@@ -36,11 +35,11 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(crate) fn new(values: BTreeMap<String, String>) -> Self {
+    pub fn new(values: BTreeMap<String, String>) -> Self {
         Self { values, ..Self::default() }
     }
 
-    pub(crate) fn for_listener(config: &Config, name: &str) -> Self {
+    pub fn for_listener(config: &Config, name: &str) -> Self {
         let prefix = format!("listener.name.{}.", name.to_lowercase());
         // The second prefix matches keys from environment variables such as `KAFKA_LISTENER_NAME_SASL_SSL_...`.
         Self {
@@ -50,7 +49,7 @@ impl Settings {
     }
 
     /// Marks the settings of a listener that serves no client before its stored dynamic settings have been applied.
-    pub(crate) fn provisional(self) -> Self {
+    pub fn provisional(self) -> Self {
         Self { is_provisional: true, ..self }
     }
 
@@ -58,16 +57,16 @@ impl Settings {
         self.is_provisional
     }
 
-    pub(crate) fn for_http(values: BTreeMap<String, String>) -> Self {
+    pub fn for_http(values: BTreeMap<String, String>) -> Self {
         Self::with_prefix("http.", values)
     }
 
-    pub(crate) fn with_prefix(prefix: &str, values: BTreeMap<String, String>) -> Self {
+    pub fn with_prefix(prefix: &str, values: BTreeMap<String, String>) -> Self {
         Self { prefixes: vec![prefix.to_owned()], ..Self::new(values) }
     }
 
     /// Calls `read` with a view in which the settings of a SASL mechanism override those of the listener.
-    pub(crate) fn with_mechanism<T>(&self, name: &str, read: impl FnOnce(&Self) -> T) -> T {
+    pub fn with_mechanism<T>(&self, name: &str, read: impl FnOnce(&Self) -> T) -> T {
         let names = ["-", ".", "_"].map(|separator| name.to_lowercase().replace('-', separator));
         let mut prefixes = Vec::new();
         for prefix in &self.prefixes {
@@ -100,7 +99,7 @@ impl Settings {
     }
 
     /// The key with its most specific prefix.
-    pub(crate) fn prefixed_name(&self, key: &str) -> String {
+    pub fn prefixed_name(&self, key: &str) -> String {
         format!("{}{key}", self.prefixes.first().map_or("", String::as_str))
     }
 
@@ -120,7 +119,7 @@ impl Settings {
     }
 
     /// Whether a key was set with a prefix.
-    pub(crate) fn is_prefixed(&self, key: &str) -> bool {
+    pub fn is_prefixed(&self, key: &str) -> bool {
         self.find(key).is_some_and(|(name, _)| name != key)
     }
 
@@ -132,12 +131,12 @@ impl Settings {
     }
 
     /// Whether a key was set, even to an empty value.
-    pub(crate) fn is_set(&self, key: &str) -> bool {
+    pub fn is_set(&self, key: &str) -> bool {
         self.find(key).is_some()
     }
 
     /// The trimmed value of a key, or its default if it is unset. `None` if the result is empty.
-    pub(crate) fn text(&self, key: &str) -> Option<&str> {
+    pub fn text(&self, key: &str) -> Option<&str> {
         let value = match self.find(key) {
             Some((_, value)) => value.trim(),
             None => security_key(key)?.default?,
@@ -145,11 +144,11 @@ impl Settings {
         if value.is_empty() { None } else { Some(value) }
     }
 
-    pub(crate) fn list(&self, key: &str) -> Vec<&str> {
+    pub fn list(&self, key: &str) -> Vec<&str> {
         list_elements(self.text(key).unwrap_or_default()).collect()
     }
 
-    pub(crate) fn number<N: std::str::FromStr>(&self, key: &str) -> Result<N, ConfigError> {
+    pub fn number<N: std::str::FromStr>(&self, key: &str) -> Result<N, ConfigError> {
         let text = self.text(key).unwrap_or_default();
         if let Some(definition) = security_key(key) {
             definition.check(text)?;
@@ -157,14 +156,14 @@ impl Settings {
         text.parse().map_err(|_| self.error(key, format!("{text} must not be negative")))
     }
 
-    pub(crate) fn is_on(&self, key: &str) -> Result<bool, ConfigError> {
+    pub fn is_on(&self, key: &str) -> Result<bool, ConfigError> {
         let text = self.text(key).unwrap_or_default();
         text.to_lowercase().parse().map_err(|_| self.error(key, format!("'{text}' is neither true nor false")))
     }
 
     /// Rejects a custom Java class, because ignoring it could weaken authentication. Kafka's own classes are accepted,
     /// because their behavior is built in.
-    pub(crate) fn reject_custom_class(&self, key: &str) -> Result<(), ConfigError> {
+    pub fn reject_custom_class(&self, key: &str) -> Result<(), ConfigError> {
         if let Some(class) = self.text(key)
             && !class.starts_with("org.apache.kafka.common.security.")
         {
@@ -174,25 +173,25 @@ impl Settings {
     }
 
     /// The full name under which a key was set, or the key itself if it is unset.
-    pub(crate) fn full_name<'a>(&'a self, key: &'a str) -> &'a str {
+    pub fn full_name<'a>(&'a self, key: &'a str) -> &'a str {
         self.find(key).map_or(key, |(name, _)| name)
     }
 
     /// Creates an error for a key, using the full name under which the key was set.
-    pub(crate) fn error(&self, key: &str, reason: impl Display) -> ConfigError {
+    pub fn error(&self, key: &str, reason: impl Display) -> ConfigError {
         let name = self.full_name(key);
         ConfigError::new(name, format!("{name}: {reason}"))
     }
 
     /// Reads the file that `key` refers to, and records its stamp to detect changes.
-    pub(crate) fn read(&self, key: &str, path: impl AsRef<Path>) -> Result<Vec<u8>, ConfigError> {
+    pub fn read(&self, key: &str, path: impl AsRef<Path>) -> Result<Vec<u8>, ConfigError> {
         let path = path.as_ref();
         self.files.borrow_mut().push((path.to_owned(), stamp(path)));
         read(path).map_err(|error| self.error(key, format!("cannot read {}: {error}", path.display())))
     }
 
     /// Reads the file that `key` refers to as trimmed text, and records its stamp to detect changes.
-    pub(crate) fn read_text(&self, key: &str, path: impl AsRef<Path>) -> Result<String, ConfigError> {
+    pub fn read_text(&self, key: &str, path: impl AsRef<Path>) -> Result<String, ConfigError> {
         let path = path.as_ref();
         let text = unicode_text(&self.read(key, path)?)
             .map_err(|error| self.error(key, format!("cannot read {}: {error}", path.display())))?;
@@ -230,13 +229,13 @@ impl Settings {
 }
 
 /// The path in a `file:` URL.
-pub(crate) fn file_of_url(url: &str) -> Option<PathBuf> {
+pub fn file_of_url(url: &str) -> Option<PathBuf> {
     let path = url.strip_prefix("file://").or_else(|| url.strip_prefix("file:"))?;
     Some(platform::fs::path_from_url(&percent_decode_str(path).decode_utf8_lossy()))
 }
 
 /// Reads a small file as trimmed text.
-pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+pub fn read_text(path: &Path) -> io::Result<String> {
     Ok(unicode_text(&read(path)?)?.trim().to_owned())
 }
 

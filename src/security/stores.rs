@@ -7,10 +7,10 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use p12_keystore::{CertificateBag, Pkcs12Archive, PrivateKeyBag};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use streamkeeper_base::config::{ConfigError, properties_text};
 
 use super::store_contents::{Passwords, Store, StoreError};
 use super::{Settings, jks, keys, x509};
-use crate::config::{ConfigError, properties_text};
 
 /// The directory in which Kafka's container images look up `KAFKA_SSL_KEYSTORE_FILENAME` and similar variables.
 const SECRETS_DIR: &str = "/etc/kafka/secrets";

@@ -11,19 +11,19 @@ use rustls::{
     AlertDescription, CertificateError, ClientConfig, ConfigBuilder, ConfigSide, Error, ServerConfig, WantsVerifier,
     WantsVersions,
 };
+use streamkeeper_base::config::ConfigError;
+use streamkeeper_base::types::Principal;
 
 use super::mapping::Rules;
 use super::trust::{ClientVerifier, ServerVerifier};
 use super::{Settings, chain, crypto, stores, x509};
-use crate::config::ConfigError;
-use crate::types::Principal;
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const RULES: &str = "ssl.principal.mapping.rules";
 
 /// Whether clients must present a certificate (`ssl.client.auth`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClientAuth {
+pub enum ClientAuth {
     None,
     Requested,
     Required,
@@ -32,7 +32,7 @@ pub(crate) enum ClientAuth {
 impl ClientAuth {
     /// Reads `ssl.client.auth`. If `requires_prefix` is set, the setting counts only when it has the listener's prefix,
     /// which is the rule for SASL listeners (KIP-684).
-    pub(crate) fn from_settings(settings: &Settings, requires_prefix: bool) -> Result<Self, ConfigError> {
+    pub fn from_settings(settings: &Settings, requires_prefix: bool) -> Result<Self, ConfigError> {
         if requires_prefix && !settings.is_prefixed(CLIENT_AUTH) {
             return Ok(Self::None);
         }
@@ -46,14 +46,14 @@ impl ClientAuth {
 }
 
 /// The TLS configuration of a listener.
-pub(crate) struct ServerTls {
-    pub(crate) config: Arc<ServerConfig>,
-    pub(crate) client_auth: ClientAuth,
+pub struct ServerTls {
+    pub config: Arc<ServerConfig>,
+    pub client_auth: ClientAuth,
     rules: Rules,
 }
 
 impl ServerTls {
-    pub(crate) fn new(settings: &Settings, client_auth: ClientAuth) -> Result<Self, ConfigError> {
+    pub fn new(settings: &Settings, client_auth: ClientAuth) -> Result<Self, ConfigError> {
         let identity = own_identity(settings)?;
         check_validity(settings, &identity)?;
         let builder = config_builder(settings, ServerConfig::builder_with_provider)?;
@@ -79,7 +79,7 @@ impl ServerTls {
     }
 
     /// Maps a client certificate, which the handshake has already verified, to a principal.
-    pub(crate) fn principal(&self, certificate: &CertificateDer<'_>) -> Result<Principal, String> {
+    pub fn principal(&self, certificate: &CertificateDer<'_>) -> Result<Principal, String> {
         let parsed = x509::parse(certificate).ok_or("the client certificate cannot be parsed")?;
         let subject = x509::subject(&parsed);
         let name = self.rules.name(&subject).ok_or_else(|| format!("none of {RULES} matches {subject:?}"))?;
@@ -88,8 +88,8 @@ impl ServerTls {
 }
 
 /// Builds a client configuration. Without a trust store, the system's CAs are trusted.
-pub(crate) fn client_config(settings: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
-    let trusted = stores::trusted(settings)?.unwrap_or_else(crate::platform::system::trusted_certificates);
+pub fn client_config(settings: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
+    let trusted = stores::trusted(settings)?.unwrap_or_else(crate::system_roots::trusted_certificates);
     let key = "ssl.endpoint.identification.algorithm";
     // Only an explicitly empty value turns off host name verification.
     let checks_names = !settings.is_set(key) || settings.text(key).is_some();
@@ -98,7 +98,7 @@ pub(crate) fn client_config(settings: &Settings) -> Result<Arc<ClientConfig>, Co
 
 /// Builds a client configuration from the server's own settings. It trusts the server's certificate and skips the host
 /// name check.
-pub(crate) fn client_from_server_settings(server: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
+pub fn client_from_server_settings(server: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
     let trusted = own_identity(server)?.cert;
     let checks_names = false;
     build_client_config(server, ServerVerifier::new(trusted, checks_names), None)
@@ -178,7 +178,7 @@ fn config_builder<S: ConfigSide>(
 }
 
 /// Describes a TLS failure for the user. Returns `None` if the error is a network error.
-pub(crate) fn describe_failure(error: &std::io::Error) -> Option<String> {
+pub fn describe_failure(error: &std::io::Error) -> Option<String> {
     let inner = error.get_ref()?;
     let error: &Error = inner.downcast_ref()?;
     let fallback = error.to_string();

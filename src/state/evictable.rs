@@ -7,7 +7,7 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
-use crate::types::TimestampMs;
+use streamkeeper_base::types::TimestampMs;
 
 /// The memory of an entry in this index and in its owner's maps, in addition to the bytes that the owner reports.
 const ENTRY_OVERHEAD_BYTES: usize = 512;

@@ -5,7 +5,9 @@
 //! cannot undo changes to soft state, so a handler that makes such changes calls [`Limits::fits`] first. Work that the
 //! broker starts itself is never rejected, and proceeds in steps of one [`Limits::step`] each.
 
-use crate::memory::process_limit;
+use streamkeeper_base::memory::process_limit;
+
+use crate::StoredSize;
 
 const MIB: usize = 1 << 20;
 /// The largest decision, whatever the memory limit. It leaves half of a journal entry for changes that come with it.
@@ -27,31 +29,19 @@ pub(crate) const TOPOLOGY_ELEMENTS_MAX: usize = 50_000;
 /// A topology may have one element for this much of the memory limit. A topology change takes about 3 KiB for each.
 const MEMORY_PER_TOPOLOGY_ELEMENT: usize = 32 * 1024;
 
-/// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
-pub(crate) trait StoredSize {
-    /// The sizes of the key and of the encoded value. The first includes the memory that tracks a changed key until the
-    /// next checkpoint.
-    fn key_and_value_bytes(&self) -> (usize, usize);
-
-    fn stored_bytes(&self) -> usize {
-        let (key_bytes, value_bytes) = self.key_and_value_bytes();
-        key_bytes + value_bytes
-    }
-}
-
 /// The size limits of the state machines.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
+pub struct Limits {
     /// The maximum size of the records that one request writes. Record batches have their own limits.
-    pub(crate) decision_bytes: usize,
+    pub decision_bytes: usize,
     /// The maximum memory of each kind of evictable soft state.
-    pub(crate) soft_bytes: usize,
+    pub soft_bytes: usize,
     /// The default of `memory.state.bytes`.
-    pub(crate) state_bytes: usize,
+    pub state_bytes: usize,
     /// The most subscribed topics, summed over its members, with which a consumer group is assigned on the sequencer.
-    pub(crate) inline_subscriptions: usize,
+    pub inline_subscriptions: usize,
     /// The most list elements in a streams topology.
-    pub(crate) topology_elements: usize,
+    pub topology_elements: usize,
 }
 
 impl Default for Limits {
@@ -79,29 +69,29 @@ impl Limits {
     }
 
     /// The allowance of one request.
-    pub(crate) fn decision(self) -> Allowance {
+    pub fn decision(self) -> Allowance {
         Allowance(Some(self.decision_bytes))
     }
 
     /// The allowance of one step of the broker's own work. A step ends after the record that exceeds it, so even a
     /// record larger than the allowance is written.
-    pub(crate) fn step(self) -> Allowance {
+    pub fn step(self) -> Allowance {
         Allowance(Some(self.decision_bytes.min(STEP_BYTES_MAX)))
     }
 }
 
 /// The bytes that a decision may still write, or `None` once it has exceeded its limit.
 #[derive(Debug)]
-pub(crate) struct Allowance(Option<usize>);
+pub struct Allowance(Option<usize>);
 
 impl Allowance {
     /// Counts `bytes`, and returns whether the total is still within the limit.
-    pub(crate) fn spend(&mut self, bytes: usize) -> bool {
+    pub fn spend(&mut self, bytes: usize) -> bool {
         self.0 = self.0.and_then(|left| left.checked_sub(bytes));
         !self.is_exceeded()
     }
 
-    pub(crate) fn is_exceeded(&self) -> bool {
+    pub fn is_exceeded(&self) -> bool {
         self.0.is_none()
     }
 }

@@ -3,17 +3,18 @@
 
 use std::marker::PhantomData;
 
+use streamkeeper_base::types::{ErrorCode, Lsn};
+use streamkeeper_protocol::errors::{error_response, set_error_message};
+use streamkeeper_protocol::{Exchange, Request, Response};
+
 use super::{Decision, ReplyTo, RequestContext, StateMachine};
-use crate::protocol::errors::{error_response, set_error_message};
-use crate::protocol::{Exchange, Request, Response};
-use crate::types::{ErrorCode, Lsn};
 
 /// A response of the same API as its request. Only this module constructs one.
 #[derive(Clone, Debug)]
 pub struct CheckedResponse(Response);
 
 impl CheckedResponse {
-    pub(crate) fn into_inner(self) -> Response {
+    pub fn into_inner(self) -> Response {
         self.0
     }
 }
@@ -51,7 +52,7 @@ impl<R: Exchange<Response: Into<Response>>> RequestContext<R> {
         Caller { to: self.to, version: self.version, request: PhantomData }
     }
 
-    pub(crate) fn reply(&self, response: R::Response) -> (ReplyTo, CheckedResponse) {
+    pub fn reply(&self, response: R::Response) -> (ReplyTo, CheckedResponse) {
         self.caller().reply(response)
     }
 }

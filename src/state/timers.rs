@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::types::TimestampMs;
+use streamkeeper_base::types::TimestampMs;
 
 /// The settings with which a session timer was armed. They apply until the next heartbeat, even if the config changes.
 #[derive(Clone, Copy, Debug)]
@@ -91,7 +91,7 @@ impl<K: Ord + Clone> Timers<K> {
     }
 
     /// The keys that have expired by `now`.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "test-support"))]
     pub(crate) fn due(&self, now: TimestampMs) -> impl Iterator<Item = &K> {
         self.by_time.iter().take_while(move |(deadline, _)| *deadline <= now).map(|(_, key)| key)
     }

@@ -2,10 +2,11 @@
 
 use std::io;
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_client::ClientError;
+use streamkeeper_client::admin::{AdminError, Subject};
+
 use super::exceptions::message;
-use crate::client::ClientError;
-use crate::client::admin::{AdminError, Subject};
-use crate::types::ErrorCode;
 
 /// A topic or group that the cluster does not show to this client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +34,7 @@ impl Missing {
 }
 
 /// Describes an error of the admin client.
-pub(crate) fn admin_error(error: &AdminError) -> String {
+pub fn admin_error(error: &AdminError) -> String {
     match error {
         AdminError::Refused { subject, code, message: reason } => match code {
             ErrorCode::SecurityDisabled => {

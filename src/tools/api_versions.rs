@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::ApiKey;
 
 use super::ToolError;
 use super::command::{Invocation, Runner, Session, no_positional};
 use super::output::Output;
-use crate::protocol::ApiKey;
-use crate::types::CollectMap;
 
 /// The APIs that Kafka's tool knows and the API table lacks. Each has only version 0.
 const TELEMETRY_APIS: [(i16, &str); 2] = [(71, "GetTelemetrySubscriptions"), (72, "PushTelemetry")];

@@ -22,10 +22,10 @@ struct Tool {
 type Handler = fn(Invocation<'_>) -> ExitCode;
 
 /// A tool as a `streamkeeper` command.
-pub(crate) struct NativeCommand {
-    pub(crate) name: &'static str,
+pub struct NativeCommand {
+    pub name: &'static str,
     place: Place,
-    pub(crate) spec: &'static CommandSpec,
+    pub spec: &'static CommandSpec,
 }
 
 /// Where the name of a native command stands on the command line.
@@ -156,13 +156,13 @@ static TOOLS: &[Tool] = &[
 
 /// A native command together with its handler.
 #[derive(Clone, Copy)]
-pub(crate) struct NativeTool {
-    pub(crate) command: &'static NativeCommand,
+pub struct NativeTool {
+    pub command: &'static NativeCommand,
     handler: Handler,
 }
 
 /// Returns the native subcommands of `parent`, or the top-level tools for `None`.
-pub(crate) fn native_tools(parent: Option<&str>) -> Vec<NativeTool> {
+pub fn native_tools(parent: Option<&str>) -> Vec<NativeTool> {
     let mut tools = Vec::new();
     for tool in TOOLS {
         if let Some(command) = &tool.native
@@ -176,7 +176,7 @@ pub(crate) fn native_tools(parent: Option<&str>) -> Vec<NativeTool> {
 
 /// Runs the Kafka tool named by `program`, ignoring any directory and `.sh` or `.exe` suffix. Returns `None` if there
 /// is no such tool. The exit code is 1 on any failure.
-pub(crate) fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
+pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
     let name = program.rsplit(std::path::is_separator).next().unwrap_or(program);
     let name = name.strip_suffix(".exe").or_else(|| name.strip_suffix(".EXE")).unwrap_or(name);
     let name = name.strip_suffix(".sh").unwrap_or(name);
@@ -195,14 +195,14 @@ pub(crate) fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
 }
 
 /// A native tool with the arguments after its name.
-pub(crate) struct NativeCall {
+pub struct NativeCall {
     tool: NativeTool,
     arguments: Vec<String>,
 }
 
 impl NativeCall {
     /// Finds the tool that the arguments after `streamkeeper` name.
-    pub(crate) fn of(arguments: &[String]) -> Option<Self> {
+    pub fn of(arguments: &[String]) -> Option<Self> {
         let (name, arguments) = arguments.split_first()?;
         let parent = native_tools(None).into_iter().find(|tool| tool.command.name == name)?;
         let mut call = Self { tool: parent, arguments: arguments.to_vec() };
@@ -220,13 +220,13 @@ impl NativeCall {
     }
 
     /// If the arguments request help, returns the words that name the tool, followed by the positional arguments.
-    pub(crate) fn help_topic(&self) -> Option<Vec<String>> {
+    pub fn help_topic(&self) -> Option<Vec<String>> {
         let command = self.tool.command;
         let options = command.spec.parse(Style::Native, &self.arguments).ok().filter(|options| options.has("help"))?;
         Some(command.parent().into_iter().chain([command.name]).map(str::to_owned).chain(options.positional).collect())
     }
 
-    pub(crate) fn run(&self) -> ExitCode {
+    pub fn run(&self) -> ExitCode {
         (self.tool.handler)(Invocation {
             style: Style::Native,
             spec: self.tool.command.spec,
@@ -260,8 +260,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::tools::options::COMMON_NAMES;
-    use crate::tools::rules::Rule;
+    use crate::options::COMMON_NAMES;
+    use crate::rules::Rule;
 
     fn all_specs() -> Vec<&'static CommandSpec> {
         let native = TOOLS.iter().filter_map(|tool| tool.native.as_ref()).map(|command| command.spec);

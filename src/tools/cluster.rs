@@ -2,15 +2,16 @@
 
 use std::process::ExitCode;
 
+use streamkeeper_client::Admin;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::MetadataRequest;
+
 use super::command::{Invocation, Runner, Session};
 use super::options::Options;
 use super::output::Output;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
 use super::specs::COMMAND_CONFIG;
 use super::{ToolError, api_versions};
-use crate::client::Admin;
-use crate::protocol::message;
-use crate::protocol::messages::MetadataRequest;
 
 pub(super) const SPEC: CommandSpec = CommandSpec {
     command: "kafka-cluster",

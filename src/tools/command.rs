@@ -3,6 +3,8 @@
 use std::process::ExitCode;
 
 use futures_util::FutureExt;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_client::admin::Admin;
 use tokio::runtime::{Builder, Runtime};
 
 use super::client_properties::ClientKind;
@@ -11,8 +13,6 @@ use super::output::{Format, Output};
 use super::spec::CommandSpec;
 use super::style::Style;
 use super::{GroupTool, ToolError, connection, native_tools, operands, rules};
-use crate::client::admin::Admin;
-use crate::runtime::Clock;
 
 /// The Kafka release that these tools are compatible with.
 const KAFKA_VERSION: &str = "4.4.0";

@@ -1,14 +1,15 @@
 //! Finds misspelled config names that brokers accept. A broker ignores the deletion of any name, and Kafka stores
 //! unknown broker configs for plugins.
 
-use super::ToolError;
-use super::command::Session;
-use super::style::Style;
-use crate::client::admin::ConfigResourceType;
-use crate::config::{
+use streamkeeper_base::config::{
     BROKER_KEYS, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, SECURITY_KEYS, TOPIC_KEYS, did_you_mean,
     is_broker_setting,
 };
+use streamkeeper_client::admin::ConfigResourceType;
+
+use super::ToolError;
+use super::command::Session;
+use super::style::Style;
 
 /// Checks that this binary knows the config `name`, or that the cluster describes it for the resource. Otherwise a
 /// native command fails. Kafka's tools accept any name, so they only warn.

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use streamkeeper_client::admin::{Admin, AdminError, AdminOptions, bootstrap_addresses};
+
 use super::ToolError;
 use super::client_properties::ClientKind;
 use super::options::Options;
 use super::output;
 use super::style::Style;
-use crate::client::admin::{Admin, AdminError, AdminOptions, bootstrap_addresses};
 
 /// The default address for native commands, which is the broker's default listener. Kafka's tools have no default.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";

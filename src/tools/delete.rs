@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_client::admin::{AdminError, GroupDetails, GroupState, Subject};
+
 use super::command::Session;
 use super::error::Failure;
 use super::exceptions::{GROUP_ID_NOT_FOUND, GROUP_NOT_EMPTY, ILLEGAL_ARGUMENT};
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
-use crate::client::admin::{AdminError, GroupDetails, GroupState, Subject};
-use crate::types::ErrorCode;
 
 /// The deleted groups, each with its last description.
 type Deleted = BTreeMap<String, Option<GroupDetails>>;

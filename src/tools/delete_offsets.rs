@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_client::admin::{AdminError, TopicPartition};
+
 use super::command::Session;
 use super::error::Failure;
 use super::exceptions::message;
@@ -10,7 +12,6 @@ use super::scope::parse_topics;
 use super::style::Style;
 use super::table::{Cell, Table, Width};
 use super::{GroupTool, ToolError};
-use crate::client::admin::{AdminError, TopicPartition};
 
 /// The result for each topic and partition. The partition is `None` if the topic could not be described.
 type Results = BTreeMap<(String, Option<i32>), Result<(), AdminError>>;

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use streamkeeper_client::admin::AdminError;
+
 use super::advice::{self, Missing};
 use super::exceptions;
 use super::style::Style;
-use crate::client::admin::AdminError;
 
 /// The reason a command failed.
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! Formats errors as Kafka's Java client does, because scripts match on its exception names and messages.
 
-use crate::client::admin::AdminError;
-use crate::types::ErrorCode;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_client::admin::AdminError;
 
 pub(super) const GROUP_ID_NOT_FOUND: &str = "org.apache.kafka.common.errors.GroupIdNotFoundException";
 pub(super) const GROUP_NOT_EMPTY: &str = "org.apache.kafka.common.errors.GroupNotEmptyException";
@@ -55,10 +55,11 @@ const fn default_message(code: ErrorCode) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_client::admin::Subject;
+
     use super::*;
-    use crate::client::admin::Subject;
-    use crate::tools::error::Failure;
-    use crate::tools::style::Style;
+    use crate::error::Failure;
+    use crate::style::Style;
 
     #[test]
     fn error_is_formatted_as_a_java_exception() {

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use regex::Regex;
 use serde_json::json;
+use streamkeeper_client::admin::{Isolation, OffsetSpec, TopicPartition};
 
 use super::ToolError;
 use super::advice::Missing;
@@ -15,7 +16,6 @@ use super::options::Options;
 use super::output::{Format, Output};
 use super::scope::{reject_glob, whole_name_regex};
 use super::style::Style;
-use crate::client::admin::{Isolation, OffsetSpec, TopicPartition};
 
 /// The values of `--time` other than timestamps. Each has a number and a name.
 const TIMES: [(i64, &str, OffsetSpec); 6] = [

@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use streamkeeper_protocol::re2;
+
 use super::command::{Invocation, Positional, Runner, Session, no_positional, single_positional};
 use super::group_lookup::not_found;
 use super::options::Options;
@@ -9,7 +11,6 @@ use super::output::Output;
 use super::style::Style;
 use super::usage::{self, Action};
 use super::{GroupTool, ToolError, delete, delete_offsets, describe, list, mirror, native_tools, reset, transfer};
-use crate::protocol::re2;
 
 /// Runs `streamkeeper groups reset-offsets`.
 pub(super) fn reset_offsets(invocation: Invocation<'_>) -> ExitCode {

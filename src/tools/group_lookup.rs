@@ -1,13 +1,14 @@
 //! Looks up the groups that a command selects.
 
+use streamkeeper_client::admin::{
+    DescribeGroupsOptions, GroupDetails, GroupListing, GroupState, GroupType, ListGroupsOptions,
+};
+
 use super::advice::{Missing, active_group};
 use super::command::Session;
 use super::error::Failure;
 use super::exceptions::GROUP_ID_NOT_FOUND;
 use super::{GroupTool, ToolError};
-use crate::client::admin::{
-    DescribeGroupsOptions, GroupDetails, GroupListing, GroupState, GroupType, ListGroupsOptions,
-};
 
 /// The description of a group, or `None` if it does not exist.
 type Described = Result<Option<GroupDetails>, Failure>;

@@ -1,6 +1,6 @@
 //! Kafka's four group tools, and the groups that each of them manages.
 
-use crate::client::admin::{GroupDetails, GroupType};
+use streamkeeper_client::admin::{GroupDetails, GroupType};
 
 /// One of Kafka's group tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

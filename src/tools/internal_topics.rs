@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::Regex;
+use streamkeeper_client::admin::{
+    DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDescription, TopologyDescriptionStatus,
+    TopologyDetails,
+};
 
 use super::ToolError;
 use super::command::Session;
 use super::exceptions::message;
 use super::reset_scope::input_topics;
-use crate::client::admin::{
-    DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDescription, TopologyDescriptionStatus,
-    TopologyDetails,
-};
 
 /// The endings of the names of changelog, repartition and foreign-key join topics.
 static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
@@ -25,12 +25,12 @@ static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Whether a topic has this application's prefix and the ending of an internal topic.
-pub(crate) fn is_named_internal(topic: &str, application_id: &str) -> bool {
+pub fn is_named_internal(topic: &str, application_id: &str) -> bool {
     has_prefix(topic, application_id) && has_internal_suffix(topic)
 }
 
 /// Whether a topic has the ending of an internal topic.
-pub(crate) fn has_internal_suffix(topic: &str) -> bool {
+pub fn has_internal_suffix(topic: &str) -> bool {
     INTERNAL_SUFFIX.is_match(topic)
 }
 

@@ -13,12 +13,12 @@ use serde::ser::{Error as _, SerializeMap, Serializer};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
+use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use streamkeeper_base::types::{TimestampMs, base64};
+use streamkeeper_client::records::{FetchedRecord, Record};
+use streamkeeper_protocol::schema::wire::SchemaKey;
 
 use super::registry::{Part, Parts};
-use crate::client::records::{FetchedRecord, Record};
-use crate::schema::wire::SchemaKey;
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
-use crate::types::{TimestampMs, base64};
 
 /// A record parsed from an input line, with its optional destination.
 #[derive(Debug, PartialEq, Eq)]
@@ -279,9 +279,10 @@ fn from_base64(text: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_client::admin::TopicPartition;
+    use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, NewRecord, RecordIter, TimestampType, records};
+
     use super::*;
-    use crate::client::admin::TopicPartition;
-    use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, RecordIter, TimestampType, records};
 
     const NOW: TimestampMs = TimestampMs(7);
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_client::admin::{GroupState, GroupType, ListGroupsOptions};
+
 use super::command::Session;
 use super::group_lookup::type_of;
 use super::options::Options;
 use super::table::{Cell, Table, Width};
 use super::{GroupTool, ToolError};
-use crate::client::admin::{GroupState, GroupType, ListGroupsOptions};
 
 /// Lists the groups that match the options.
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {

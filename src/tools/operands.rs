@@ -26,7 +26,7 @@ fn is_number(word: &str) -> bool {
 }
 
 /// Rejects a path that reads as an action or a count.
-pub(crate) fn check_path(word: &str) -> Result<(), String> {
+pub fn check_path(word: &str) -> Result<(), String> {
     let meaning = if is_among(word, &ACTIONS) || is_among(word, &PATH_ACTIONS) {
         "an action"
     } else if is_number(word) && word.len() <= COUNT_DIGITS_MAX {
@@ -38,7 +38,7 @@ pub(crate) fn check_path(word: &str) -> Result<(), String> {
 }
 
 /// Rejects a name that reads as an action.
-pub(crate) fn check_name(word: &str) -> Result<(), String> {
+pub fn check_name(word: &str) -> Result<(), String> {
     if is_among(word, &ACTIONS) {
         return Err(format!(
             "'{word}' reads as an action, but a name is expected here; for that name, put -- before it"

@@ -4,12 +4,13 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
+use streamkeeper_base::config::Setting;
+use streamkeeper_base::types::printable::shell_quoted;
+use streamkeeper_base::types::{CollectMap, IS_CHECKED_BUILD, units};
+
 use super::ToolError;
 use super::client_properties::{self, ClientProperties};
 use super::style::Style;
-use crate::config::Setting;
-use crate::types::printable::shell_quoted;
-use crate::types::{CollectMap, IS_CHECKED_BUILD, units};
 
 /// The options that are looked up for every command, whether or not it has them.
 pub(super) const COMMON_NAMES: [&str; 15] = [

@@ -15,12 +15,12 @@ use std::process::ExitCode;
 use std::rc::Rc;
 
 use serde_json::Value;
+use streamkeeper_base::stdout;
+use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_json, printable_lines};
 
 use super::error::{Failure, ToolError};
 use super::style::Style;
 use super::table::Table;
-use crate::stdout;
-use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_json, printable_lines};
 
 /// Prints a message to stderr immediately, bypassing the buffer.
 pub(super) fn eprint_now(text: impl Display) {

@@ -1,12 +1,13 @@
 //! Command-line parsing that is compatible with Kafka's tools.
 
+use streamkeeper_base::config::similar;
+use streamkeeper_base::types::{duration, units};
+
 use super::ToolError;
 use super::options::Options;
 use super::spec::{Arity, CommandSpec, OptionSpec};
 use super::style::Style;
 use super::time::parse_datetime;
-use crate::config::similar;
-use crate::types::{duration, units};
 
 impl CommandSpec {
     /// Parses a command line. As in Kafka, an option may have one or two dashes, and its value may follow an `=`.
@@ -127,7 +128,7 @@ fn find(spec: &CommandSpec, style: Style, name: &str) -> Result<&'static OptionS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tools::specs;
+    use crate::specs;
 
     fn read(line: &str) -> Result<Options, String> {
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();

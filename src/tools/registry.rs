@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::schema::{SchemaType, wire};
+
 use super::ToolError;
 use super::options::Options;
-use crate::client::registry::RegistryConfig;
-use crate::schema::{SchemaType, wire};
-use crate::types::CollectMap;
+use crate::schema_registry::RegistryConfig;
 
 /// The default URL of Confluent's console tools. It applies only if the command uses the name of such a tool, or one of
 /// Confluent's classes.

@@ -5,6 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::config::{check_decoded, properties_text, read_bounded, unicode_text};
+use streamkeeper_base::memory::process_limit;
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_base::types::printable::pluralize;
+use streamkeeper_client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
+
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, formulas, read_offsets, write_offsets};
 use super::error::Failure;
@@ -17,11 +23,6 @@ use super::style::Style;
 use super::table::{Cell, Table, Width};
 use super::usage::Action;
 use super::{GroupTool, ToolError, advice, internal_topics};
-use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
-use crate::config::{check_decoded, properties_text, read_bounded, unicode_text};
-use crate::memory::process_limit;
-use crate::types::CollectMap;
-use crate::types::printable::pluralize;
 
 const NOT_EXECUTED: &str = "WARN: No offsets are changed without --execute. Pass --dry-run to preview a reset; Kafka 5.0 will require one \
  of the two.";

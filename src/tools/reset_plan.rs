@@ -1,11 +1,12 @@
 //! Computes the new offset of a partition for `--reset-offsets` and `--export-offsets`.
 
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_client::admin::TopicPartition;
+
 use super::ToolError;
 use super::options::Options;
 use super::style::Style;
 use super::time::{parse_datetime, parse_duration};
-use crate::client::admin::TopicPartition;
-use crate::types::TimestampMs;
 
 /// The position to reset to. Kafka's tools call this a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_client::admin::{
+    AdminError, ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, OffsetSpec, ShareOffset,
+    TopicPartition, TopologyDetails, all,
+};
+
 use super::command::Session;
 use super::reset_plan::{PartitionOffsets, ResetTarget};
 use super::scope::TopicArgument;
 use super::{GroupTool, ToolError};
-use crate::client::admin::{
-    AdminError, ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, OffsetSpec, ShareOffset,
-    TopicPartition, TopologyDetails, all,
-};
-use crate::types::CollectMap;
 
 /// The log offsets of each partition.
 pub(super) type OffsetsByPartition = BTreeMap<TopicPartition, PartitionOffsets>;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use regex::Regex;
+use streamkeeper_client::admin::TopicPartition;
 
 use super::ToolError;
 use super::style::Style;
-use crate::client::admin::TopicPartition;
 
 /// A topic, or some partitions of it.
 #[derive(Clone, Debug, PartialEq, Eq)]

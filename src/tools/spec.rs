@@ -41,7 +41,7 @@ const SHORT_OPTIONS: [(&str, &str); 14] = [
 
 /// How many values an option takes. The string is the value's placeholder in `--help`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Arity {
+pub enum Arity {
     Flag,
     Optional(&'static str),
     One(&'static str),
@@ -61,13 +61,13 @@ pub(crate) enum Arity {
 
 /// The specification of one command-line option.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OptionSpec {
+pub struct OptionSpec {
     /// The long name, without leading dashes.
-    pub(crate) name: &'static str,
-    pub(crate) arity: Arity,
-    pub(crate) help: &'static str,
+    pub name: &'static str,
+    pub arity: Arity,
+    pub help: &'static str,
     /// Replaces `help` in native commands.
-    pub(crate) native_help: Option<&'static str>,
+    pub native_help: Option<&'static str>,
 }
 
 impl OptionSpec {
@@ -111,14 +111,14 @@ impl OptionSpec {
 
 /// A titled group of options in `--help`.
 #[derive(Debug)]
-pub(crate) struct Section {
-    pub(crate) title: &'static str,
+pub struct Section {
+    pub title: &'static str,
     pub(super) options: &'static [&'static [OptionSpec]],
 }
 
 impl Section {
     /// Iterates over the options that `--help` shows.
-    pub(crate) fn visible_options(&self) -> impl Iterator<Item = &'static OptionSpec> {
+    pub fn visible_options(&self) -> impl Iterator<Item = &'static OptionSpec> {
         self.entries().filter(|option| option.is_visible())
     }
 
@@ -128,17 +128,17 @@ impl Section {
 }
 
 /// The options, rules, description and examples of a command.
-pub(crate) struct CommandSpec {
+pub struct CommandSpec {
     /// The command as the user types it.
     pub(super) command: &'static str,
-    pub(crate) about: &'static str,
-    pub(crate) sections: &'static [&'static Section],
+    pub about: &'static str,
+    pub sections: &'static [&'static Section],
     /// The conflicts and requirements between the options, in the order in which they are checked.
     pub(super) rules: &'static [Rule],
     /// Other commands whose options this command's code may look up.
     pub(super) shares_code_with: &'static [&'static CommandSpec],
     /// Pairs of a description and the arguments, without `--bootstrap-server`.
-    pub(crate) examples: &'static [(&'static str, &'static str)],
+    pub examples: &'static [(&'static str, &'static str)],
 }
 
 impl CommandSpec {
@@ -170,7 +170,7 @@ impl CommandSpec {
     }
 
     /// Returns the one-letter alias of an option.
-    pub(crate) fn short_name(style: Style, option: &OptionSpec) -> Option<char> {
+    pub fn short_name(style: Style, option: &OptionSpec) -> Option<char> {
         let (alias, _) = Self::aliases(style).find(|(alias, name)| alias.len() == 1 && *name == option.name)?;
         alias.chars().next()
     }

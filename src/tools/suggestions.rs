@@ -1,12 +1,13 @@
 //! Suggests the nearest name for a mistyped topic, group or action.
 
+use streamkeeper_base::config::did_you_mean;
+use streamkeeper_client::admin::ListGroupsOptions;
+
 use super::advice::Missing;
 use super::command::Session;
 use super::error::{Failure, ToolError};
 use super::output::eprint_now;
 use super::style::Style;
-use crate::client::admin::ListGroupsOptions;
-use crate::config::did_you_mean;
 
 impl<T> Session<T> {
     /// Formats a failure. A native command looks up the name that is nearest to a missing one.

@@ -3,8 +3,7 @@
 use std::fmt::{self, Write};
 
 use serde_json::{Map, Value};
-
-use crate::types::printable::printable;
+use streamkeeper_base::types::printable::printable;
 
 /// The width of a column. Columns are separated by one space.
 #[derive(Clone, Copy, Debug)]

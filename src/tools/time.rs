@@ -5,10 +5,10 @@ use std::sync::LazyLock;
 
 use jiff::civil::{Date, Time, date};
 use regex::{Captures, Regex};
+use streamkeeper_base::types::duration;
 
 use super::error::Failure;
 use super::exceptions::PARSE;
-use crate::types::duration;
 
 /// Matches `2026-01-31T12:00:00.000` with an optional zone: `Z`, `+02`, `+0200` or `+02:00`. The default zone is UTC.
 static DATETIME: LazyLock<Regex> = LazyLock::new(|| {
@@ -57,7 +57,7 @@ pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tools::style::Style;
+    use crate::style::Style;
 
     #[test]
     fn datetime_without_a_zone_is_utc() {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use crate::client::admin::{TopologyDescription, TopologyNode};
-use crate::types::printable::printable;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_client::admin::{TopologyDescription, TopologyNode};
 
 const SOURCE: i8 = 1;
 const SINK: i8 = 3;

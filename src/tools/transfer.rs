@@ -5,6 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
+use streamkeeper_base::signals::until_signal;
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
 
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, read_offsets, write_offsets};
@@ -15,9 +18,6 @@ use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::{TopicArgument, parse_topics};
 use super::{GroupTool, ToolError};
-use crate::client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
-use crate::signals::until_signal;
-use crate::types::CollectMap;
 
 /// The maximum number of new groups that a warning lists by name.
 const NEW_GROUPS_LISTED: usize = 10;

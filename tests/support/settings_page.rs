@@ -1,4 +1,4 @@
-//! Renders `docs/settings.md` from the tables in `src/config`.
+//! Renders `docs/settings.md` from the tables in `src/base/config`.
 
 use std::fmt::Write;
 
@@ -7,7 +7,7 @@ use streamkeeper::config::{
 };
 
 const INTRODUCTION: &str = "\
-<!-- Generated from the tables in src/config. Regenerate with `UPDATE_EXPECT=1 cargo test --test tidy settings`. -->
+<!-- Generated from the tables in src/base/config. Regenerate with `UPDATE_EXPECT=1 cargo test --test tidy settings`. -->
 # Settings
 
 Settings that also exist in Kafka have Kafka's names, and mostly its defaults and bounds. Broker settings come from a `.properties` file,

@@ -3,12 +3,12 @@
 use std::io::{self, IsTerminal, Write};
 
 use serde_json::{Value, json};
+use streamkeeper_backup::console::{ProgressBar, describe, format_bytes, format_time, print_text};
+use streamkeeper_backup::{BackupDir, BackupError};
+use streamkeeper_base::types::printable::{printable, printable_json};
+use streamkeeper_runtime::StoredTopic;
 
-use crate::backup::console::{ProgressBar, describe, format_bytes, format_time, print_text};
-use crate::backup::{BackupDir, BackupError};
-use crate::cli::values::Output;
-use crate::runtime::StoredTopic;
-use crate::types::printable::{printable, printable_json};
+use crate::values::Output;
 
 pub(super) fn backups(dir: &BackupDir, output: Output) -> Result<(), BackupError> {
     let row = |number: &str, time: &str, lsn: &str, size: &str| {

@@ -9,22 +9,23 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Component, Path, PathBuf};
 
 use clap::Args;
+use streamkeeper_backup as backup;
+use streamkeeper_backup::console::{MIB, ProgressBar, describe, format_bytes, print_text};
+use streamkeeper_backup::{BackupDir, BackupError, Options, Progress, Scrub, Summary, rejected};
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::{Config, Setting};
+use streamkeeper_base::platform::fs::{stdout_file, sync_as_supported};
+use streamkeeper_base::platform::permissions::{owner_other_than_root, restrict_stdout};
+use streamkeeper_base::platform::system::missing_mount;
+use streamkeeper_base::types::units;
+use streamkeeper_runtime::backup::access::LocalAccess;
+use streamkeeper_storage::disk::shell_path;
+use streamkeeper_storage::store::DataDir;
 
 use super::environment;
 use super::http::{AuthArguments, Credentials, Endpoint};
 use super::serve::read_settings;
-use crate::backup::console::{MIB, ProgressBar, describe, format_bytes, print_text};
-use crate::backup::{self, BackupDir, BackupError, LocalAccess, Options, Progress, Scrub, Summary, rejected};
-use crate::cli::values::{Output, path_operand};
-use crate::config::{Config, Setting};
-use crate::platform::fs::{stdout_file, sync_as_supported};
-use crate::platform::permissions::owner_other_than_root;
-use crate::platform::permissions::restrict_stdout;
-use crate::platform::system::missing_mount;
-use crate::runtime::Clock;
-use crate::storage::disk::shell_path;
-use crate::storage::store::DataDir;
-use crate::types::units;
+use crate::values::{Output, path_operand};
 pub(super) use restore::{note_retention_hold, restore, verify};
 use session::{BackupSession, Broker};
 pub(super) use undo::{UndoArguments, undo};
@@ -179,7 +180,7 @@ fn find_broker(arguments: &BackupArguments) -> Result<Broker, BackupError> {
     }
 
     let data_dir = find_data_dir(arguments, &settings)?;
-    let LocalAccess { url, secret } = LocalAccess::read(&data_dir)?;
+    let LocalAccess { url, secret } = streamkeeper_backup::read_local_access(&data_dir)?;
     check_outside(&arguments.destination, &data_dir)?;
     let credentials = Credentials::for_probe(settings).map_err(|error| rejected(&error))?;
     let endpoint: Endpoint = url.parse().map_err(|error| rejected(&error))?;
@@ -321,8 +322,9 @@ fn complete(session: BackupSession, summary: &Summary, progress: &mut ProgressBa
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::ClusterId;
+
     use super::*;
-    use crate::types::ClusterId;
 
     #[test]
     fn data_directory_is_found_wherever_the_image_starts_the_broker() {

@@ -3,15 +3,16 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use crate::backup::console::{ProgressBar, describe, print_loss, print_text};
-use crate::backup::{self, BackupError, Progress, RestoreOptions, StoredBackup, rejected};
-use crate::runtime::default_floor_bytes;
-use crate::storage::disk::volume;
-use crate::storage::store::retention_hold;
-use crate::types::printable::printable;
+use streamkeeper_backup as backup;
+use streamkeeper_backup::console::{ProgressBar, describe, print_loss, print_text};
+use streamkeeper_backup::{BackupError, Progress, RestoreOptions, StoredBackup, rejected};
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_runtime::default_floor_bytes;
+use streamkeeper_storage::disk::volume;
+use streamkeeper_storage::store::retention_hold;
 
 /// Restores a backup into the new data directory `dir`.
-pub(in crate::cli) fn restore(backup: StoredBackup, options: RestoreOptions, dir: &Path) -> Result<(), BackupError> {
+pub(crate) fn restore(backup: StoredBackup, options: RestoreOptions, dir: &Path) -> Result<(), BackupError> {
     let restored = backup::restore(backup, options, dir, &mut ProgressBar::unlimited())?;
     restored.losses.iter().try_for_each(print_loss)?;
     let aborted = match restored.aborted_transactions {
@@ -34,7 +35,7 @@ pub(in crate::cli) fn restore(backup: StoredBackup, options: RestoreOptions, dir
 
 /// Tells a user at a terminal that retention is suspended after a restore. Scripts get no note, but the broker also
 /// logs the hold at startup.
-pub(in crate::cli) fn note_retention_hold() {
+pub(crate) fn note_retention_hold() {
     if !io::stderr().is_terminal() {
         return;
     }
@@ -48,7 +49,7 @@ pub(in crate::cli) fn note_retention_hold() {
 }
 
 /// Verifies the backups at `path`, and fails if a file is corrupt.
-pub(in crate::cli) fn verify(backup: StoredBackup, path: &Path) -> Result<(), BackupError> {
+pub(crate) fn verify(backup: StoredBackup, path: &Path) -> Result<(), BackupError> {
     let advice = match backup {
         StoredBackup::Directory(_) => "check its disk, and take a backup with --verify, which repairs what it can",
         StoredBackup::Archive { .. } => "take a new backup",

@@ -10,9 +10,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde::de::DeserializeOwned;
+use streamkeeper_backup::{BackupError, Source, rejected};
+use streamkeeper_runtime::backup::listing::{Listing, ROUTE};
 
-use crate::backup::{BackupError, Listing, ROUTE, Source, rejected};
-use crate::cli::http::{Connection, Credentials, Endpoint, RequestFailed};
+use crate::http::{Connection, Credentials, Endpoint, RequestFailed};
 
 /// The timeout of the first request, which waits for a checkpoint.
 const BEGIN_TIMEOUT: Duration = Duration::from_mins(10);

@@ -1,14 +1,14 @@
-//! `restore --topic` and `restore --group`: the arguments of [`crate::undo`].
+//! `restore --topic` and `restore --group`: the arguments of [`streamkeeper_backup::undo`].
 
 use std::path::Path;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
+use streamkeeper_backup::undo::{Backup, Options};
+use streamkeeper_backup::{BackupError, RestoreOptions, rejected};
+use streamkeeper_tools as tools;
 
-use crate::backup::{BackupError, RestoreOptions, rejected};
-use crate::cli::values::parse_timeout;
-use crate::tools;
-use crate::undo::{Backup, Options};
+use crate::values::parse_timeout;
 
 /// The arguments of `restore` for a running broker.
 #[derive(Args, Debug)]
@@ -42,7 +42,7 @@ pub(crate) struct UndoArguments {
     dry_run: bool,
 }
 
-pub(in crate::cli) fn undo(path: &Path, options: RestoreOptions, arguments: &UndoArguments) -> Result<(), BackupError> {
+pub(crate) fn undo(path: &Path, options: RestoreOptions, arguments: &UndoArguments) -> Result<(), BackupError> {
     if path == Path::new("-") || path.is_file() {
         return Err(rejected(
             &"--topic and --group need a backup directory; extract an archive into an empty directory with `tar -xf`",

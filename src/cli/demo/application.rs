@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::NewTopic;
+use streamkeeper_client::admin::{Admin, ConfigResourceType, DescribeGroupsOptions, GroupDetails, all};
+use streamkeeper_client::records::{Producer, Record};
+use streamkeeper_protocol::batch::Compression;
+
 use super::instance::Instance;
 use super::{DemoError, Names};
-use crate::client::admin::{Admin, ConfigResourceType, DescribeGroupsOptions, GroupDetails, all};
-use crate::client::records::{Producer, Record};
-use crate::config::NewTopic;
-use crate::protocol::batch::Compression;
-use crate::runtime::Clock;
 
 /// The number of partitions of the source topic, and so the number of tasks.
 pub(super) const TASK_COUNT: usize = 4;

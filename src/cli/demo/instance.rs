@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_client::admin::{Admin, CommittedOffset, Isolation, TopicPartition, all};
+use streamkeeper_client::records::{Producer, Record, RecordReader, Visit, earliest_and_latest_offsets};
+use streamkeeper_client::simulated_member::{REBALANCE_TIMEOUT_MS, SUBTOPOLOGY, SimulatedMember};
+use streamkeeper_protocol::batch::Compression;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::TaskOffset;
+use streamkeeper_protocol::messages::streams_group_heartbeat_response::TaskIds;
 use tokio::time::Instant;
 
 use super::{DemoError, Names};
-use crate::client::admin::{Admin, CommittedOffset, Isolation, TopicPartition, all};
-use crate::client::records::{Producer, Record, RecordReader, Visit, earliest_and_latest_offsets};
-use crate::client::simulated_member::{REBALANCE_TIMEOUT_MS, SUBTOPOLOGY, SimulatedMember};
-use crate::protocol::batch::Compression;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::message;
-use crate::protocol::messages::streams_group_heartbeat_request::TaskOffset;
-use crate::protocol::messages::streams_group_heartbeat_response::TaskIds;
-use crate::types::{CollectMap, ErrorCode};
 
 /// The longest delay of a revocation. The coordinator fences a member that takes the whole rebalance timeout.
 const REVOCATION_DELAY_MAX: Duration = Duration::from_millis(REBALANCE_TIMEOUT_MS as u64 / 2);

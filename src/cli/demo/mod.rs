@@ -9,6 +9,13 @@ use std::time::Duration;
 
 use clap::Args;
 use hyper::StatusCode;
+use streamkeeper_base::config::ConfigError;
+use streamkeeper_base::signals::Signals;
+use streamkeeper_base::types::random_seed;
+use streamkeeper_client::admin::{AdminError, GroupState};
+use streamkeeper_client::records::{FlushError, ReadError};
+use streamkeeper_client::simulated_member::changelog_topic;
+use streamkeeper_tools as tools;
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
@@ -17,13 +24,6 @@ use self::view::{METRIC, View};
 use super::http::{self, RequestFailed};
 use super::print;
 use super::values::{parse_duration, parse_timeout};
-use crate::client::admin::{AdminError, GroupState};
-use crate::client::records::{FlushError, ReadError};
-use crate::client::simulated_member::changelog_topic;
-use crate::config::ConfigError;
-use crate::runtime::random_seed;
-use crate::signals::Signals;
-use crate::tools;
 
 /// The time between two steps of the application.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::admin::{GroupDetails, GroupState, Partitions, Tasks};
-use crate::types::CollectMap;
-use crate::types::printable::printable;
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_client::admin::{GroupDetails, GroupState, Partitions, Tasks};
 
 /// The end of the name of the metric that counts streams groups by state.
 pub(super) const METRIC: &str = "streams_group_count";

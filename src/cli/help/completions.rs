@@ -4,17 +4,16 @@ use std::io;
 
 use clap::{Arg, Args, Command, ValueHint};
 use clap_complete::Shell;
-
-use crate::stdout::print;
+use streamkeeper_base::stdout::print;
 
 #[derive(Debug, Args)]
-pub(in crate::cli) struct CompletionsArguments {
+pub(crate) struct CompletionsArguments {
     /// The shell to print the script for.
     shell: Shell,
 }
 
 /// Prints the script that completes all commands and options.
-pub(in crate::cli) fn run(arguments: &CompletionsArguments) -> io::Result<()> {
+pub(crate) fn run(arguments: &CompletionsArguments) -> io::Result<()> {
     let mut command = without_colons(super::tree()).disable_help_subcommand(true);
     // Generate into a buffer, because the generator would panic if a write to stdout failed.
     let mut script = Vec::new();

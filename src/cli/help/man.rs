@@ -5,8 +5,7 @@ use std::io;
 
 use clap::{Arg, Command};
 use roff::{Inline, Roff, bold, italic, roman};
-
-use crate::stdout::print;
+use streamkeeper_base::stdout::print;
 
 const DESCRIPTION: &str = "The serve command runs a broker. The commands for topics, records and groups work with any \
 Kafka cluster, and connect to 127.0.0.1:9092 by default.
@@ -15,7 +14,7 @@ When invoked under the name of one of Kafka's tools, such as kafka-topics or kaf
 behaves as that tool. Every command and tool describes its options with --help.";
 
 /// Prints the page in roff format.
-pub(in crate::cli) fn run() -> io::Result<()> {
+pub(crate) fn run() -> io::Result<()> {
     let mut root = super::tree().disable_help_subcommand(true);
     root.build();
     let mut page = Roff::new();

@@ -10,10 +10,10 @@ use std::fmt::Write;
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgAction, Command, CommandFactory, ValueHint};
+use streamkeeper_tools::{Arity, CommandSpec, OptionSpec, Style, native_tools};
 
 use self::pages::{Examples, GROUPS, Page};
 use super::Arguments;
-use crate::tools::{Arity, CommandSpec, OptionSpec, Style, native_tools};
 
 const WIDTH_MAX: usize = 100;
 /// A longer example continues after a backslash, so that it can be pasted from a terminal of 80 columns.

@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::config::{Address, DEV_SETTINGS, NewTopic, parse_address};
-use crate::embed::{ChaosIntensity, ChaosKind};
-use crate::types::units;
+use streamkeeper_base::config::{Address, DEV_SETTINGS, NewTopic, parse_address};
+use streamkeeper_base::types::units;
+use streamkeeper_broker::embed::{ChaosIntensity, ChaosKind};
 
 const ENV_HELP: &str = "Read settings from KAFKA_* environment variables, as Kafka's container images do: KAFKA_NUM_PARTITIONS sets \
  num.partitions. They override --dev. Listens on all interfaces unless a listener is configured";
@@ -14,7 +13,7 @@ const ENV_HELP: &str = "Read settings from KAFKA_* environment variables, as Kaf
 /// Arguments of `serve`. Each option overrides the corresponding setting.
 #[derive(Args, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "a command line has switches")]
-pub(in crate::cli) struct ServeArguments {
+pub(crate) struct ServeArguments {
     /// The data directory, created if it does not exist [default: log.dirs, else ./data].
     #[arg(long, value_name = "DIR", conflicts_with = "ephemeral")]
     pub(super) data_dir: Option<PathBuf>,
@@ -81,11 +80,11 @@ pub(in crate::cli) struct ServeArguments {
     pub(super) overrides: Vec<(String, String)>,
 }
 
-pub(in crate::cli) fn parse_host_port(text: &str) -> Result<Address, &'static str> {
+pub(crate) fn parse_host_port(text: &str) -> Result<Address, &'static str> {
     parse_address(text).ok_or("expected HOST:PORT")
 }
 
-pub(in crate::cli) fn parse_key_value(text: &str) -> Result<(String, String), &'static str> {
+pub(crate) fn parse_key_value(text: &str) -> Result<(String, String), &'static str> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.to_owned(), units::config_value(key, value).into_owned()))
 }

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::config::{Address, ConfigError, ImageSettings, Setting, Variables};
-use crate::types::CollectMap;
+use streamkeeper_base::config::{Address, ConfigError, ImageSettings, Setting, Variables};
+use streamkeeper_base::types::CollectMap;
 
 /// The `wurstmeister/kafka` variables that hold a shell command. Each is paired with the variable, if any, whose
 /// default value is the command's output.

@@ -5,9 +5,10 @@
 
 use std::path::Path;
 
+use streamkeeper_base::config::{Config, ConfigError, Setting};
+use streamkeeper_base::platform::Os;
+
 use super::arguments::ServeArguments;
-use crate::config::{Config, ConfigError, Setting};
-use crate::platform::Os;
 
 const QUOTES: [char; 7] = ['"', '\'', '`', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}'];
 

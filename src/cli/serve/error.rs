@@ -1,12 +1,12 @@
 //! The errors of `serve`.
 
-use crate::config::ConfigError;
-use crate::embed::{ServerFailed, StartError};
-use crate::runtime::Durability;
+use streamkeeper_base::config::ConfigError;
+use streamkeeper_coordinator::{ServerFailed, StartError};
+use streamkeeper_runtime::Durability;
 
 /// The reason the broker failed to start or had to exit.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::cli) enum ServeError {
+pub(crate) enum ServeError {
     #[error("cannot read {path}: {error}")]
     File { path: String, error: std::io::Error },
     #[error(transparent)]

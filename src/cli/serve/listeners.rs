@@ -1,7 +1,8 @@
 //! Resolves the listeners' bind and advertised addresses. The command line overrides the settings.
 
+use streamkeeper_base::config::{Address, Config, ConfigError, Listener, host_name};
+
 use super::arguments::ServeArguments;
-use crate::config::{Address, Config, ConfigError, Listener, host_name};
 
 /// Returns all client listeners, with the main one first.
 ///
@@ -53,8 +54,9 @@ fn resolve_advertised(mut listener: Listener, host: &str) -> Result<Listener, Co
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::config::parse_address;
+
     use super::*;
-    use crate::config::parse_address;
 
     fn advertised_address(bind_address: &str, advertised: Option<&str>) -> Result<Option<String>, String> {
         let address = |text| parse_address(text).unwrap();

@@ -14,22 +14,23 @@ use std::time::Duration;
 use serde::Serialize;
 
 pub(super) use self::arguments::{ServeArguments, parse_host_port, parse_key_value};
+use streamkeeper_base::config::{
+    Config, DEV_PLACE, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
+};
+use streamkeeper_base::platform::process::Parent;
+use streamkeeper_base::platform::signals::is_hangup_ignored;
+use streamkeeper_base::platform::system::raise_open_file_limit;
+use streamkeeper_base::platform::{self, Os};
+use streamkeeper_base::signals::{StopSignals, stdin_closed};
+use streamkeeper_broker::embed::{Chaos, ChaosKind, ChaosState, Server, ServerBuilder};
+use streamkeeper_broker::http::base_url;
+use streamkeeper_runtime::Durability;
+
 use self::error::ServeError;
 use self::listeners::listeners;
 use self::topics::topics;
 use self::users::users;
 use super::notify::{log_if_unoptimized, notify_started, print_status};
-use crate::config::{
-    Config, DEV_PLACE, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
-};
-use crate::embed::{Chaos, ChaosKind, ChaosState, Server, ServerBuilder};
-use crate::http::base_url;
-use crate::platform::process::Parent;
-use crate::platform::signals::is_hangup_ignored;
-use crate::platform::system::raise_open_file_limit;
-use crate::platform::{self, Os};
-use crate::runtime::Durability;
-use crate::signals::{StopSignals, stdin_closed};
 
 /// How often to check whether the parent process has exited.
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,8 +1,9 @@
 //! The topics that `serve` creates at startup.
 
+use streamkeeper_base::config::{LIST_BYTES_MAX, NewTopic, properties_text, read_bounded};
+
 use super::arguments::ServeArguments;
 use super::error::ServeError;
-use crate::config::{LIST_BYTES_MAX, NewTopic, properties_text, read_bounded};
 
 /// Collects topics from `--topics` files and `--topic`, in that order. For a repeated name the last entry wins.
 pub(super) fn topics(arguments: &ServeArguments) -> Result<Vec<NewTopic>, ServeError> {

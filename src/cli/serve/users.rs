@@ -1,8 +1,11 @@
 //! The SCRAM users that `serve` creates at startup.
 
+use streamkeeper_base::config::{
+    ConfigError, LIST_BYTES_MAX, check_decoded, parse_user, properties_text, read_bounded,
+};
+
 use super::arguments::ServeArguments;
 use super::error::ServeError;
-use crate::config::{ConfigError, LIST_BYTES_MAX, check_decoded, parse_user, properties_text, read_bounded};
 
 /// Collects (name, password) pairs from `--users` files and `--user`, in that order.
 pub(super) fn users(arguments: &ServeArguments) -> Result<Vec<(String, String)>, ServeError> {

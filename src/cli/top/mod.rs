@@ -13,15 +13,15 @@ use hyper::StatusCode;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use streamkeeper_base::types::printable::{printable, printable_json};
+use streamkeeper_broker::http::ui::group::GroupView;
+use streamkeeper_broker::http::ui::groups::GroupList;
+use streamkeeper_broker::http::ui::listing::ROWS_MAX;
 
 use super::explain::ExplainError;
 use super::http::{self, RequestFailed};
 use super::print;
 use super::values::{Output, parse_duration, parse_name};
-use crate::http::ui::group::GroupView;
-use crate::http::ui::groups::GroupList;
-use crate::http::ui::listing::ROWS_MAX;
-use crate::types::printable::{printable, printable_json};
 
 /// Timeout of each HTTP request.
 const TIMEOUT: Duration = Duration::from_secs(10);

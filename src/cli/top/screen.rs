@@ -4,14 +4,14 @@ use std::fmt::Write;
 use std::io;
 use std::time::Duration;
 
+use streamkeeper_base::signals::Signals;
 use tokio::sync::mpsc;
 
 use super::terminal::{self, Key, Terminal};
 use super::text::{self, Style};
 use super::{SORT_ORDERS, TopArguments, View, fetch_view};
-use crate::cli::explain::ExplainError;
-use crate::cli::print;
-use crate::signals::Signals;
+use crate::explain::ExplainError;
+use crate::print;
 
 /// How many rows to fetch beyond the visible ones.
 const ROWS_AHEAD: usize = 50;

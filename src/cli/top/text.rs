@@ -1,13 +1,14 @@
 //! Formats the output of `top`. Names chosen by clients are escaped, so they cannot move the cursor or start a new
 //! line.
 
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_base::types::printable::{pluralize, printable};
+use streamkeeper_broker::http::explain::format_span;
+use streamkeeper_broker::http::ui::group::{GroupView, StreamsView};
+use streamkeeper_broker::http::ui::groups::{GroupList, HighestLag};
+use streamkeeper_broker::http::ui::listing::Listing;
+
 use super::View;
-use crate::http::explain::format_span;
-use crate::http::ui::group::{GroupView, StreamsView};
-use crate::http::ui::groups::{GroupList, HighestLag};
-use crate::http::ui::listing::Listing;
-use crate::types::TimestampMs;
-use crate::types::printable::{pluralize, printable};
 
 /// Maximum width of any column but the last. In interactive mode a longer cell is truncated. In plain output it shifts
 /// the rest of its row instead.

@@ -2,42 +2,45 @@
 //!
 //! The types hold wire codes, so that an ACL is listed even if it has a code that this client does not know.
 
+#![allow(missing_docs, reason = "not a public API")]
+
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::create_acls_request::AclCreation;
+use streamkeeper_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use streamkeeper_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
+
 use super::error::{Subject, check};
 use super::{Admin, AdminError};
-use crate::protocol::message;
-use crate::protocol::messages::create_acls_request::AclCreation;
-use crate::protocol::messages::delete_acls_request::DeleteAclsFilter;
-use crate::protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
 /// The resources that an ACL applies to. Kafka's counterpart is `ResourcePattern`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ResourcePattern {
-    pub(crate) resource_type: i8,
-    pub(crate) name: String,
-    pub(crate) pattern_type: i8,
+pub struct ResourcePattern {
+    pub resource_type: i8,
+    pub name: String,
+    pub pattern_type: i8,
 }
 
 /// The operation that an ACL allows or denies, and to whom. Kafka's counterpart is `AccessControlEntry`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct AclEntry {
-    pub(crate) principal: String,
-    pub(crate) host: String,
-    pub(crate) operation: i8,
-    pub(crate) permission: i8,
+pub struct AclEntry {
+    pub principal: String,
+    pub host: String,
+    pub operation: i8,
+    pub permission: i8,
 }
 
 /// Selects ACLs. A part that is `None` matches every ACL.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AclFilter<'a> {
-    pub(crate) resource: Option<&'a ResourcePattern>,
-    pub(crate) entry: Option<&'a AclEntry>,
+pub struct AclFilter<'a> {
+    pub resource: Option<&'a ResourcePattern>,
+    pub entry: Option<&'a AclEntry>,
 }
 
 impl AclFilter<'_> {
     /// The code that matches any value of a field.
-    pub(crate) const ANY: i8 = 1;
+    pub const ANY: i8 = 1;
     /// The pattern type that selects every pattern that applies to the named resource.
-    pub(crate) const MATCH: i8 = 2;
+    pub const MATCH: i8 = 2;
 
     fn to_wire(self) -> DeleteAclsFilter {
         let Self { resource, entry } = self;
@@ -75,7 +78,8 @@ macro_rules! read_acl {
 
 impl Admin {
     /// Returns the ACLs on the resources that match `resource`, or all ACLs.
-    pub(crate) async fn describe_acls(
+    #[doc(hidden)]
+    pub async fn describe_acls(
         &mut self,
         resource: Option<&ResourcePattern>,
     ) -> Result<Vec<(ResourcePattern, AclEntry)>, AdminError> {
@@ -100,7 +104,8 @@ impl Admin {
     }
 
     /// Creates ACLs on one resource pattern. Returns the result of each.
-    pub(crate) async fn create_acls(
+    #[doc(hidden)]
+    pub async fn create_acls(
         &mut self,
         resource: &ResourcePattern,
         entries: &[&AclEntry],
@@ -126,7 +131,8 @@ impl Admin {
     }
 
     /// Deletes the ACLs that match any of the filters, and returns them.
-    pub(crate) async fn delete_acls(
+    #[doc(hidden)]
+    pub async fn delete_acls(
         &mut self,
         filters: &[AclFilter<'_>],
     ) -> Result<Vec<(ResourcePattern, AclEntry)>, AdminError> {

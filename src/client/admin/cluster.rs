@@ -9,18 +9,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_protocol::messages::find_coordinator_response::Coordinator;
+use streamkeeper_protocol::messages::metadata_response::MetadataResponseBroker;
+use streamkeeper_protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
+use streamkeeper_protocol::{StrBytes, message};
 use tokio::time::Instant;
 
 use super::connect::{BrokerConnection, Retries};
 use super::erased::{AdminRequest, AnyRequest, AnyResponse, Api, BuildRequest};
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions, ByGroup, Node};
-use crate::client::{ClientError, Security};
-use crate::protocol::messages::find_coordinator_response::Coordinator;
-use crate::protocol::messages::metadata_response::MetadataResponseBroker;
-use crate::protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
-use crate::protocol::{StrBytes, message};
-use crate::types::{CollectMap, ErrorCode};
+use crate::{ClientError, Security};
 
 /// The first `FindCoordinator` version that supports batched lookups (KIP-699).
 const BATCHED_FIND_FROM: i16 = 4;

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::{
+    DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+};
+
 use super::error::{Subject, check};
 use super::topics::TopicResult;
 use super::{Admin, AdminError, ByTopic};
-use crate::protocol::message;
-use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::{
-    DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-};
 
 /// The wire value of the `TOPIC` resource type.
 const TOPIC: i8 = 2;

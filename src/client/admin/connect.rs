@@ -7,14 +7,14 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_security::{Stream, tls};
 use tokio::time::Instant;
 
 use super::erased::{AnyRequest, AnyResponse, Api, BuildRequest};
 use super::error::{MayNeedSasl, NEEDS_TLS, Subject, check};
 use super::{AdminError, AdminOptions};
-use crate::client::{Client, ClientError, Security, check_correlation, with_timeout};
-use crate::security::{Stream, tls};
-use crate::types::CollectMap;
+use crate::{Client, ClientError, Security, check_correlation, with_timeout};
 
 /// The timeout for establishing a connection (`socket.connection.setup.timeout.ms`).
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -206,8 +206,9 @@ impl Retries {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::ErrorCode;
+
     use super::*;
-    use crate::types::ErrorCode;
 
     #[tokio::test(start_paused = true)]
     async fn timeout_near_deadline_reports_the_previous_error() {

@@ -1,11 +1,14 @@
 //! Sends requests to the coordinator of a single group or transactional id.
 
+#![allow(missing_docs, reason = "not a public API")]
+
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::FindCoordinatorRequest;
+use streamkeeper_protocol::{Exchange, StrBytes, message};
+
 use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::{Admin, AdminError, Node};
-use crate::protocol::messages::FindCoordinatorRequest;
-use crate::protocol::{Exchange, StrBytes, message};
-use crate::types::ErrorCode;
 
 /// The last `FindCoordinator` version that takes a single key.
 const SINGLE_KEY_VERSION: i16 = 3;
@@ -16,7 +19,7 @@ const TRANSACTION: i8 = 1;
 /// A coordinator key and its cached coordinator. The caller owns the route, so one route can be used with any [`Admin`]
 /// of the same cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct CoordinatorRoute {
+pub struct CoordinatorRoute {
     pub(super) key: StrBytes,
     key_type: i8,
     node: Option<Node>,
@@ -25,7 +28,7 @@ pub(crate) struct CoordinatorRoute {
 }
 
 impl CoordinatorRoute {
-    pub(crate) fn to_group(id: &str) -> Self {
+    pub fn to_group(id: &str) -> Self {
         Self { key: id.into(), key_type: GROUP, node: None, has_stray_requests: false }
     }
 
@@ -34,7 +37,7 @@ impl CoordinatorRoute {
     }
 
     /// The coordinator's node id, if it is known.
-    pub(crate) fn broker(&self) -> Option<i32> {
+    pub fn broker(&self) -> Option<i32> {
         self.node.as_ref().map(|node| node.id)
     }
 
@@ -46,7 +49,8 @@ impl CoordinatorRoute {
 impl Admin {
     /// Sends a request to the coordinator, and retries on retriable errors until the call times out. `code_of` extracts
     /// the error code from a response.
-    pub(crate) async fn send_to_coordinator<R: AdminRequest + Clone>(
+    #[doc(hidden)]
+    pub async fn send_to_coordinator<R: AdminRequest + Clone>(
         &mut self,
         route: &mut CoordinatorRoute,
         (request, max_version): (&R, i16),
@@ -90,7 +94,8 @@ impl Admin {
 
     /// Waits until the transaction coordinator is available. In a new cluster, that requires enough brokers to
     /// replicate the transaction log.
-    pub(crate) async fn await_transaction_coordinator(&mut self, id: &str) -> Result<(), AdminError> {
+    #[doc(hidden)]
+    pub async fn await_transaction_coordinator(&mut self, id: &str) -> Result<(), AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
             match self.resolve_coordinator(&mut CoordinatorRoute::to_transaction(id)).await {

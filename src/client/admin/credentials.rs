@@ -1,28 +1,32 @@
 //! Describes and alters SCRAM credentials (KIP-554). Passwords are salted and hashed here, and are never sent.
 
+#![allow(missing_docs, reason = "not a public API")]
+
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::error::{Subject, check};
-use super::{Admin, AdminError};
-use crate::protocol::message;
-use crate::protocol::messages::alter_user_scram_credentials_request::{
+use streamkeeper_base::types::access::scram_keys;
+use streamkeeper_base::types::{ErrorCode, ScramMechanism};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
-use crate::protocol::messages::describe_user_scram_credentials_request::UserName;
-use crate::protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
-use crate::security::scram;
-use crate::types::{ErrorCode, ScramMechanism};
+use streamkeeper_protocol::messages::describe_user_scram_credentials_request::UserName;
+use streamkeeper_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use streamkeeper_security::scram;
+
+use super::error::{Subject, check};
+use super::{Admin, AdminError};
 
 /// A password and the iteration count to hash it with. It does not implement `Debug`, so that it cannot be printed.
-pub(crate) struct NewCredential {
-    pub(crate) password: String,
-    pub(crate) iterations: i32,
+pub struct NewCredential {
+    pub password: String,
+    pub iterations: i32,
 }
 
 impl NewCredential {
     /// The iteration counts that brokers accept. The lowest is the default.
-    pub(crate) const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
+    pub const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
 
     fn to_upsertion(&self, user: &str, mechanism: ScramMechanism) -> Result<ScramCredentialUpsertion, AdminError> {
         // These two checks cannot be left to the broker. It sees only the hash, so it cannot detect an empty password.
@@ -42,7 +46,7 @@ impl NewCredential {
             name: user.into(),
             mechanism: mechanism.code(),
             iterations: self.iterations,
-            salted_password: scram::salted_password(mechanism, &self.password, &salt, iterations).into(),
+            salted_password: scram_keys::salted_password(mechanism, &self.password, &salt, iterations).into(),
             salt: salt.into(),
         }))
     }
@@ -55,7 +59,8 @@ fn alter_subject() -> Subject {
 impl Admin {
     /// Returns the iteration count of each credential, by user and mechanism. If `user` is `None`, describes all users.
     /// A user without credentials is omitted.
-    pub(crate) async fn describe_credentials(
+    #[doc(hidden)]
+    pub async fn describe_credentials(
         &mut self,
         user: Option<&str>,
     ) -> Result<BTreeMap<String, BTreeMap<ScramMechanism, i32>>, AdminError> {
@@ -81,7 +86,8 @@ impl Admin {
     }
 
     /// Sets or, for `None`, deletes credentials of one user. Kafka accepts only one change per user and request.
-    pub(crate) async fn alter_credentials(
+    #[doc(hidden)]
+    pub async fn alter_credentials(
         &mut self,
         user: &str,
         changes: &[(ScramMechanism, Option<NewCredential>)],

@@ -2,18 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use streamkeeper_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+
 use super::error::{Subject, check};
 use super::leaders::Until;
 use super::results::topic_entries;
 use super::{Admin, AdminError, ByPartition, TopicPartition};
-use crate::protocol::message;
-use crate::protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
-use crate::protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 impl Admin {
     /// Deletes the records before each offset, where -1 stands for the high watermark. Returns the new log start
     /// offsets.
-    pub(crate) async fn delete_records(
+    #[doc(hidden)]
+    pub async fn delete_records(
         &mut self,
         offsets: &BTreeMap<TopicPartition, i64>,
     ) -> Result<ByPartition<i64>, AdminError> {

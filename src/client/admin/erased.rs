@@ -3,11 +3,10 @@
 use std::any::Any;
 
 use bytes::Bytes;
-
-use crate::protocol::{Exchange, WireError};
+use streamkeeper_protocol::{Exchange, WireError};
 
 /// A request whose type can be erased. All of Kafka's requests qualify.
-pub(crate) trait AdminRequest: Exchange<Response: Send> + Send + Sync + 'static {}
+pub trait AdminRequest: Exchange<Response: Send> + Send + Sync + 'static {}
 
 impl<R: Exchange<Response: Send> + Send + Sync + 'static> AdminRequest for R {}
 

@@ -4,9 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::types::TopicPartition;
-use crate::client::ClientError;
-use crate::types::ErrorCode;
+use crate::ClientError;
 
 /// The reason in [`ClientError::Tls`] when only the broker uses TLS.
 pub(super) const NEEDS_TLS: &str = "the broker requires TLS; set security.protocol to SSL or SASL_SSL";
@@ -115,13 +116,14 @@ impl AdminError {
         self.code() == Some(ErrorCode::GroupIdNotFound)
     }
 
-    pub(crate) fn is_unknown_topic(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_unknown_topic(&self) -> bool {
         self.code() == Some(ErrorCode::UnknownTopicOrPartition)
     }
 
     /// Whether the broker seems to require TLS or SASL, which the client does not use.
-    #[cfg(feature = "cli")]
-    pub(crate) fn needs_security_protocol(&self) -> bool {
+    #[doc(hidden)]
+    pub fn needs_security_protocol(&self) -> bool {
         let Self::Connection { error, .. } = self else { return false };
         match &**error {
             ClientError::Io(error) => matches!(error.get_ref(), Some(cause) if cause.is::<MayNeedSasl>()),

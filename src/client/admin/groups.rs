@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::messages::{
+    DeleteGroupsRequest, DeleteGroupsResponse, ListGroupsRequest, ListGroupsResponse,
+};
+use streamkeeper_protocol::{Exchange, message};
+
 use super::cluster::{NodeResponse, Versions};
 use super::erased::{AnyRequest, Api};
 use super::error::{Subject, check};
 use super::{AclOperation, Admin, AdminError, ByGroup, GroupState, GroupType, Node};
-use crate::protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, ListGroupsRequest, ListGroupsResponse};
-use crate::protocol::{Exchange, message};
-use crate::types::CollectMap;
 
 /// The first `ListGroups` version that reports the group state and filters by it.
 const STATES_FROM: i16 = 4;

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::cluster::NodeResponse;
 use super::connect::Retries;
 use super::erased::{AdminRequest, AnyRequest, Api};
 use super::error::Subject;
 use super::{Admin, AdminError, ByPartition, ByTopic, TopicDescription, TopicPartition};
-use crate::types::ErrorCode;
 
 /// When to stop retrying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

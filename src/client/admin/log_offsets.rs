@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use streamkeeper_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use streamkeeper_protocol::{Exchange, message};
+
 use super::error::{Subject, check};
 use super::leaders::Until;
 use super::results::topic_entries;
 use super::{Admin, AdminError, ByPartition, TopicPartition};
-use crate::protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use crate::protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
-use crate::protocol::{Exchange, message};
 
 /// Specifies which offset of a partition to look up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,15 +1,16 @@
 //! Sends the heartbeats of consumer groups (KIP-848) and streams groups (KIP-1071) to the group coordinator.
 
+use streamkeeper_protocol::StrBytes;
+use streamkeeper_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse,
+};
+
 use super::cluster::Versions;
 use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::offsets::single_result;
 use super::{Admin, AdminError, ByGroup, Node};
-use crate::protocol::StrBytes;
-use crate::protocol::messages::{
-    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse,
-};
 
 impl Admin {
     pub(crate) async fn consumer_heartbeat(
@@ -19,7 +20,8 @@ impl Admin {
         self.heartbeat(&heartbeat.group_id, heartbeat, |it| (it.error_code, it.error_message.as_deref())).await
     }
 
-    pub(crate) async fn streams_heartbeat(
+    #[doc(hidden)]
+    pub async fn streams_heartbeat(
         &mut self,
         heartbeat: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsGroupHeartbeatResponse, AdminError> {

@@ -71,22 +71,33 @@ pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
 pub use self::types::{AclOperation, GroupState, GroupType, Node, TopicPartition};
 
-pub(crate) use self::acls::{AclEntry, AclFilter, ResourcePattern};
+#[doc(hidden)]
+pub use self::acls::{AclEntry, AclFilter, ResourcePattern};
 use self::cluster::Cluster;
-pub(crate) use self::coordinator::CoordinatorRoute;
-pub(crate) use self::credentials::NewCredential;
+#[doc(hidden)]
+pub use self::coordinator::CoordinatorRoute;
+#[doc(hidden)]
+pub use self::credentials::NewCredential;
 use self::erased::AdminRequest;
-pub(crate) use self::new_topics::creatable_topic;
-pub(crate) use self::offset_change::{OffsetChange, OffsetChangeError, Offsets};
-pub(crate) use self::quotas::ClientQuotaEntity;
-pub(crate) use self::records::FetchPosition;
-pub(crate) use self::resource_configs::ConfigResourceType;
-pub(crate) use self::static_membership::{StaticMembership, StaticMembershipOptions};
-pub(crate) use self::transactions::TransactionalWriter;
+#[doc(hidden)]
+pub use self::new_topics::creatable_topic;
+#[doc(hidden)]
+pub use self::offset_change::{OffsetChange, OffsetChangeError, Offsets};
+#[doc(hidden)]
+pub use self::quotas::ClientQuotaEntity;
+#[doc(hidden)]
+pub use self::records::FetchPosition;
+#[doc(hidden)]
+pub use self::resource_configs::ConfigResourceType;
+#[doc(hidden)]
+pub use self::static_membership::{StaticMembership, StaticMembershipOptions};
+#[doc(hidden)]
+pub use self::transactions::TransactionalWriter;
+use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};
+use streamkeeper_protocol::{Numbering, message};
+
 use super::{API_VERSIONS_VERSION, Security, api_versions_request};
-use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use crate::protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};
-use crate::protocol::{Numbering, message};
 
 /// Options for an admin client.
 #[derive(Clone, Debug)]
@@ -131,7 +142,8 @@ pub struct Admin {
 
 impl Admin {
     /// Whether a change was retried or got no response. It may then have taken effect despite an error.
-    pub(crate) fn is_change_in_doubt(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_change_in_doubt(&self) -> bool {
         self.cluster.is_change_in_doubt.load(Ordering::Relaxed)
     }
 
@@ -161,7 +173,8 @@ impl Admin {
 
     /// Like [`Admin::connect_with`], but calls `on_retry` with the error if the first attempt fails with a retriable
     /// error.
-    pub(crate) async fn connect_reporting(
+    #[doc(hidden)]
+    pub async fn connect_reporting(
         bootstrap: &[impl AsRef<str>],
         options: AdminOptions,
         security: Security,
@@ -187,12 +200,14 @@ impl Admin {
     }
 
     /// Creates another client for the same cluster. It opens its own connections on first use.
-    pub(crate) fn fork(&self) -> Self {
+    #[doc(hidden)]
+    pub fn fork(&self) -> Self {
         Self { cluster: self.cluster.fork(), leaders: BTreeMap::new(), throttled_until: None }
     }
 
     /// Like `fork`, but the new client never retries.
-    pub(crate) fn fork_without_retries(&self) -> Self {
+    #[doc(hidden)]
+    pub fn fork_without_retries(&self) -> Self {
         let mut admin = self.fork();
         // With this backoff, the first retry would start after the deadline.
         admin.cluster.options.retry_backoff = admin.cluster.options.timeout;
@@ -200,15 +215,14 @@ impl Admin {
     }
 
     /// Prefers a different broker for the next request that any broker can handle.
-    pub(crate) fn rotate_broker(&mut self) {
+    #[doc(hidden)]
+    pub fn rotate_broker(&mut self) {
         self.cluster.rotate_broker();
     }
 
     /// Sends a request to any broker in the newest common version, and retries until one responds.
-    pub(crate) async fn send_to_any<R: AdminRequest + Clone>(
-        &mut self,
-        request: &R,
-    ) -> Result<R::Response, AdminError> {
+    #[doc(hidden)]
+    pub async fn send_to_any<R: AdminRequest + Clone>(&mut self, request: &R) -> Result<R::Response, AdminError> {
         self.send_to_node(None, request).await
     }
 
@@ -228,17 +242,16 @@ impl Admin {
     }
 
     /// Requests the API versions that one broker supports.
-    pub(crate) async fn api_versions(&mut self, node_id: i32) -> Result<ApiVersionsResponse, AdminError> {
+    #[doc(hidden)]
+    pub async fn api_versions(&mut self, node_id: i32) -> Result<ApiVersionsResponse, AdminError> {
         self.cluster.begin_call();
         let response = self.cluster.send(Some(node_id), API_VERSIONS_VERSION, api_versions_request).await?;
         error::check(response.error_code, None, || Subject::Request("ApiVersions")).map(|()| response)
     }
 
     /// Requests the cluster's brokers. Unlike [`Admin::nodes`], the result can include fenced brokers.
-    pub(crate) async fn describe_brokers(
-        &mut self,
-        include_fenced: bool,
-    ) -> Result<Vec<DescribeClusterBroker>, AdminError> {
+    #[doc(hidden)]
+    pub async fn describe_brokers(&mut self, include_fenced: bool) -> Result<Vec<DescribeClusterBroker>, AdminError> {
         let request = message!(DescribeClusterRequest { include_fenced_brokers: include_fenced });
         let response = self.send_to_any(&request).await?;
         error::check(response.error_code, response.error_message.as_deref(), || Subject::Request("DescribeCluster"))?;
@@ -253,7 +266,8 @@ impl Admin {
 }
 
 /// The addresses in a `bootstrap.servers` list, without their listener prefixes.
-pub(crate) fn bootstrap_addresses(list: &str) -> impl Iterator<Item = &str> {
+#[doc(hidden)]
+pub fn bootstrap_addresses(list: &str) -> impl Iterator<Item = &str> {
     let addresses = list.split(',').map(|entry| entry.split_once("://").map_or(entry, |(_, address)| address));
     addresses.map(|address| address.trim().trim_end_matches('/')).filter(|address| !address.is_empty())
 }

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::NewTopic;
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::{
+    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
+};
+
 use super::error::{Subject, check};
 use super::topics::TopicResult;
 use super::{Admin, AdminError, ByTopic};
-use crate::config::NewTopic;
-use crate::protocol::message;
-use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use crate::protocol::messages::{
-    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
-};
-use crate::types::CollectMap;
 
 /// The first `CreateTopics` version that accepts -1 for the default partition count and replication factor.
 const DEFAULTS_FROM: i16 = 4;
@@ -38,7 +39,8 @@ impl Admin {
     }
 
     /// Has the broker validate the creation of a topic, and returns the configs that the topic would have.
-    pub(crate) async fn validate_topic(&mut self, topic: &NewTopic) -> Result<BTreeMap<String, String>, AdminError> {
+    #[doc(hidden)]
+    pub async fn validate_topic(&mut self, topic: &NewTopic) -> Result<BTreeMap<String, String>, AdminError> {
         let request = message!(CreateTopicsRequest {
             topics: vec![creatable_topic(topic, DEFAULTS_FROM)],
             timeout_ms: self.cluster.request_timeout_ms(),
@@ -65,10 +67,8 @@ impl Admin {
     }
 
     /// Has the broker validate new partition counts without applying them.
-    pub(crate) async fn validate_partitions(
-        &mut self,
-        counts: &BTreeMap<&str, i32>,
-    ) -> Result<ByTopic<()>, AdminError> {
+    #[doc(hidden)]
+    pub async fn validate_partitions(&mut self, counts: &BTreeMap<&str, i32>) -> Result<ByTopic<()>, AdminError> {
         self.send_create_partitions(counts, true).await
     }
 
@@ -95,7 +95,7 @@ impl Admin {
 }
 
 /// Converts a topic to its form in the given `CreateTopics` version.
-pub(crate) fn creatable_topic(topic: &NewTopic, version: i16) -> CreatableTopic {
+pub fn creatable_topic(topic: &NewTopic, version: i16) -> CreatableTopic {
     // Older brokers require explicit values, so send their usual default of 1.
     let default: i16 = if version < DEFAULTS_FROM { 1 } else { -1 };
     let config = |(name, value): (&String, &String)| {

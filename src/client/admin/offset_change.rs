@@ -1,27 +1,30 @@
 //! Checks, writes and verifies a change to the offsets of a group without members. The commands that restore, copy and
 //! import offsets share these steps.
 
+#![allow(missing_docs, clippy::missing_errors_doc, reason = "not a public API")]
+
 use std::collections::{BTreeMap, BTreeSet};
+
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_base::types::printable::shell_quoted;
 
 use super::{
     AclOperation, Admin, AdminError, CommittedOffset, DescribeGroupsOptions, GroupState, GroupType, TopicPartition, all,
 };
-use crate::types::CollectMap;
-use crate::types::printable::shell_quoted;
 
-pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
 #[derive(Debug, Default)]
-pub(crate) struct OffsetChange {
-    pub(crate) group_id: String,
-    pub(crate) is_share_group: bool,
-    pub(crate) set: Offsets,
+pub struct OffsetChange {
+    pub group_id: String,
+    pub is_share_group: bool,
+    pub set: Offsets,
     /// A share group loses all its offsets in the topics of these partitions, except those in `set`.
-    pub(crate) delete: Vec<TopicPartition>,
+    pub delete: Vec<TopicPartition>,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum OffsetChangeError {
+pub enum OffsetChangeError {
     #[error(transparent)]
     Admin(#[from] AdminError),
     #[error(
@@ -40,7 +43,8 @@ pub(crate) enum OffsetChangeError {
 
 impl Admin {
     /// A group's committed offsets, or a share group's start offsets.
-    pub(crate) async fn group_offsets(&mut self, group_id: &str, is_share_group: bool) -> Result<Offsets, AdminError> {
+    #[doc(hidden)]
+    pub async fn group_offsets(&mut self, group_id: &str, is_share_group: bool) -> Result<Offsets, AdminError> {
         if !is_share_group {
             return Ok(all(self.committed_offsets(&[group_id], None).await?)?.into_values().flatten().collect_map());
         }
@@ -56,7 +60,7 @@ impl Admin {
 
 impl OffsetChange {
     /// Fails if the broker is known to reject the change. It reports no permissions for a group that does not exist.
-    pub(crate) async fn check(&self, admin: &mut Admin) -> Result<(), OffsetChangeError> {
+    pub async fn check(&self, admin: &mut Admin) -> Result<(), OffsetChangeError> {
         let id = self.group_id.clone();
         let topics = self.set.keys().chain(&self.delete).map(|partition| &*partition.topic).collect();
         if let Some(topic) = admin.forbidden_topics(&topics, AclOperation::Read).await.first() {
@@ -80,7 +84,7 @@ impl OffsetChange {
     }
 
     /// Writes the change and reads it back. After an error, any part of it may have been written.
-    pub(crate) async fn apply(&self, admin: &mut Admin) -> Result<(), OffsetChangeError> {
+    pub async fn apply(&self, admin: &mut Admin) -> Result<(), OffsetChangeError> {
         if let Err(error) = self.write(admin).await {
             // If a member has joined meanwhile, the check explains that better than the error code.
             if matches!(error, AdminError::Refused { .. }) {
@@ -96,7 +100,7 @@ impl OffsetChange {
     }
 
     /// A partition in which `current` is not the result of this change.
-    pub(crate) fn first_difference(&self, current: &Offsets) -> Option<&TopicPartition> {
+    pub fn first_difference(&self, current: &Offsets) -> Option<&TopicPartition> {
         let offset_in = |offsets: &Offsets, partition| offsets.get(partition).map(|committed| committed.offset);
         self.set.keys().chain(&self.delete).find(|it| offset_in(current, *it) != offset_in(&self.set, *it))
     }

@@ -3,15 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_protocol::messages::{
+    OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest,
+    OffsetFetchResponse, offset_commit_request, offset_delete_request, offset_fetch_request,
+};
+use streamkeeper_protocol::{StrBytes, message};
+
 use super::cluster::Versions;
 use super::error::{Subject, check};
 use super::results::topic_entries;
 use super::{Admin, AdminError, ByGroup, ByPartition, Node, TopicPartition};
-use crate::protocol::messages::{
-    OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest,
-    OffsetFetchResponse, offset_commit_request, offset_delete_request, offset_fetch_request,
-};
-use crate::protocol::{StrBytes, message};
 
 /// The last `OffsetFetch` and `OffsetCommit` version that identifies topics by name. Later versions use topic ids, and
 /// `OffsetFetch` then omits deleted topics.
@@ -89,7 +90,8 @@ impl Admin {
     }
 
     /// Commits offsets with the given member id and member epoch.
-    pub(crate) async fn commit(
+    #[doc(hidden)]
+    pub async fn commit(
         &mut self,
         group_id: &str,
         member: (&str, i32),

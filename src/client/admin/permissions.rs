@@ -4,14 +4,16 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper_protocol::messages::{DescribeClusterRequest, MetadataRequest};
+
 use super::{AclOperation, Admin};
-use crate::protocol::message;
-use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-use crate::protocol::messages::{DescribeClusterRequest, MetadataRequest};
 
 impl Admin {
     /// Returns the topics on which the client lacks the permission for an operation.
-    pub(crate) async fn forbidden_topics(&mut self, names: &BTreeSet<&str>, operation: AclOperation) -> Vec<String> {
+    #[doc(hidden)]
+    pub async fn forbidden_topics(&mut self, names: &BTreeSet<&str>, operation: AclOperation) -> Vec<String> {
         let topic = |name: &&str| message!(MetadataRequestTopic { name: Some((*name).into()) });
         let request = message!(MetadataRequest {
             topics: Some(names.iter().map(topic).collect()),
@@ -25,7 +27,8 @@ impl Admin {
     }
 
     /// Whether the client lacks the permission for an operation on the cluster.
-    pub(crate) async fn is_forbidden_on_cluster(&mut self, operation: AclOperation) -> bool {
+    #[doc(hidden)]
+    pub async fn is_forbidden_on_cluster(&mut self, operation: AclOperation) -> bool {
         let request = message!(DescribeClusterRequest { include_cluster_authorized_operations: true });
         let Ok(response) = self.send_to_any(&request).await else { return false };
         lacks(response.cluster_authorized_operations, operation)

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_base::types::access::EntityName;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use streamkeeper_protocol::messages::describe_client_quotas_request::ComponentData;
+use streamkeeper_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
+
 use super::error::{Subject, check};
 use super::{Admin, AdminError};
-use crate::protocol::message;
-use crate::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use crate::protocol::messages::describe_client_quotas_request::ComponentData;
-use crate::protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
-use crate::types::CollectMap;
-use crate::types::access::EntityName;
 
 // The match types of a filter component.
 const EXACT: i8 = 0;
@@ -17,11 +18,12 @@ const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
 /// The names of an entity, by entity type: `user`, `client-id` or `ip`.
-pub(crate) type ClientQuotaEntity = BTreeMap<String, EntityName>;
+pub type ClientQuotaEntity = BTreeMap<String, EntityName>;
 
 impl Admin {
     /// Returns the quotas of the entities that have exactly the given entity types. A name of `None` matches any name.
-    pub(crate) async fn describe_quotas(
+    #[doc(hidden)]
+    pub async fn describe_quotas(
         &mut self,
         filter: &[(&str, Option<&EntityName>)],
     ) -> Result<BTreeMap<ClientQuotaEntity, BTreeMap<String, f64>>, AdminError> {
@@ -55,7 +57,8 @@ impl Admin {
     }
 
     /// Alters the quotas of one entity. A value of `None` removes the quota.
-    pub(crate) async fn alter_quotas(
+    #[doc(hidden)]
+    pub async fn alter_quotas(
         &mut self,
         entity: &[(&str, Option<&EntityName>)],
         changes: &[(String, Option<f64>)],

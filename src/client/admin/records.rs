@@ -1,10 +1,22 @@
-//! Produces and fetches record batches. [`crate::client::records`] encodes and decodes their contents.
+//! Produces and fetches record batches. [`crate::records`] encodes and decodes their contents.
+
+#![allow(missing_docs, reason = "not a public API")]
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use streamkeeper_base::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TopicId};
+use streamkeeper_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper_protocol::messages::fetch_response::PartitionData;
+use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use streamkeeper_protocol::messages::produce_response::PartitionProduceResponse;
+use streamkeeper_protocol::messages::{
+    FetchRequest, FetchResponse, InitProducerIdRequest, MetadataRequest, ProduceRequest, ProduceResponse,
+};
+use streamkeeper_protocol::{StrBytes, message, topic_id, wire_uuid};
 use tokio::time::Instant;
 
 use super::error::{Subject, check};
@@ -12,16 +24,6 @@ use super::leaders::Until;
 use super::results::topic_entries;
 use super::topics::TopicDescription;
 use super::{Admin, AdminError, ByPartition, Isolation, TopicPartition};
-use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use crate::protocol::messages::fetch_response::PartitionData;
-use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use crate::protocol::messages::produce_response::PartitionProduceResponse;
-use crate::protocol::messages::{
-    FetchRequest, FetchResponse, InitProducerIdRequest, MetadataRequest, ProduceRequest, ProduceResponse,
-};
-use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
-use crate::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TopicId};
 
 /// The last `Produce` version that does not implicitly add partitions to a transaction.
 const PRODUCE_VERSION: i16 = 11;
@@ -41,15 +43,16 @@ const THROTTLE_MAX: Duration = Duration::from_mins(5);
 
 /// Where a fetch starts in a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FetchPosition {
-    pub(crate) offset: i64,
+pub struct FetchPosition {
+    pub offset: i64,
     /// The leader epoch of the previous record. With it, the broker reports a log that has been truncated.
-    pub(crate) last_epoch: Option<i32>,
+    pub last_epoch: Option<i32>,
 }
 
 impl Admin {
     /// Describes a topic, and auto-creates it if it does not exist and the brokers allow that.
-    pub(crate) async fn open_topic(&mut self, name: &str) -> Result<TopicDescription, AdminError> {
+    #[doc(hidden)]
+    pub async fn open_topic(&mut self, name: &str) -> Result<TopicDescription, AdminError> {
         let topic = message!(MetadataRequestTopic { name: Some(name.into()) });
         let request = message!(MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: true });
         let mut retries = self.cluster.begin_call();
@@ -72,7 +75,8 @@ impl Admin {
     }
 
     /// Gets a producer id and epoch, which let partition leaders deduplicate retried batches.
-    pub(crate) async fn init_producer(&mut self) -> Result<(ProducerId, ProducerEpoch), AdminError> {
+    #[doc(hidden)]
+    pub async fn init_producer(&mut self) -> Result<(ProducerId, ProducerEpoch), AdminError> {
         let request = message!(InitProducerIdRequest { transactional_id: None, producer_id: -1, producer_epoch: -1 });
         let mut retries = self.cluster.begin_call();
         loop {
@@ -90,10 +94,8 @@ impl Admin {
 
     /// Appends one batch to each partition and returns the base offsets, or -1 where unknown. A batch is resent if its
     /// response is lost, so it needs a producer id to avoid duplicates.
-    pub(crate) async fn append(
-        &mut self,
-        batches: BTreeMap<TopicPartition, Bytes>,
-    ) -> Result<ByPartition<i64>, AdminError> {
+    #[doc(hidden)]
+    pub async fn append(&mut self, batches: BTreeMap<TopicPartition, Bytes>) -> Result<ByPartition<i64>, AdminError> {
         self.append_in(None, batches).await
     }
 
@@ -132,7 +134,8 @@ impl Admin {
     /// Fetches partitions from the given offsets, and waits up to `wait` for data. The result may omit partitions.
     ///
     /// If `topic_ids` has all the topics and the broker supports it, they are fetched by id.
-    pub(crate) async fn fetch(
+    #[doc(hidden)]
+    pub async fn fetch(
         &mut self,
         offsets: &BTreeMap<TopicPartition, FetchPosition>,
         topic_ids: &BTreeMap<String, TopicId>,
@@ -186,7 +189,8 @@ impl Admin {
     }
 
     /// How long the next Produce or Fetch request must wait because of a quota.
-    pub(crate) fn throttle_remaining(&self) -> Duration {
+    #[doc(hidden)]
+    pub fn throttle_remaining(&self) -> Duration {
         self.throttled_until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
     }
 

@@ -1,17 +1,19 @@
 //! Removes the members of a group without waiting for their sessions to expire.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::member_epoch::LEAVE_EPOCH;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::{LeaveGroupRequest, StreamsGroupHeartbeatRequest};
+
 use super::error::{Subject, check};
 use super::{Admin, AdminError, CoordinatorRoute, GroupDetails, GroupType};
-use crate::protocol::member_epoch::LEAVE_EPOCH;
-use crate::protocol::message;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::{LeaveGroupRequest, StreamsGroupHeartbeatRequest};
-use crate::types::ErrorCode;
 
 impl Admin {
     /// Removes the described members from a classic, consumer or streams group. A member that has already left is not
     /// an error.
-    pub(crate) async fn remove_members(&mut self, details: &GroupDetails) -> Result<(), AdminError> {
+    #[doc(hidden)]
+    pub async fn remove_members(&mut self, details: &GroupDetails) -> Result<(), AdminError> {
         let group_id = details.group.group_id.as_str();
         let mut route = CoordinatorRoute::to_group(group_id);
         for member in &details.members {

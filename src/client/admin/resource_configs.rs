@@ -1,23 +1,28 @@
 //! Lists, describes and alters the configs of any type of resource.
 
+#![allow(missing_docs, reason = "not a public API")]
+
 use std::collections::{BTreeMap, BTreeSet};
+
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use streamkeeper_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
+use streamkeeper_protocol::messages::{
+    DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
+};
+use streamkeeper_protocol::{Exchange, message};
 
 use super::configs::alterable_config;
 use super::error::{Subject, check};
 use super::{Admin, AdminError};
-use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
-use crate::protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use crate::protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
-use crate::protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest};
-use crate::protocol::{Exchange, message};
-use crate::types::CollectMap;
 
 /// The maximum number of resources per `DescribeConfigs` request, which bounds the size of the response.
 const RESOURCES_PER_REQUEST_MAX: usize = 100;
 
 /// A type of resource that has configs, with its wire value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ConfigResourceType {
+pub enum ConfigResourceType {
     Topic = 2,
     Broker = 4,
     BrokerLogger = 8,
@@ -27,7 +32,7 @@ pub(crate) enum ConfigResourceType {
 
 impl ConfigResourceType {
     /// Whether the name of such a resource is a broker id, and only that broker handles its requests.
-    pub(crate) const fn is_per_broker(self) -> bool {
+    pub const fn is_per_broker(self) -> bool {
         matches!(self, Self::Broker | Self::BrokerLogger)
     }
 
@@ -49,7 +54,8 @@ type ConfigsByResource = BTreeMap<String, Result<Vec<DescribeConfigsResourceResu
 
 impl Admin {
     /// Returns the names of the client metrics subscriptions, or of the groups that have configs (KIP-1142).
-    pub(crate) async fn list_config_resources(
+    #[doc(hidden)]
+    pub async fn list_config_resources(
         &mut self,
         resource_type: ConfigResourceType,
     ) -> Result<BTreeSet<String>, AdminError> {
@@ -70,7 +76,8 @@ impl Admin {
     }
 
     /// Returns the settings of one broker. They are empty if the client may not read them.
-    pub(crate) async fn broker_settings(&mut self) -> Result<BTreeMap<String, String>, AdminError> {
+    #[doc(hidden)]
+    pub async fn broker_settings(&mut self) -> Result<BTreeMap<String, String>, AdminError> {
         let ids: Vec<_> = self.nodes().keys().take(1).map(i32::to_string).collect();
         let entries = self.describe_configs(ConfigResourceType::Broker, &ids).await?.into_values().flatten().flatten();
         Ok(entries.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect_map())
@@ -78,7 +85,8 @@ impl Admin {
 
     /// Returns all configs of the named resources, with their synonyms. The empty broker name stands for the
     /// cluster-wide defaults.
-    pub(crate) async fn describe_configs(
+    #[doc(hidden)]
+    pub async fn describe_configs(
         &mut self,
         resource_type: ConfigResourceType,
         names: &[String],
@@ -108,7 +116,8 @@ impl Admin {
     }
 
     /// Alters the given configs of one resource atomically. A value of `None` deletes a config.
-    pub(crate) async fn alter_configs(
+    #[doc(hidden)]
+    pub async fn alter_configs(
         &mut self,
         resource_type: ConfigResourceType,
         name: &str,

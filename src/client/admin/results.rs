@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::group_adjacent;
+use streamkeeper_protocol::StrBytes;
+
 use super::error::AdminError;
 use super::types::TopicPartition;
-use crate::protocol::StrBytes;
-use crate::types::group_adjacent;
 
 /// One result per requested group, by group id.
 pub type ByGroup<T> = BTreeMap<String, Result<T, AdminError>>;

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use super::cluster::Versions;
-use super::error::{Subject, check};
-use super::offsets::{by_topic, single_result};
-use super::results::topic_entries;
-use super::{Admin, AdminError, ByGroup, ByPartition, ByTopic, Node, TopicPartition};
-use crate::protocol::messages::{
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
     alter_share_group_offsets_request, delete_share_group_offsets_request, describe_share_group_offsets_request,
     describe_share_group_offsets_response,
 };
-use crate::protocol::{StrBytes, message};
-use crate::types::CollectMap;
+use streamkeeper_protocol::{StrBytes, message};
+
+use super::cluster::Versions;
+use super::error::{Subject, check};
+use super::offsets::{by_topic, single_result};
+use super::results::topic_entries;
+use super::{Admin, AdminError, ByGroup, ByPartition, ByTopic, Node, TopicPartition};
 
 /// A share group's position in a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

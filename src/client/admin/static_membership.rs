@@ -2,13 +2,15 @@
 //!
 //! Each join gets a new member id. The coordinator then fences requests that carry an earlier member id.
 
+#![allow(missing_docs, reason = "not a public API")]
+
 use bytes::Bytes;
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest};
+use streamkeeper_protocol::{StrBytes, message};
 
 use super::{Admin, AdminError, CoordinatorRoute};
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest};
-use crate::protocol::{StrBytes, message};
 
 // The first versions that have the instance id.
 const JOIN_VERSION: i16 = 5;
@@ -19,25 +21,26 @@ const LEAVE_VERSION: i16 = 3;
 /// The `JoinGroup` parameters. All clients that compete for the membership must use the same instance id and protocol.
 /// The coordinator rejects a join with a different protocol while the group has a member.
 #[derive(Clone, Debug)]
-pub(crate) struct StaticMembershipOptions {
-    pub(crate) instance_id: StrBytes,
-    pub(crate) protocol_type: StrBytes,
-    pub(crate) protocol: StrBytes,
-    pub(crate) metadata: Bytes,
-    pub(crate) session_timeout_ms: i32,
+pub struct StaticMembershipOptions {
+    pub instance_id: StrBytes,
+    pub protocol_type: StrBytes,
+    pub protocol: StrBytes,
+    pub metadata: Bytes,
+    pub session_timeout_ms: i32,
 }
 
 /// The identity of the current member.
 #[derive(Clone, Debug)]
-pub(crate) struct StaticMembership {
-    pub(crate) generation: i32,
-    pub(crate) member_id: StrBytes,
-    pub(crate) instance_id: StrBytes,
+pub struct StaticMembership {
+    pub generation: i32,
+    pub member_id: StrBytes,
+    pub instance_id: StrBytes,
 }
 
 impl Admin {
     /// Joins the group and fences the previous member. Joining an empty group takes `group.initial.rebalance.delay.ms`.
-    pub(crate) async fn join_static(
+    #[doc(hidden)]
+    pub async fn join_static(
         &mut self,
         route: &mut CoordinatorRoute,
         options: &StaticMembershipOptions,
@@ -70,7 +73,8 @@ impl Admin {
     }
 
     /// Sends a heartbeat, which renews the session.
-    pub(crate) async fn heartbeat_static(
+    #[doc(hidden)]
+    pub async fn heartbeat_static(
         &mut self,
         route: &mut CoordinatorRoute,
         membership: &StaticMembership,
@@ -86,7 +90,8 @@ impl Admin {
     }
 
     /// Leaves the group. Has no effect if another client has taken over the membership.
-    pub(crate) async fn leave_static(
+    #[doc(hidden)]
+    pub async fn leave_static(
         &mut self,
         route: &mut CoordinatorRoute,
         membership: &StaticMembership,

@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{CollectMap, ErrorCode, TopicId};
+use streamkeeper_protocol::messages::delete_topics_request::DeleteTopicState;
+use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper_protocol::messages::metadata_response::MetadataResponseTopic;
+use streamkeeper_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
+use streamkeeper_protocol::{message, topic_id};
+
 use super::connect::Retries;
 use super::erased::AdminRequest;
 use super::error::{Subject, check};
 use super::{Admin, AdminError, ByTopic, Node};
-use crate::protocol::messages::delete_topics_request::DeleteTopicState;
-use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-use crate::protocol::messages::metadata_response::MetadataResponseTopic;
-use crate::protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
-use crate::protocol::{message, topic_id};
-use crate::types::{CollectMap, ErrorCode, TopicId};
 
 /// The first `DeleteTopics` version that identifies topics by name or id.
 const DELETE_BY_NAME_OR_ID_FROM: i16 = 6;

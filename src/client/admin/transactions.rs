@@ -1,17 +1,20 @@
 //! A transactional producer for a single partition. It uses the protocol that brokers support since Kafka 2.5 (KIP-98,
 //! KIP-360).
 
+#![allow(clippy::missing_errors_doc, reason = "not a public API")]
+
 use std::collections::BTreeMap;
+
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId};
+use streamkeeper_protocol::batch::BatchBuilder;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use streamkeeper_protocol::messages::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, EndTxnRequest, InitProducerIdRequest,
+};
 
 use super::error::Subject;
 use super::{Admin, AdminError, CoordinatorRoute, TopicPartition, all};
-use crate::protocol::batch::BatchBuilder;
-use crate::protocol::message;
-use crate::protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
-use crate::protocol::messages::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, EndTxnRequest, InitProducerIdRequest,
-};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 const INIT_PRODUCER_ID_VERSION: i16 = 4;
@@ -20,7 +23,7 @@ const END_TXN_VERSION: i16 = 3;
 
 /// The sole writer for a transactional id. It must not be used after an error.
 #[derive(Debug)]
-pub(crate) struct TransactionalWriter {
+pub struct TransactionalWriter {
     admin: Admin,
     route: CoordinatorRoute,
     partition: TopicPartition,
@@ -31,7 +34,7 @@ pub(crate) struct TransactionalWriter {
 
 impl TransactionalWriter {
     /// Fences all earlier writers with this transactional id, and aborts any transaction that they left open.
-    pub(crate) async fn take_over(admin: Admin, id: &str, partition: TopicPartition) -> Result<Self, AdminError> {
+    pub async fn take_over(admin: Admin, id: &str, partition: TopicPartition) -> Result<Self, AdminError> {
         let route = CoordinatorRoute::to_transaction(id);
         let mut writer =
             Self { admin, route, partition, producer_id: ProducerId(-1), epoch: ProducerEpoch(-1), sequence: 0 };
@@ -40,7 +43,7 @@ impl TransactionalWriter {
     }
 
     /// Writes the batches in one transaction. Returns the base offset of the last batch, or -1 if it is unknown.
-    pub(crate) async fn write(&mut self, batches: Vec<BatchBuilder>) -> Result<i64, AdminError> {
+    pub async fn write(&mut self, batches: Vec<BatchBuilder>) -> Result<i64, AdminError> {
         // An earlier `EndTxn` that got no response may still arrive and commit part of this transaction. Bumping the
         // epoch fences that request.
         if self.route.has_stray_requests {

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::messages::fetch_response::{AbortedTransaction, PartitionData};
+use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_protocol::messages::fetch_response::{AbortedTransaction, PartitionData};
 
 /// Follows the aborted transactions of one partition through a fetch response.
-pub(crate) struct BatchFilter<'a> {
+pub struct BatchFilter<'a> {
     /// The aborted transactions that have not begun yet, in descending order of their first offsets.
     upcoming: Vec<&'a AbortedTransaction>,
     /// The producers whose current transaction was aborted.
@@ -15,14 +15,14 @@ pub(crate) struct BatchFilter<'a> {
 }
 
 impl<'a> BatchFilter<'a> {
-    pub(crate) fn new(data: &'a PartitionData) -> Self {
+    pub fn new(data: &'a PartitionData) -> Self {
         let mut upcoming: Vec<_> = data.aborted_transactions.iter().flatten().collect();
         upcoming.sort_by_key(|transaction| Reverse(transaction.first_offset));
         Self { upcoming, aborted_producers: BTreeSet::new() }
     }
 
     /// Whether the records of a batch are delivered. Must be called for every batch, in offset order.
-    pub(crate) fn accepts(&mut self, header: &BatchHeader) -> bool {
+    pub fn accepts(&mut self, header: &BatchHeader) -> bool {
         let last_offset = header.last_offset().0;
         while let Some(begun) = self.upcoming.pop_if(|transaction| transaction.first_offset <= last_offset) {
             self.aborted_producers.insert(begun.producer_id);

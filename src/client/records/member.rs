@@ -3,19 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::client::admin::{Admin, AdminError, CommittedOffset, TopicPartition, all};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
-use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
-use crate::types::{CollectMap, ErrorCode, TopicId};
+use streamkeeper_base::types::{CollectMap, ErrorCode, TopicId};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use streamkeeper_protocol::{StrBytes, message, topic_id, wire_uuid};
+
+use crate::admin::{Admin, AdminError, CommittedOffset, TopicPartition, all};
 
 /// The maximum time that the coordinator waits for the member to revoke partitions.
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 
 /// The topics that a member subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Subscription {
+pub enum Subscription {
     Topics(Vec<String>),
     /// All topics that match a regex, including topics created later.
     Pattern(String),
@@ -23,7 +24,7 @@ pub(crate) enum Subscription {
 
 /// The outcome of a heartbeat.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum HeartbeatOutcome {
+pub enum HeartbeatOutcome {
     Unchanged,
     /// The member's complete new assignment. Commit the offsets of revoked partitions before acknowledging the
     /// assignment.
@@ -34,7 +35,7 @@ pub(crate) enum HeartbeatOutcome {
 
 /// A member of a consumer group.
 #[derive(Debug)]
-pub(crate) struct Member {
+pub struct Member {
     group_id: String,
     id: String,
     epoch: i32,
@@ -47,7 +48,7 @@ pub(crate) struct Member {
 
 impl Member {
     /// Creates a member that joins with its first heartbeat. `member_id` must not have been used before.
-    pub(crate) fn new(group_id: &str, member_id: String, subscription: Subscription) -> Self {
+    pub fn new(group_id: &str, member_id: String, subscription: Subscription) -> Self {
         Self {
             group_id: group_id.to_owned(),
             id: member_id,
@@ -60,17 +61,17 @@ impl Member {
     }
 
     /// How long to wait until the next heartbeat.
-    pub(crate) fn heartbeat_interval(&self) -> Duration {
+    pub fn heartbeat_interval(&self) -> Duration {
         self.heartbeat_interval
     }
 
     /// Sets the owned partitions. The next heartbeat reports them, which acknowledges the assignment.
-    pub(crate) fn set_owned(&mut self, partitions: BTreeSet<TopicPartition>) {
+    pub fn set_owned(&mut self, partitions: BTreeSet<TopicPartition>) {
         self.owned = partitions;
     }
 
     /// Sends a heartbeat and applies the response.
-    pub(crate) async fn send_heartbeat(&mut self, admin: &mut Admin) -> Result<HeartbeatOutcome, AdminError> {
+    pub async fn send_heartbeat(&mut self, admin: &mut Admin) -> Result<HeartbeatOutcome, AdminError> {
         let response = match admin.consumer_heartbeat(&self.heartbeat_request()).await {
             Err(error) if matches!(error.code(), Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch)) => {
                 self.epoch = JOIN_EPOCH;
@@ -139,7 +140,7 @@ impl Member {
     }
 
     /// Commits the given offsets. Returns `false` if the member has been fenced or its epoch is stale.
-    pub(crate) async fn commit(
+    pub async fn commit(
         &self,
         admin: &mut Admin,
         positions: &BTreeMap<TopicPartition, i64>,
@@ -155,7 +156,7 @@ impl Member {
         if is_fenced { Ok(false) } else { Err(error) }
     }
 
-    pub(crate) async fn leave(mut self, admin: &mut Admin) -> Result<(), AdminError> {
+    pub async fn leave(mut self, admin: &mut Admin) -> Result<(), AdminError> {
         self.epoch = LEAVE_EPOCH;
         admin.consumer_heartbeat(&self.heartbeat_request()).await?;
         Ok(())

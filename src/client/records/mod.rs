@@ -11,23 +11,23 @@ mod reader;
 
 use bytes::Bytes;
 
-pub(crate) use self::batch_filter::BatchFilter;
-pub(crate) use self::member::{HeartbeatOutcome, Member, Subscription};
-pub(crate) use self::partitioner::partition_of;
-pub(crate) use self::producer::{FlushError, Producer};
-pub(crate) use self::reader::{
+pub use self::batch_filter::BatchFilter;
+pub use self::member::{HeartbeatOutcome, Member, Subscription};
+pub use self::partitioner::partition_of;
+pub use self::producer::{FlushError, Producer};
+pub use self::reader::{
     BATCH_BYTES_MAX, FetchedRecord, ReadError, RecordReader, Visit, earliest_and_latest_offsets, replaced_topics,
 };
-use crate::protocol::batch;
-use crate::types::TimestampMs;
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_protocol::batch;
 
 /// A record to produce.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Record {
-    pub(crate) timestamp: TimestampMs,
-    pub(crate) key: Option<Bytes>,
-    pub(crate) value: Option<Bytes>,
-    pub(crate) headers: Vec<(Bytes, Option<Bytes>)>,
+pub struct Record {
+    pub timestamp: TimestampMs,
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
 impl From<&batch::Record<'_>> for Record {

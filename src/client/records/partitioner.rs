@@ -1,7 +1,7 @@
 //! Maps keys to partitions in the same way as Kafka's Java producer (`BuiltInPartitioner`).
 
 /// The partition for `key` in a topic with `count` partitions.
-pub(crate) fn partition_of(key: &[u8], count: usize) -> usize {
+pub fn partition_of(key: &[u8], count: usize) -> usize {
     let hash = usize::try_from(murmur2(key) & 0x7fff_ffff).unwrap_or(0);
     hash % count.max(1)
 }

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId};
+use streamkeeper_protocol::batch::{BatchBuilder, BatchError, Compression, NewRecord, add_to_sequence};
 
 use super::Record;
 use super::partitioner::partition_of;
-use crate::client::admin::{Admin, AdminError, Subject, TopicPartition};
-use crate::protocol::batch::{BatchBuilder, BatchError, Compression, NewRecord, add_to_sequence};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
+use crate::admin::{Admin, AdminError, Subject, TopicPartition};
 
 /// The maximum uncompressed batch size. By default, brokers accept 1,048,588 bytes.
 const BATCH_BYTES_MAX: usize = 1_000_000;
@@ -21,7 +21,7 @@ const RECORD_ERRORS: [ErrorCode; 4] =
 
 /// Why a flush failed. Records are identified by the numbers that were passed to [`Producer::add`].
 #[derive(Debug)]
-pub(crate) enum FlushError {
+pub enum FlushError {
     /// The broker rejected this record. `written` has the records that this flush has written, in order. They include
     /// all records before the rejected one.
     Rejected { number: u64, error: AdminError, written: Vec<u64> },
@@ -36,7 +36,7 @@ impl From<AdminError> for FlushError {
 }
 
 /// Buffers records until they are flushed.
-pub(crate) struct Producer {
+pub struct Producer {
     codec: Compression,
     identity: Option<(ProducerId, ProducerEpoch)>,
     topics: BTreeMap<String, Topic>,
@@ -70,7 +70,7 @@ struct Batch {
 }
 
 impl Record {
-    pub(crate) fn push_to(&self, builder: &mut BatchBuilder) -> Result<(), BatchError> {
+    pub fn push_to(&self, builder: &mut BatchBuilder) -> Result<(), BatchError> {
         let headers: Vec<_> = self.headers.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
         let key = self.key.as_deref();
         let value = self.value.as_deref();
@@ -78,7 +78,7 @@ impl Record {
     }
 
     /// An upper bound on the record's encoded size.
-    pub(crate) fn size_estimate(&self) -> usize {
+    pub fn size_estimate(&self) -> usize {
         let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
         let headers = self.headers.iter().map(|(name, value)| name.len() + len(value) + RECORD_OVERHEAD_BYTES);
         RECORD_OVERHEAD_BYTES + len(&self.key) + len(&self.value) + headers.sum::<usize>()
@@ -87,18 +87,18 @@ impl Record {
 
 impl Producer {
     /// Creates a producer. `seed` selects the initial partition for records without a key.
-    pub(crate) fn new(codec: Compression, seed: usize, ignores_keys: bool) -> Self {
+    pub fn new(codec: Compression, seed: usize, ignores_keys: bool) -> Self {
         Self { codec, identity: None, topics: BTreeMap::new(), buffered_bytes: 0, seed, ignores_keys }
     }
 
     /// The size of the records that have not been flushed yet.
-    pub(crate) fn buffered_bytes(&self) -> usize {
+    pub fn buffered_bytes(&self) -> usize {
         self.buffered_bytes
     }
 
     /// Buffers a record. If `partition` is `None`, the partitioner chooses one. Each record must have a higher `number`
     /// than the previous one.
-    pub(crate) async fn add(
+    pub async fn add(
         &mut self,
         admin: &mut Admin,
         topic: &str,
@@ -143,7 +143,7 @@ impl Producer {
     }
 
     /// Discovers partitions that have been added to the topics that this producer writes to.
-    pub(crate) async fn refresh(&mut self, admin: &mut Admin) -> Result<(), AdminError> {
+    pub async fn refresh(&mut self, admin: &mut Admin) -> Result<(), AdminError> {
         for (name, topic) in &mut self.topics {
             let count = admin.open_topic(name).await?.partitions.len();
             topic.partitions.resize_with(count.max(topic.partitions.len()), Queue::default);
@@ -152,7 +152,7 @@ impl Producer {
     }
 
     /// Sends all buffered records. On success, all of them have been acknowledged.
-    pub(crate) async fn flush(&mut self, admin: &mut Admin) -> Result<(), FlushError> {
+    pub async fn flush(&mut self, admin: &mut Admin) -> Result<(), FlushError> {
         let identity = match self.identity {
             Some(identity) => identity,
             None => admin.init_producer().await?,

@@ -4,28 +4,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
+use streamkeeper_base::types::{CollectMap, ErrorCode, TopicId};
+use streamkeeper_protocol::batch::{BatchError, Record, RecordIter, TimestampType, records, split};
+use streamkeeper_protocol::messages::fetch_response::PartitionData;
+
 use super::batch_filter::BatchFilter;
-use crate::client::admin::{Admin, AdminError, FetchPosition, Isolation, OffsetSpec, TopicPartition, all};
-use crate::protocol::batch::{BatchError, Record, RecordIter, TimestampType, records, split};
-use crate::protocol::messages::fetch_response::PartitionData;
-use crate::types::{CollectMap, ErrorCode, TopicId};
+use crate::admin::{Admin, AdminError, FetchPosition, Isolation, OffsetSpec, TopicPartition, all};
 
 /// The maximum decompressed size of a batch.
-pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024 * 1024;
+pub const BATCH_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 /// A fetched record with its partition and offset.
 #[derive(Debug)]
-pub(crate) struct FetchedRecord<'a> {
-    pub(crate) partition: &'a TopicPartition,
-    pub(crate) offset: i64,
-    pub(crate) leader_epoch: Option<i32>,
-    pub(crate) timestamp_type: TimestampType,
-    pub(crate) record: Record<'a>,
+pub struct FetchedRecord<'a> {
+    pub partition: &'a TopicPartition,
+    pub offset: i64,
+    pub leader_epoch: Option<i32>,
+    pub timestamp_type: TimestampType,
+    pub record: Record<'a>,
 }
 
 /// How [`RecordReader::poll`] continues after a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Visit {
+pub enum Visit {
     Continue,
     Stop,
     /// Stop without consuming the record, so that a later poll delivers it again.
@@ -40,14 +41,14 @@ impl From<ControlFlow<()>> for Visit {
 
 /// A position that was out of range and was reset to the nearest valid offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct OffsetReset {
-    pub(crate) partition: TopicPartition,
-    pub(crate) from: i64,
+pub struct OffsetReset {
+    pub partition: TopicPartition,
+    pub from: i64,
 }
 
 /// An error while fetching or decoding records.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ReadError {
+pub enum ReadError {
     #[error(transparent)]
     Admin(#[from] AdminError),
     #[error("partition {partition}, offset {offset}: {error}")]
@@ -60,16 +61,16 @@ pub(crate) enum ReadError {
 
 /// Fetches records from a set of partitions and tracks the position in each, like a consumer with manual assignment.
 #[derive(Debug)]
-pub(crate) struct RecordReader {
+pub struct RecordReader {
     /// The next offset to read, by partition.
-    pub(crate) positions: BTreeMap<TopicPartition, i64>,
+    pub positions: BTreeMap<TopicPartition, i64>,
     /// The exclusive end offsets. A partition without one is read indefinitely.
-    pub(crate) ends: BTreeMap<TopicPartition, i64>,
+    pub ends: BTreeMap<TopicPartition, i64>,
     /// The ids of the topics that the positions belong to. For these topics, a poll fails if the topic has been
     /// replaced or its log has been truncated.
-    pub(crate) topic_ids: BTreeMap<String, TopicId>,
+    pub topic_ids: BTreeMap<String, TopicId>,
     /// The offsets from the first open transaction to the log end. Polls update it unless the partition has an end.
-    pub(crate) unstable: BTreeMap<TopicPartition, Range<i64>>,
+    pub unstable: BTreeMap<TopicPartition, Range<i64>>,
     /// The position at which each partition's last poll ended. An entry does not apply if the position has been moved.
     polled: BTreeMap<TopicPartition, FetchPosition>,
     isolation: Isolation,
@@ -80,7 +81,7 @@ pub(crate) struct RecordReader {
 
 impl RecordReader {
     /// Creates a reader without any partitions.
-    pub(crate) fn new(isolation: Isolation) -> Self {
+    pub fn new(isolation: Isolation) -> Self {
         Self {
             positions: BTreeMap::new(),
             ends: BTreeMap::new(),
@@ -106,13 +107,13 @@ impl RecordReader {
     }
 
     /// Whether all partitions have reached their end offset.
-    pub(crate) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.unread_positions().is_empty()
     }
 
     /// Fetches records and passes them to `on_record`, in offset order within each partition, until `on_record` ends
     /// the poll. Waits up to `wait` for data. Returns the positions that were out of range and have been reset.
-    pub(crate) async fn poll<V: Into<Visit>>(
+    pub async fn poll<V: Into<Visit>>(
         &mut self,
         admin: &mut Admin,
         wait: Duration,
@@ -211,7 +212,7 @@ impl RecordReader {
 }
 
 /// Returns the topics that no longer exist with these ids.
-pub(crate) async fn replaced_topics(
+pub async fn replaced_topics(
     admin: &mut Admin,
     topic_ids: &BTreeMap<String, TopicId>,
 ) -> Result<BTreeSet<String>, AdminError> {
@@ -230,7 +231,7 @@ pub(crate) async fn replaced_topics(
 }
 
 /// Looks up the earliest and the latest offset of each partition with `ListOffsets`. Returns them in that order.
-pub(crate) async fn earliest_and_latest_offsets(
+pub async fn earliest_and_latest_offsets(
     admin: &mut Admin,
     partitions: &[TopicPartition],
     isolation: Isolation,

@@ -2,20 +2,21 @@
 
 use std::time::Duration;
 
+use streamkeeper_base::config::ConfigError;
+use streamkeeper_base::types::{ErrorCode, ScramMechanism};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
+use streamkeeper_security::sasl::{Mechanism, write_plain};
+use streamkeeper_security::{Settings, Stream, is_same_secret, jaas, scram};
+
 use super::tokens::TokenProvider;
-use crate::client::{Client, ClientError};
-use crate::config::ConfigError;
-use crate::protocol::message;
-use crate::protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
-use crate::security::sasl::{Mechanism, write_plain};
-use crate::security::{Settings, Stream, is_same_secret, jaas, scram};
-use crate::types::{ErrorCode, ScramMechanism};
+use crate::{Client, ClientError};
 
 /// The version of both `SaslHandshake` and `SaslAuthenticate`. It is the first that wraps SASL messages in Kafka
 /// requests and reports the session lifetime, and is supported since Kafka 2.2.
 const VERSION: i16 = 1;
 
-pub(in crate::client) enum Credentials {
+pub(crate) enum Credentials {
     /// SASL/SCRAM, or SASL/PLAIN if `scram` is `None`.
     Password { scram: Option<ScramMechanism>, user: String, password: String },
     /// SASL/OAUTHBEARER.
@@ -47,10 +48,7 @@ impl Credentials {
     }
 
     /// Authenticates or re-authenticates. Returns the session lifetime, or `None` if the session does not expire.
-    pub(in crate::client) async fn authenticate(
-        &self,
-        client: &mut Client<impl Stream>,
-    ) -> Result<Option<Duration>, ClientError> {
+    pub(crate) async fn authenticate(&self, client: &mut Client<impl Stream>) -> Result<Option<Duration>, ClientError> {
         let final_response = match self {
             Self::Password { scram: None, user, password } => {
                 start_exchange(client, Mechanism::Plain, write_plain(user, password)).await?

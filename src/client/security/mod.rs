@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use rustls::ClientConfig;
+use streamkeeper_base::config::{ConfigError, SecurityProtocol};
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_security::{Settings, Stream, tls};
 
 use super::transport;
-use crate::config::{ConfigError, SecurityProtocol};
-use crate::security::{Settings, Stream, tls};
-use crate::types::CollectMap;
 pub(super) use authentication::Credentials;
 
 /// TLS and SASL settings for [`Admin::connect_with`](super::Admin::connect_with).
@@ -30,12 +30,12 @@ pub(super) use authentication::Credentials;
 pub struct Security {
     pub(super) tls: Option<Arc<ClientConfig>>,
     pub(super) credentials: Option<Arc<Credentials>>,
-    #[cfg(test)]
+    #[cfg(any(test, feature = "test-support"))]
     dial: Option<Dial>,
 }
 
 /// Connects within a simulated network.
-#[cfg(test)]
+#[cfg(any(test, feature = "test-support"))]
 type Dial = Arc<dyn Fn(&str) -> io::Result<Box<dyn Stream>> + Send + Sync>;
 
 impl Security {
@@ -53,27 +53,29 @@ impl Security {
         Ok(Self {
             tls: if protocol.has_tls { Some(tls::client_config(&settings)?) } else { None },
             credentials: if protocol.has_sasl { Some(Arc::new(Credentials::new(&settings)?)) } else { None },
-            #[cfg(test)]
+            #[cfg(any(test, feature = "test-support"))]
             dial: None,
         })
     }
 
     /// Whether the client authenticates with SASL.
-    #[cfg(feature = "cli")]
-    pub(crate) fn has_sasl(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_sasl(&self) -> bool {
         self.credentials.is_some()
     }
 
     /// Creates a configuration that connects through `dial` instead of real sockets.
-    #[cfg(test)]
-    pub(crate) fn simulated(dial: Dial) -> Self {
+    #[cfg(any(test, feature = "test-support"))]
+    #[doc(hidden)]
+    pub fn simulated(dial: Dial) -> Self {
         Self { dial: Some(dial), ..Self::default() }
     }
 
     /// Connects to `host:port` and performs the TLS handshake if TLS is configured. Does not perform SASL
     /// authentication.
-    pub(crate) async fn open(&self, address: &str) -> io::Result<Box<dyn Stream>> {
-        #[cfg(test)]
+    #[doc(hidden)]
+    pub async fn open(&self, address: &str) -> io::Result<Box<dyn Stream>> {
+        #[cfg(any(test, feature = "test-support"))]
         if let Some(dial) = &self.dial {
             return dial(address);
         }

@@ -14,13 +14,13 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::ClientConfig;
 use rustls::pki_types::UnixTime;
 use serde_json::Value;
+use streamkeeper_base::config::ConfigError;
+use streamkeeper_security::sasl::write_bearer;
+use streamkeeper_security::{Settings, expiry, file_of_url, jaas, read_text, tls};
 use tokio::sync::Mutex;
 
-use crate::client::url::HttpUrl;
-use crate::client::{ClientError, http, transport};
-use crate::config::ConfigError;
-use crate::security::sasl::write_bearer;
-use crate::security::{Settings, expiry, file_of_url, jaas, read_text, tls};
+use crate::url::HttpUrl;
+use crate::{ClientError, http, transport};
 
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 /// The characters that form encoding escapes.
@@ -29,7 +29,7 @@ const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 /// The lifetime assumed for a token without an expiry.
 const DEFAULT_LIFETIME_SECONDS: u64 = 60;
 
-pub(in crate::client) struct TokenProvider {
+pub(crate) struct TokenProvider {
     source: Source,
     /// The SASL extensions (KIP-342), each as `name=value`.
     extensions: Vec<String>,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 /// The kind of error that an API returns while the broker is stopping, has failed or has a full disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outage {
+pub enum Outage {
     /// Partition leader errors, such as `NOT_LEADER_OR_FOLLOWER`.
     Partition,
     /// Coordinator errors, such as `NOT_COORDINATOR`.
@@ -16,7 +16,7 @@ pub(crate) enum Outage {
 /// Whether a request carries group member metadata. The coordinator stores that metadata, so the request's size is
 /// limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Membership {
+pub enum Membership {
     /// `JoinGroup` or `StreamsGroupInitialize`. Carries member metadata.
     Join,
     /// A KIP-848, KIP-932 or KIP-1071 heartbeat. Carries member metadata, and clients treat `GROUP_ID_NOT_FOUND` in the
@@ -28,7 +28,7 @@ pub(crate) enum Membership {
 
 /// The kind of data in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Payload {
+pub enum Payload {
     /// Record batches. The response may be large or delayed, and counts towards the consumer quota.
     Records,
     /// A description of state. Its size depends on the state, so a small request can have a large response.
@@ -39,7 +39,7 @@ pub(crate) enum Payload {
 
 /// The coordinators to which clients send requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CoordinatorType {
+pub enum CoordinatorType {
     /// The coordinator of a group.
     Group,
     /// The coordinator of a transactional id.
@@ -48,7 +48,7 @@ pub(crate) enum CoordinatorType {
 
 /// The role of a request in an application's workload. It determines which faults chaos mode injects, and how often.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Traffic {
+pub enum Traffic {
     Read,
     Write,
     PeriodicRead,
@@ -57,12 +57,14 @@ pub(crate) enum Traffic {
 
 impl Traffic {
     /// Whether a request can change state, so that a lost response differs from a disconnect.
-    pub(crate) const fn is_write(self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_write(self) -> bool {
         matches!(self, Self::Write | Self::PeriodicWrite)
     }
 
     /// Whether even idle clients send these requests often.
-    pub(crate) const fn is_periodic(self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_periodic(self) -> bool {
         matches!(self, Self::PeriodicRead | Self::PeriodicWrite)
     }
 }

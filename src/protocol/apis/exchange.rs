@@ -59,10 +59,10 @@ mod tests {
     use bytes::BytesMut;
 
     use super::*;
-    use crate::protocol::apis::frame::append_frame;
-    use crate::protocol::message;
-    use crate::protocol::messages::consumer_group_describe_response::{DescribedGroup, Member};
-    use crate::protocol::messages::{ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
+    use crate::apis::frame::append_frame;
+    use crate::message;
+    use crate::messages::consumer_group_describe_response::{DescribedGroup, Member};
+    use crate::messages::{ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 
     #[test]
     fn request_encodes_to_kafka_wire_format() {
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn typed_and_enum_requests_encode_identically() {
         let request = ApiVersionsRequest::default();
-        let expected = crate::protocol::Request::from(request.clone()).encode(3, 1, Some("c")).unwrap();
+        let expected = crate::Request::from(request.clone()).encode(3, 1, Some("c")).unwrap();
         assert_eq!(request.encode_as(18, 3, 1, Some("c")).unwrap(), expected);
     }
 }

@@ -5,7 +5,7 @@ use kafka_wire::RequestHeader;
 use kafka_wire_core::{ApiVersion, BufferTarget, DecodeLimits, Decoder, EncodeError, Encoder, KafkaEncode};
 
 use super::{ApiKey, WireError};
-use crate::protocol::message;
+use crate::message;
 
 /// The size of a frame's length prefix.
 const PREFIX_BYTES: usize = 4;
@@ -21,7 +21,7 @@ const REQUEST_STRING_BYTES_MAX: usize = i16::MAX as usize;
 /// Encodes a message's body. It is a trait object so that the framing is not compiled again for each message type.
 type EncodeBody<'a> = &'a dyn Fn(&mut Encoder<BufferTarget<'_>>) -> Result<(), EncodeError>;
 
-pub(in crate::protocol) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
+pub(crate) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
     let string_bytes_max = bytes.len();
     decoder_with(bytes, string_bytes_max)
 }

@@ -5,7 +5,7 @@ use kafka_wire_core::{Decoder, TagOutcome};
 
 use super::frame::decoder;
 use super::{ApiKey, UNSTABLE_FROM, WireError};
-use crate::protocol::StrBytes;
+use crate::StrBytes;
 
 /// The position of the version in a request header, after the API key.
 const VERSION_AT: usize = 2;
@@ -114,7 +114,7 @@ impl Header {
 
 /// Reads `acks` from the start of a `Produce` frame, even if its version is too old to be supported. Returns `None` if
 /// `prefix` is too short or malformed.
-pub(crate) fn produce_acks(prefix: &Bytes) -> Option<i16> {
+pub fn produce_acks(prefix: &Bytes) -> Option<i16> {
     const TRANSACTIONAL_ID_SINCE: i16 = 3;
     let (Header { version, .. }, body) = Header::decode(prefix, Numbering::default()).ok()?;
     let mut decoder = decoder(body).ok()?;

@@ -17,19 +17,24 @@ use bytes::{Bytes, BytesMut};
 use kafka_wire::{KafkaMessage, ResponseHeader, RetainedFootprint, RetainedSize};
 use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
-pub(crate) use self::columns::{CoordinatorType, Membership, Outage, Payload, Traffic};
+#[doc(hidden)]
+pub use self::columns::{CoordinatorType, Membership, Outage, Payload, Traffic};
 use self::columns::{RecordsField, for_each_field, optional};
 pub use self::error::WireError;
 use self::exchange::Exchange;
 pub(super) use self::frame::decoder;
 use self::frame::{append_frame, request_frame, response_header_version};
-pub(crate) use self::header::produce_acks;
+#[doc(hidden)]
+pub use self::header::produce_acks;
 pub use self::header::{Header, Numbering};
+pub(crate) use self::specs::Keep;
 pub(super) use self::specs::Specified;
-pub(crate) use self::specs::{Injection, Item, ItemKey, Keep};
+#[doc(hidden)]
+pub use self::specs::{Injection, Item, ItemKey};
+use streamkeeper_base::types::ErrorCode;
+
 use super::shape::{self, Footprint, Layout, Shaped};
 use super::{Segments, StrBytes, fetch_frame, message, messages};
-use crate::types::ErrorCode;
 
 macro_rules! apis {
     ($(
@@ -85,30 +90,30 @@ macro_rules! apis {
                 match self { $(Self::$name => ($advertised_min, $max),)+ }
             }
 
-            pub(crate) const fn outage(self) -> Outage {
+            pub const fn outage(self) -> Outage {
                 match self { $(Self::$name => Outage::$outage,)+ }
             }
 
-            pub(crate) const fn membership(self) -> Membership {
+            pub const fn membership(self) -> Membership {
                 match self { $(Self::$name => Membership::$membership,)+ }
             }
 
-            pub(crate) const fn payload(self) -> Payload {
+            pub const fn payload(self) -> Payload {
                 match self { $(Self::$name => Payload::$payload,)+ }
             }
 
             /// The coordinator to which clients send this API's requests, if any.
-            pub(crate) const fn coordinator(self) -> Option<CoordinatorType> {
+            pub const fn coordinator(self) -> Option<CoordinatorType> {
                 match self { $(Self::$name => optional!($(CoordinatorType::$coordinator)?),)+ }
             }
 
             /// The kind of traffic that this API is in a workload, or `None` if chaos mode leaves it alone.
-            pub(crate) const fn traffic(self) -> Option<Traffic> {
+            pub const fn traffic(self) -> Option<Traffic> {
                 match self { $(Self::$name => optional!($(Traffic::$traffic)?),)+ }
             }
 
             /// The fields by which a fault can select this API's items.
-            pub(crate) const fn item_keys(self) -> &'static [ItemKey] {
+            pub const fn item_keys(self) -> &'static [ItemKey] {
                 match self { $(Self::$name => <messages::$request as Specified>::SPEC.selection.keys(),)+ }
             }
 
@@ -144,7 +149,7 @@ macro_rules! apis {
         /// A request of an API that has a `chaos` column. Chaos mode matches on it exhaustively.
         #[derive(Clone, Copy, Debug)]
         #[allow(dead_code, reason = "for some APIs, the faults do not depend on the request's content")]
-        pub(crate) enum WorkloadRequest<'a> {
+        pub enum WorkloadRequest<'a> {
             $($(
                 #[doc = stringify!($traffic)]
                 $name(&'a messages::$request),
@@ -244,7 +249,7 @@ macro_rules! apis {
             ///
             /// An item can take four bytes in a decoded request and hundreds in the response. If the entries alone are
             /// too large, the only way to reject the request is to close the connection.
-            pub(crate) fn response_entry_bytes(&self) -> usize {
+            pub fn response_entry_bytes(&self) -> usize {
                 match self { $(Self::$name(body) => (messages::$request::SPEC.entry_bytes)(body),)+ }
             }
 
@@ -252,13 +257,13 @@ macro_rules! apis {
             ///
             /// Fails with `INVALID_TOPIC_EXCEPTION` if overlong topic names would cause too much work. The whole request
             /// must then be rejected.
-            pub(crate) fn normalize(&mut self) -> Result<(), ErrorCode> {
+            pub fn normalize(&mut self) -> Result<(), ErrorCode> {
                 match self { $(Self::$name(body) => (messages::$request::SPEC.normalize)(body),)+ }
             }
 
             /// Calls `keep` for each item and removes the items that it rejects. A request that cannot be split is a
             /// single item, and stays unchanged.
-            pub(crate) fn retain_items(&mut self, version: i16, keep: &mut Keep<'_>) {
+            pub fn retain_items(&mut self, version: i16, keep: &mut Keep<'_>) {
                 match self { $(Self::$name(body) => messages::$request::SPEC.selection.retain(body, version, keep),)+ }
             }
         }
@@ -266,7 +271,7 @@ macro_rules! apis {
         impl Response {
             /// Merges the responses to the two parts of a request that [`Request::retain_items`] has split. If both
             /// responses have an entry for an item, the entry of `failed` wins.
-            pub(crate) fn merge_entries(&mut self, failed: Self) {
+            pub fn merge_entries(&mut self, failed: Self) {
                 match self {
                     $(Self::$name(body) => {
                         let Self::$name(failed) = failed else { return };
@@ -279,7 +284,7 @@ macro_rules! apis {
         #[allow(unused_variables, reason = "a column may be empty")]
         impl Request {
             /// The request and its kind of traffic, or `None` if chaos mode leaves its API alone.
-            pub(crate) fn as_workload(&self) -> Option<(WorkloadRequest<'_>, Traffic)> {
+            pub fn as_workload(&self) -> Option<(WorkloadRequest<'_>, Traffic)> {
                 match self {
                     $(Self::$name(body) => optional!($((WorkloadRequest::$name(body), Traffic::$traffic))?),)+
                 }
@@ -289,12 +294,12 @@ macro_rules! apis {
         #[allow(unused_variables, reason = "a column may be empty")]
         impl Response {
             /// Sets the throttle time, if the API has that field.
-            pub(crate) fn set_throttle_time(&mut self, throttle_time_ms: i32) {
+            pub fn set_throttle_time(&mut self, throttle_time_ms: i32) {
                 match self { $(Self::$name(body) => { $(body.$throttle = throttle_time_ms;)? })+ }
             }
 
             /// The size of the records, or `None` if the API returns no records.
-            pub(crate) fn record_bytes(&self) -> Option<usize> {
+            pub fn record_bytes(&self) -> Option<usize> {
                 match self {
                     $(Self::$name(body) => optional!($({
                         let mut bytes = 0;
@@ -312,7 +317,7 @@ macro_rules! apis {
             }
 
             /// The top-level error code, if the API has one.
-            pub(crate) fn top_level_error_mut(&mut self) -> Option<&mut i16> {
+            pub fn top_level_error_mut(&mut self) -> Option<&mut i16> {
                 match self { $(Self::$name(body) => optional!($(&mut body.$top)?),)+ }
             }
 
@@ -335,7 +340,7 @@ macro_rules! apis {
             }
 
             /// The size and number of the response's allocations.
-            pub(crate) fn heap(&self) -> RetainedFootprint {
+            pub fn heap(&self) -> RetainedFootprint {
                 match self { $(Self::$name(body) => body.retained_size(),)+ }
             }
 
@@ -706,7 +711,8 @@ impl Request {
     /// Computes the memory that [`Request::decode`] would need, without allocating.
     ///
     /// Fails if the version is unsupported, or if the request is truncated or exceeds the decode budget.
-    pub(crate) fn footprint(api: ApiKey, version: i16, body: &[u8]) -> Result<Footprint, WireError> {
+    #[doc(hidden)]
+    pub fn footprint(api: ApiKey, version: i16, body: &[u8]) -> Result<Footprint, WireError> {
         /// Slicing a frame for the first time allocates its reference count.
         const SHARED_FRAME_BYTES: usize = 64;
         api.check_supported(version)?;

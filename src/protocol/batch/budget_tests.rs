@@ -1,11 +1,11 @@
 //! Tests for validating, reading and rewriting batches within the memory budget.
 
 use bytes::BytesMut;
+use streamkeeper_base::memory::{Budget, Purpose};
+use streamkeeper_base::types::{ErrorCode, Offset, TimestampMs};
 
 use super::header::assemble;
 use super::*;
-use crate::memory::{Budget, Purpose};
-use crate::types::{ErrorCode, Offset, TimestampMs};
 
 const MIB: usize = 1024 * 1024;
 

@@ -2,11 +2,11 @@
 //! `MemoryRecordsBuilder`.
 
 use bytes::BytesMut;
+use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 use super::header::assemble;
 use super::record::{self, RecordFields};
 use super::{Attributes, BatchError, BatchHeader, Compression, TimestampType};
-use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// A record to add to a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

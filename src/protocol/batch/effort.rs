@@ -18,7 +18,7 @@ const CODEC_BYTES_PER_COST: usize = 8;
 
 /// The work that validation may still do.
 #[derive(Debug)]
-pub(crate) struct Effort {
+pub struct Effort {
     /// `None` if there is no limit.
     limit: Option<usize>,
     spent: usize,
@@ -30,26 +30,26 @@ pub(crate) struct Effort {
 pub(super) struct Exhausted;
 
 impl Effort {
-    pub(crate) const fn unlimited() -> Self {
+    pub const fn unlimited() -> Self {
         Self { limit: None, spent: 0, may_block: true }
     }
 
     /// With this effort, validation stops when it would cost more than `limit`, or would have to wait for memory.
-    pub(crate) const fn up_to(limit: usize) -> Self {
+    pub const fn up_to(limit: usize) -> Self {
         Self { limit: Some(limit), spent: 0, may_block: false }
     }
 
     /// Like [`Effort::up_to`], but validation waits for memory.
-    pub(crate) const fn blocking_up_to(limit: usize) -> Self {
+    pub const fn blocking_up_to(limit: usize) -> Self {
         Self { limit: Some(limit), spent: 0, may_block: true }
     }
 
     /// Whether validation has stopped early. Its results are then void, and it must be repeated with more effort.
-    pub(crate) fn is_exhausted(&self) -> bool {
+    pub fn is_exhausted(&self) -> bool {
         self.limit.is_some_and(|limit| self.spent > limit)
     }
 
-    pub(crate) const fn spent(&self) -> usize {
+    pub const fn spent(&self) -> usize {
         self.spent
     }
 

@@ -1,7 +1,8 @@
 //! Errors from reading and writing record batches.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::Compression;
-use crate::types::ErrorCode;
 
 /// An error reading or writing a record batch.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -82,7 +83,8 @@ pub enum BatchError {
 
 impl BatchError {
     /// Whether the cause is a lack of memory, not the content of the batch.
-    pub(crate) const fn is_memory_error(&self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_memory_error(&self) -> bool {
         matches!(self, Self::MemoryLimit { .. } | Self::OutOfMemory)
     }
 

@@ -1,7 +1,8 @@
 //! Golden tests with batches written by real clients. `testdata/README.md` describes how they were generated.
 
+use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+
 use super::*;
-use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The base timestamp of the golden batches.
 const T: i64 = 1_700_000_000_000;

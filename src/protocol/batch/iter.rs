@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 
+use streamkeeper_base::types::TimestampMs;
+
 use super::record::{Headers, Record, parse_record};
 use super::varint::{ByteSource, Stream};
 use super::{BatchError, BatchHeader, TimestampType};
-use crate::types::TimestampMs;
 
 /// Decompresses the records of a complete batch, for use with [`RecordIter`]. Memory is allocated only as output is
 /// produced.
@@ -87,6 +88,7 @@ pub struct RecordIter<'a> {
 impl<'a> RecordIter<'a> {
     /// Creates an iterator over `bytes`, the output of [`records`] for the batch with this header.
     #[must_use]
+    #[doc(hidden)]
     pub fn new(header: &BatchHeader, bytes: &'a [u8]) -> Self {
         Self { cursor: RecordCursor::new(header), bytes }
     }
@@ -145,6 +147,7 @@ impl<'a> RecordShapes<'a> {
     ///
     /// # Errors
     /// [`BatchError`] if the batch is truncated or its decoder cannot be initialized.
+    #[doc(hidden)]
     pub fn new(header: &BatchHeader, batch: &'a [u8], max: usize, record_bytes_max: usize) -> Result<Self, BatchError> {
         let codec = header.attributes.compression()?;
         let payload = header.payload(batch)?;

@@ -1,10 +1,10 @@
 //! Tests with malformed input: decompression bombs and randomly corrupted batches.
 
 use proptest::prelude::*;
+use streamkeeper_base::types::{ErrorCode, TimestampMs};
 
 use super::header::assemble;
 use super::*;
-use crate::types::{ErrorCode, TimestampMs};
 
 fn rules(max_message_bytes: i32) -> Rules<'static> {
     Rules {
@@ -100,7 +100,7 @@ fn build(codec: Compression, inputs: &[OwnedRecord]) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(300))]
+    #![proptest_config(streamkeeper_base::seeded!(300))]
 
     #[test]
     fn records_round_trip(codec in any_codec(), inputs in prop::collection::vec(any_record(), 1..20)) {

@@ -38,19 +38,27 @@ mod malformed_tests;
 
 pub use builder::{BatchBuilder, NewRecord};
 pub use codec::Compression;
-pub(crate) use effort::Effort;
+#[doc(hidden)]
+pub use effort::Effort;
 pub use error::BatchError;
-pub(crate) use header::assemble;
+#[doc(hidden)]
+pub use header::assemble;
 pub use header::{
     Attributes, BatchHeader, BatchMeta, TimestampType, add_to_sequence, set_base_offset, set_leader_epoch,
     set_max_timestamp,
 };
 pub use iter::{RecordIter, RecordShape, RecordShapes, records};
-pub(crate) use record::transaction_marker_key;
+#[doc(hidden)]
+pub use record::transaction_marker_key;
 pub use record::{Headers, Record};
-pub(crate) use retain::retain;
-pub(crate) use split::split;
-pub(crate) use stream::{Chunk, RecordInfo, RecordStream};
+#[doc(hidden)]
+pub use retain::retain;
+#[doc(hidden)]
+pub use split::split;
+#[doc(hidden)]
+pub use stream::{Chunk, RecordInfo, RecordStream};
 pub use validate::{Invalid, RecordError, Rules, Validated, decompressed_bytes_max, validate};
-pub(crate) use validate::{validate_with_effort, validate_within};
-pub(crate) use varint::FieldKind;
+#[doc(hidden)]
+pub use validate::{validate_with_effort, validate_within};
+#[doc(hidden)]
+pub use varint::FieldKind;

@@ -1,11 +1,12 @@
 //! Reads and writes a single record: length, attributes, timestamp delta, offset delta, key, value and headers.
 
+use streamkeeper_base::types::TimestampMs;
+
 use super::varint::{ByteSource, read_varint, read_varlong, write_varlong};
 use super::{BatchError, FieldKind};
-use crate::types::TimestampMs;
 
 /// The key of the control record that ends a transaction: the version and the marker type, two bytes each.
-pub(crate) fn transaction_marker_key(is_commit: bool) -> [u8; 4] {
+pub fn transaction_marker_key(is_commit: bool) -> [u8; 4] {
     [0, 0, 0, u8::from(is_commit)]
 }
 

@@ -2,18 +2,19 @@
 
 use std::io::{self, BufReader, Read};
 
+use streamkeeper_base::memory::Budget;
+use streamkeeper_base::types::TimestampMs;
+
 use super::header::seal;
 use super::stream::reserve;
 use super::varint::{ByteSource, Stream, read_varint, read_varlong, write_varlong};
 use super::{BatchError, BatchHeader, TimestampType};
-use crate::memory::Budget;
-use crate::types::TimestampMs;
 
 /// Rewrites `batch` with only the records whose index satisfies `keep`. At least one record must be kept. Offsets,
 /// producer and codec are preserved. If `delete_horizon` is given, it is set on the new batch.
 ///
 /// The records must have been validated: their fields are copied without being parsed.
-pub(crate) fn retain(
+pub fn retain(
     header: &BatchHeader,
     batch: &[u8],
     keep: &dyn Fn(u32) -> bool,

@@ -6,13 +6,13 @@ use super::{BatchError, BatchHeader};
 ///
 /// The iteration ends after the first error. A partial batch yields [`BatchError::Truncated`]. This error is normal at
 /// the end of a `Fetch` response, whose last batch may be cut off.
-pub(crate) const fn split(bytes: &[u8]) -> Split<'_> {
+pub const fn split(bytes: &[u8]) -> Split<'_> {
     Split { rest: bytes }
 }
 
 /// The iterator returned by [`split()`]. It yields each batch's header and all its bytes, including the header's.
 #[derive(Clone, Debug)]
-pub(crate) struct Split<'a> {
+pub struct Split<'a> {
     rest: &'a [u8],
 }
 
@@ -40,7 +40,7 @@ impl<'a> Iterator for Split<'a> {
 
 #[cfg(test)]
 mod tests {
-    use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, NewRecord, split};
+    use crate::batch::{BatchBuilder, BatchError, BatchHeader, NewRecord, split};
 
     const MAGIC_AT: usize = 16;
 

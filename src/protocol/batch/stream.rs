@@ -1,36 +1,37 @@
 //! Reads the records of a batch within the memory budget. Fields are delivered in chunks, so a record need not fit in
 //! memory.
 
+use streamkeeper_base::memory::{Budget, Purpose, Reservation};
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::iter::RecordCursor;
 use super::record::parse_record;
 use super::varint::{ByteSource, FieldKind, Stream};
 use super::{BatchError, BatchHeader, Compression};
-use crate::memory::{Budget, Purpose, Reservation};
-use crate::types::{Offset, TimestampMs};
 
 /// A part of a field. An empty field has one empty chunk, and a null field has none.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Chunk<'a> {
-    pub(crate) kind: FieldKind,
+pub struct Chunk<'a> {
+    pub kind: FieldKind,
     /// The declared length of the whole field.
-    pub(crate) field_len: usize,
+    pub field_len: usize,
     /// Whether the field starts with this chunk.
-    pub(crate) is_first: bool,
-    pub(crate) bytes: &'a [u8],
+    pub is_first: bool,
+    pub bytes: &'a [u8],
 }
 
 /// A record without its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordInfo {
-    pub(crate) offset: Offset,
-    pub(crate) timestamp: TimestampMs,
-    pub(crate) has_key: bool,
-    pub(crate) is_tombstone: bool,
-    pub(crate) header_count: u32,
+pub struct RecordInfo {
+    pub offset: Offset,
+    pub timestamp: TimestampMs,
+    pub has_key: bool,
+    pub is_tombstone: bool,
+    pub header_count: u32,
 }
 
 /// Streams the records of one batch. It holds a [`Purpose::Decompression`] reservation, so its owner must not block.
-pub(crate) struct RecordStream<'a> {
+pub struct RecordStream<'a> {
     base_offset: Offset,
     cursor: RecordCursor,
     stream: Stream<'a>,
@@ -40,7 +41,7 @@ pub(crate) struct RecordStream<'a> {
 impl<'a> RecordStream<'a> {
     /// Starts streaming `batch`, a complete batch that starts with `header`. Blocks until the memory that the codec
     /// needs is available.
-    pub(crate) fn new(header: &BatchHeader, batch: &'a [u8], budget: &Budget) -> Result<Self, BatchError> {
+    pub fn new(header: &BatchHeader, batch: &'a [u8], budget: &Budget) -> Result<Self, BatchError> {
         let codec = header.attributes.compression()?;
         let payload = header.payload(batch)?;
         let memory = reserve(budget, codec, payload, 0)?;
@@ -49,7 +50,7 @@ impl<'a> RecordStream<'a> {
     }
 
     /// Calls `visit` with each chunk of the next record, then returns the record's metadata.
-    pub(crate) fn next(&mut self, visit: impl FnMut(Chunk<'_>)) -> Result<Option<RecordInfo>, BatchError> {
+    pub fn next(&mut self, visit: impl FnMut(Chunk<'_>)) -> Result<Option<RecordInfo>, BatchError> {
         let base_offset = self.base_offset;
         let mut input = VisitingInput { stream: &mut self.stream, visit };
         let record = self.cursor.step(&mut input, |cursor, input| {
@@ -66,7 +67,7 @@ impl<'a> RecordStream<'a> {
     }
 
     /// How many bytes have been decompressed so far.
-    pub(crate) fn bytes_read(&self) -> usize {
+    pub fn bytes_read(&self) -> usize {
         self.stream.bytes_read()
     }
 }

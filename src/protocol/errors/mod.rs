@@ -6,11 +6,12 @@
 
 use std::collections::BTreeSet;
 
-pub(crate) use super::apis::Injection;
+pub use super::apis::Injection;
+use streamkeeper_base::types::ErrorCode;
+
 use super::apis::Specified;
 use super::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use super::{ErrorMessages, Request, Response};
-use crate::types::ErrorCode;
 
 /// Builds the response that rejects `request` as a whole, with `error` in the fields that Kafka uses in this `version`.
 #[must_use]
@@ -19,7 +20,7 @@ pub fn error_response(request: &Request, version: i16, error: ErrorCode) -> Resp
 }
 
 /// Builds the response that rejects a `FindCoordinator` request as a whole.
-pub(crate) fn find_coordinator_error(
+pub fn find_coordinator_error(
     request: &FindCoordinatorRequest,
     version: i16,
     error: ErrorCode,
@@ -28,7 +29,7 @@ pub(crate) fn find_coordinator_error(
 }
 
 /// Puts an injected error at the level of the response where a Kafka broker would report it.
-pub(crate) fn injection(request: &Request, version: i16, error: ErrorCode) -> Injection {
+pub fn injection(request: &Request, version: i16, error: ErrorCode) -> Injection {
     match request.injection(version, error) {
         Some(injection) => injection,
         None => Injection::Respond(request.error_response(version, error)),
@@ -37,7 +38,7 @@ pub(crate) fn injection(request: &Request, version: i16, error: ErrorCode) -> In
 
 /// Sets the error message of a rejected request, if its API has a field for one. If there are very many items, only the
 /// first ones get the message.
-pub(crate) fn set_error_message(response: &mut Response, message: &str) {
+pub fn set_error_message(response: &mut Response, message: &str) {
     let mut messages = ErrorMessages::new();
     response.for_each_error_message(&mut |field| *field = messages.add(|| message.to_owned()));
 }
@@ -61,7 +62,7 @@ pub fn part_errors(response: &Response) -> BTreeSet<i16> {
 }
 
 /// The names of all distinct errors in a response, at any level.
-pub(crate) fn error_names(response: &Response) -> impl Iterator<Item = &'static str> {
+pub fn error_names(response: &Response) -> impl Iterator<Item = &'static str> {
     let mut codes = part_errors(response);
     let top_level = top_level_error(response);
     if top_level != 0 {

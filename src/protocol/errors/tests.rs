@@ -1,8 +1,8 @@
 //! Tests that error responses have the error code in the right fields, for every API and version.
 
 use super::*;
-use crate::protocol::messages::StreamsGroupHeartbeatResponse;
-use crate::protocol::{ApiKey, message, samples};
+use crate::messages::StreamsGroupHeartbeatResponse;
+use crate::{ApiKey, message, samples};
 
 /// Counts the `COORDINATOR_NOT_AVAILABLE` error codes in a response. Searches the debug output, which has every field,
 /// so that the count does not depend on the API specs under test.
@@ -97,9 +97,7 @@ fn partition_error_codes_are_deduplicated() {
 
 #[test]
 fn error_names_include_topic_config_and_matching_acl_errors() {
-    use crate::protocol::messages::{
-        CreateTopicsResponse, DeleteAclsResponse, create_topics_response, delete_acls_response,
-    };
+    use crate::messages::{CreateTopicsResponse, DeleteAclsResponse, create_topics_response, delete_acls_response};
     let topic = message!(create_topics_response::CreatableTopicResult {
         topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code()
     });

@@ -50,7 +50,7 @@ messages! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{ApiKey, Request, Response};
+    use crate::{ApiKey, Request, Response};
 
     #[test]
     fn request_matches_golden_bytes() {

@@ -168,7 +168,7 @@ impl KafkaDecode for DescribedStreamsGroup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{ApiKey, Response, message};
+    use crate::{ApiKey, Response, message};
 
     fn sample_response() -> StreamsGroupDescribeResponse {
         let group = message!(DescribedStreamsGroup {

@@ -1,7 +1,7 @@
 //! The version-independent message structs, named as in Kafka's schemas.
 //!
 //! Nested structs are in one module per message, such as [`fetch_response`]. Build messages with
-//! [`crate::protocol::message!`].
+//! [`crate::message!`].
 
 pub mod describe_groups_generic;
 mod described_streams_group;

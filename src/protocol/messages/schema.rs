@@ -128,19 +128,19 @@ macro_rules! schema {
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $($field: $crate::protocol::messages::schema::schema!(@default $($default)?),)+ }
+                Self { $($field: $crate::messages::schema::schema!(@default $($default)?),)+ }
             }
         }
 
-        impl $crate::protocol::shape::Shaped for $name {
-            const SHAPE: $crate::protocol::shape::Shape = $crate::protocol::shape::Shape::Struct {
-                fields: &[$($crate::protocol::shape::Field::new(<$ty as $crate::protocol::shape::Shaped>::SHAPE),)+],
+        impl $crate::shape::Shaped for $name {
+            const SHAPE: $crate::shape::Shape = $crate::shape::Shape::Struct {
+                fields: &[$($crate::shape::Field::new(<$ty as $crate::shape::Shaped>::SHAPE),)+],
             };
         }
 
-        impl $crate::protocol::messages::schema::Field for $name {
+        impl $crate::messages::schema::Field for $name {
             fn read(decoder: &mut kafka_wire_core::Decoder) -> Result<Self, kafka_wire_core::DecodeError> {
-                let read = Self { $($field: $crate::protocol::messages::schema::Field::read(decoder)?,)+ };
+                let read = Self { $($field: $crate::messages::schema::Field::read(decoder)?,)+ };
                 decoder.read_tagged_fields()?;
                 Ok(read)
             }
@@ -149,13 +149,13 @@ macro_rules! schema {
                 &self,
                 encoder: &mut kafka_wire_core::Encoder<T>,
             ) -> Result<(), kafka_wire_core::EncodeError> {
-                $($crate::protocol::messages::schema::Field::write(&self.$field, encoder)?;)+
+                $($crate::messages::schema::Field::write(&self.$field, encoder)?;)+
                 encoder.write_tagged_fields(&kafka_wire_core::TaggedFields::default())
             }
 
             fn heap(&self) -> kafka_wire::RetainedFootprint {
                 kafka_wire::RetainedFootprint::EMPTY
-                    $(.saturating_add($crate::protocol::messages::schema::Field::heap(&self.$field)))+
+                    $(.saturating_add($crate::messages::schema::Field::heap(&self.$field)))+
             }
         }
     )+};
@@ -170,7 +170,7 @@ macro_rules! messages {
                 encoder: &mut kafka_wire_core::Encoder<T>,
                 _: kafka_wire_core::ApiVersion,
             ) -> Result<(), kafka_wire_core::EncodeError> {
-                $crate::protocol::messages::schema::Field::write(self, encoder)
+                $crate::messages::schema::Field::write(self, encoder)
             }
         }
 
@@ -179,13 +179,13 @@ macro_rules! messages {
                 decoder: &mut kafka_wire_core::Decoder,
                 _: kafka_wire_core::ApiVersion,
             ) -> Result<Self, kafka_wire_core::DecodeError> {
-                $crate::protocol::messages::schema::Field::read(decoder)
+                $crate::messages::schema::Field::read(decoder)
             }
         }
 
         impl kafka_wire::RetainedSize for $name {
             fn retained_size(&self) -> kafka_wire::RetainedFootprint {
-                $crate::protocol::messages::schema::Field::heap(self)
+                $crate::messages::schema::Field::heap(self)
             }
         }
 

@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use streamkeeper_base::types::{ErrorCode, topic_names};
+
 use super::StrBytes;
-use crate::types::{ErrorCode, topic_names};
 
 /// Limits the work caused by topic names that are too long to be valid. The work is name length times partition count,
 /// summed over all such topics in a request. Handlers compare a topic's name once per partition, so without this limit
@@ -17,7 +18,7 @@ const LONG_NAME_WORK_MAX: usize = 4 << 20;
 /// Applies [`check_names`] to `$topics`. `$name` and `$partitions` are the field names to use.
 macro_rules! check_topics {
     ($topics:expr, $name:ident, $partitions:ident) => {
-        $crate::protocol::normalize::check_names($topics.map(|topic| (&topic.$name, topic.$partitions.len())))
+        $crate::normalize::check_names($topics.map(|topic| (&topic.$name, topic.$partitions.len())))
     };
 }
 pub(super) use check_topics;
@@ -26,13 +27,13 @@ pub(super) use check_topics;
 macro_rules! merge_topics {
     ($topics:expr, $name:ident $(+ $id:ident)?, $partitions:ident, $key:expr) => {{
         let topics: &mut Vec<_> = $topics;
-        $crate::protocol::normalize::merge(
+        $crate::normalize::merge(
             topics,
             |topic| (topic.$name.clone(), $(topic.$id)?),
             |first, repeat| first.$partitions.extend(repeat.$partitions),
         );
         for topic in topics {
-            $crate::protocol::normalize::dedup_by(&mut topic.$partitions, $key);
+            $crate::normalize::dedup_by(&mut topic.$partitions, $key);
         }
     }};
 }

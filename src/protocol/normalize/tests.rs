@@ -1,13 +1,11 @@
 //! Tests for removing duplicate items from requests.
 
 use super::*;
-use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::{
-    DescribeConfigsRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
-};
-use crate::protocol::{Request, message, samples};
+use crate::messages::describe_configs_request::DescribeConfigsResource;
+use crate::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use crate::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use crate::messages::{DescribeConfigsRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest};
+use crate::{Request, message, samples};
 
 fn normalized(request: impl Into<Request>) -> Request {
     let mut request = request.into();

@@ -13,7 +13,7 @@ use super::RegexError;
 
 /// A compiled regex, and the work that it has done.
 #[derive(Debug)]
-pub(crate) struct Matcher {
+pub struct Matcher {
     dfa: DFA,
     cache: Cache,
     /// The size of the newest state, which stands for the cost of a transition.
@@ -34,17 +34,17 @@ impl Matcher {
     }
 
     /// The summed state sizes of all transitions computed so far. One MiB takes about 50 ms.
-    pub(crate) fn work_bytes(&self) -> usize {
+    pub fn work_bytes(&self) -> usize {
         self.work_bytes
     }
 
     /// Whether the whole name matches.
-    pub(crate) fn is_match(&mut self, name: &str) -> bool {
+    pub fn is_match(&mut self, name: &str) -> bool {
         self.is_match_within(name, usize::MAX)
     }
 
     /// Like [`Matcher::is_match`], but gives up and returns `false` once the work exceeds `work_bytes_max`.
-    pub(crate) fn is_match_within(&mut self, name: &str, work_bytes_max: usize) -> bool {
+    pub fn is_match_within(&mut self, name: &str, work_bytes_max: usize) -> bool {
         let anchored = start::Config::new().anchored(Anchored::Yes);
         let mut state = self.dfa.start_state(&mut self.cache, &anchored).expect("the DFA never gives up");
         for byte in name.bytes() {

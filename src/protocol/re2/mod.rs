@@ -9,7 +9,7 @@ mod parse;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use matcher::Matcher;
+pub use matcher::Matcher;
 
 /// The maximum length of a pattern, which is that of any string in a Kafka request.
 const PATTERN_BYTES_MAX: usize = 32_767;
@@ -21,7 +21,7 @@ const COMPILED_BYTES_PER_PATTERN_BYTE: usize = 80;
 
 /// What a regex is matched against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Subject {
+pub enum Subject {
     /// Topic names are short and ASCII, which keeps Unicode classes and large repetition counts cheap.
     TopicName,
     AnyText,
@@ -29,7 +29,7 @@ pub(crate) enum Subject {
 
 /// The reason why a pattern is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum RegexError {
+pub enum RegexError {
     #[error("missing closing ]")]
     UnclosedClass,
     #[error("missing closing )")]
@@ -57,7 +57,7 @@ pub(crate) enum RegexError {
 }
 
 /// Compiles an RE2 pattern to a matcher that accepts only a whole subject.
-pub(crate) fn compile(pattern: &str, subject: Subject) -> Result<Matcher, RegexError> {
+pub fn compile(pattern: &str, subject: Subject) -> Result<Matcher, RegexError> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(RegexError::TooLong);
     }

@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use regex_syntax::hir::ClassUnicode;
+use streamkeeper_base::types::topic_names;
 
 use super::classes::{ClassParser, NO_CHARACTER, eat};
 use super::{RegexError, Subject};
-use crate::types::topic_names;
 
 /// The largest repetition count that RE2 allows.
 const COUNT_MAX: usize = 1000;

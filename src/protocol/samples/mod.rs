@@ -1,5 +1,7 @@
 //! Sample requests for tests: one for every API and version, with their lists populated.
 
+#![allow(clippy::wildcard_imports, reason = "only tests use this module")]
+
 // The integration tests include this module too, so it uses only the public API, through `super`.
 mod cluster;
 mod shares;
@@ -37,7 +39,7 @@ use super::messages::{
 use super::{StrBytes, message};
 
 /// Every supported API and version.
-pub(crate) fn all_versions() -> impl Iterator<Item = (ApiKey, i16)> {
+pub fn all_versions() -> impl Iterator<Item = (ApiKey, i16)> {
     ApiKey::ALL.iter().flat_map(|api| (api.served().0..=api.served().1).map(move |version| (*api, version)))
 }
 
@@ -53,7 +55,7 @@ fn id(by_id: bool) -> Uuid {
 
 /// Builds a sample request, usually with two items such as partitions or groups.
 #[allow(clippy::too_many_lines, reason = "a line for each API")]
-pub(crate) fn request(api: ApiKey, version: i16) -> Request {
+pub fn request(api: ApiKey, version: i16) -> Request {
     match api {
         ApiKey::Produce => produce(version).into(),
         ApiKey::Fetch => fetch(version).into(),

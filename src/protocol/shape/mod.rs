@@ -68,9 +68,9 @@ pub(super) trait Shaped {
 /// version.
 macro_rules! shapes {
     ($module:ident: $($name:ident { $($field:ident $(.$with:ident($value:literal))*),* $(,)? })+) => {$(
-        impl $crate::protocol::shape::Shaped for kafka_wire::$module::$name {
-            const SHAPE: $crate::protocol::shape::Shape = $crate::protocol::shape::Shape::Struct {
-                fields: &[$($crate::protocol::shape::Field::of(|message: &Self| &message.$field)$(.$with($value))*),*],
+        impl $crate::shape::Shaped for kafka_wire::$module::$name {
+            const SHAPE: $crate::shape::Shape = $crate::shape::Shape::Struct {
+                fields: &[$($crate::shape::Field::of(|message: &Self| &message.$field)$(.$with($value))*),*],
             };
         }
     )+};
@@ -156,11 +156,11 @@ pub(super) struct Layout {
 
 /// The cost of decoding a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Footprint {
+pub struct Footprint {
     /// The number of list elements and unknown tagged fields, across all nesting levels.
-    pub(crate) elements: usize,
+    pub elements: usize,
     /// An upper bound on peak heap usage. Strings and records stay in the frame and are not counted.
-    pub(crate) heap_bytes: usize,
+    pub heap_bytes: usize,
 }
 
 /// Walks a message without decoding it.

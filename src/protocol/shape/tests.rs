@@ -1,8 +1,8 @@
 //! Tests the shape table and the decode budget against the real decoder.
 
 use super::*;
-use crate::protocol::apis::Header;
-use crate::protocol::{ApiKey, Numbering, Request, consumer, mutations, samples};
+use crate::apis::Header;
+use crate::{ApiKey, Numbering, Request, consumer, mutations, samples};
 
 /// Writes a message from its shape alone.
 struct Writer<'a> {
@@ -259,8 +259,7 @@ fn subscriptions_and_assignments_have_the_same_budget() {
 #[test]
 fn string_above_32767_bytes_is_malformed_in_a_flexible_version() {
     let decode = |len: usize| {
-        let request =
-            crate::protocol::message!(crate::protocol::messages::HeartbeatRequest { group_id: "g".repeat(len).into() });
+        let request = crate::message!(crate::messages::HeartbeatRequest { group_id: "g".repeat(len).into() });
         let frame = Request::from(request).encode(4, 0, None).unwrap();
         // The length prefix and the header take 15 bytes.
         Request::decode(ApiKey::Heartbeat, 4, frame.slice(15..))

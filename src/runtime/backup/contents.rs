@@ -5,17 +5,17 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{CollectMap, GroupId, Offset, ProducerId, TopicId, TopicName, TopicPartition};
+use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_state::registry::{self, Contract, content_guid};
+use streamkeeper_state::{coordinator, metadata, partitions, share_partitions};
+use streamkeeper_storage::disk::Disk;
+use streamkeeper_storage::log::{LogError, RecoveredOffsets, SalvageSummary, salvage};
+use streamkeeper_storage::store::StoreError;
 use uuid::Uuid;
 
-use crate::runtime::persist::{self, Record};
-use crate::runtime::recovery::read_only::abort_marker;
-use crate::schema::wire::SchemaKey;
-use crate::state::registry::{self, Contract, content_guid};
-use crate::state::{coordinator, metadata, partitions, share_partitions};
-use crate::storage::disk::Disk;
-use crate::storage::log::{LogError, RecoveredOffsets, SalvageSummary, salvage};
-use crate::storage::store::StoreError;
-use crate::types::{CollectMap, GroupId, Offset, ProducerId, TopicId, TopicName, TopicPartition};
+use crate::persist::{self, Record};
+use crate::recovery::read_only::abort_marker;
 
 /// Stands for the marker offset of a transaction that is still open.
 const NO_MARKER: Offset = Offset(i64::MAX);
@@ -24,53 +24,53 @@ const NO_MARKER: Offset = Offset(i64::MAX);
 type OffsetFilter<'a> = &'a dyn Fn(&str, &str) -> bool;
 
 #[derive(Default)]
-pub(crate) struct BackupContents {
-    pub(crate) topics: BTreeMap<TopicName, StoredTopic>,
+pub struct BackupContents {
+    pub topics: BTreeMap<TopicName, StoredTopic>,
     names: BTreeMap<TopicId, TopicName>,
     /// The groups that have offsets.
-    pub(crate) groups: BTreeMap<GroupId, StoredGroup>,
+    pub groups: BTreeMap<GroupId, StoredGroup>,
     schemas: BTreeMap<i32, StoredSchema>,
     schema_ids: BTreeMap<Uuid, i32>,
 }
 
 #[derive(Default)]
-pub(crate) struct StoredSchema {
+pub struct StoredSchema {
     text_digest: Uuid,
     referenced_ids: Vec<i32>,
     /// The subjects that have the schema, each with the version number.
-    pub(crate) versions: Vec<(registry::Subject, i32)>,
+    pub versions: Vec<(registry::Subject, i32)>,
 }
 
-pub(crate) struct StoredTopic {
-    pub(crate) name: TopicName,
-    pub(crate) id: TopicId,
-    pub(crate) partition_count: i32,
+pub struct StoredTopic {
+    pub name: TopicName,
+    pub id: TopicId,
+    pub partition_count: i32,
     /// The topic's own configs, without the broker's defaults.
-    pub(crate) configs: BTreeMap<String, String>,
+    pub configs: BTreeMap<String, String>,
     /// The partitions that have been written to.
-    pub(crate) partitions: BTreeMap<i32, StoredPartition>,
+    pub partitions: BTreeMap<i32, StoredPartition>,
 }
 
 #[derive(Default)]
-pub(crate) struct StoredPartition {
+pub struct StoredPartition {
     /// The log start offset and the log end offset.
-    pub(crate) offsets: Range<Offset>,
+    pub offsets: Range<Offset>,
     /// The aborted and open transactions. Maps (producer id, marker offset) to the transaction's first offset.
     uncommitted: BTreeMap<(ProducerId, Offset), Offset>,
 }
 
 #[derive(Default)]
-pub(crate) struct StoredGroup {
-    pub(crate) is_share_group: bool,
+pub struct StoredGroup {
+    pub is_share_group: bool,
     /// The number of partitions with an offset, by topic.
-    pub(crate) partition_counts: BTreeMap<TopicName, usize>,
+    pub partition_counts: BTreeMap<TopicName, usize>,
     /// The selected offsets with their metadata, by topic and partition.
-    pub(crate) offsets: BTreeMap<(TopicName, i32), (i64, String)>,
+    pub offsets: BTreeMap<(TopicName, i32), (i64, String)>,
 }
 
 impl BackupContents {
     /// Adds an entry of the KV store. The entries must come in key order, so that the topics are loaded first.
-    pub(crate) fn load(&mut self, key: &[u8], value: &[u8], filter: OffsetFilter<'_>) -> Result<(), StoreError> {
+    pub fn load(&mut self, key: &[u8], value: &[u8], filter: OffsetFilter<'_>) -> Result<(), StoreError> {
         let (_, record) = persist::read(key, Some(value))?;
         match record {
             Record::Metadata(metadata::Record::Topic { topic_id: id, value: Some(value) }) => {
@@ -111,7 +111,7 @@ impl BackupContents {
         Ok(())
     }
 
-    pub(crate) fn schema(&self, key: SchemaKey) -> Option<&StoredSchema> {
+    pub fn schema(&self, key: SchemaKey) -> Option<&StoredSchema> {
         match key {
             SchemaKey::Id(id) => self.schemas.get(&id),
             SchemaKey::Guid(guid) => self.schemas.get(self.schema_ids.get(&guid)?),
@@ -119,7 +119,7 @@ impl BackupContents {
     }
 
     /// Whether `schema` has this text, and refers to each of the `dependencies`, directly or not.
-    pub(crate) fn is_same_schema(&self, schema: &StoredSchema, text: &str, dependencies: &[String]) -> bool {
+    pub fn is_same_schema(&self, schema: &StoredSchema, text: &str, dependencies: &[String]) -> bool {
         let (mut visited, mut digests) = (BTreeSet::new(), BTreeSet::new());
         let mut pending = schema.referenced_ids.clone();
         while let Some(id) = pending.pop() {
@@ -180,7 +180,7 @@ impl BackupContents {
     }
 
     /// Discards the unreadable records of a restored partition. Returns `None` if the backup has no such partition.
-    pub(crate) fn salvage(
+    pub fn salvage(
         &self,
         disk: &Arc<dyn Disk>,
         logs_dir: &Path,
@@ -206,7 +206,7 @@ fn text_digest(text: &str) -> Uuid {
 
 impl StoredPartition {
     /// Whether this producer's transactional batch at `offset` is committed.
-    pub(crate) fn is_committed(&self, producer_id: ProducerId, offset: Offset) -> bool {
+    pub fn is_committed(&self, producer_id: ProducerId, offset: Offset) -> bool {
         // Only the producer's next aborted or open transaction can contain the batch.
         let next_uncommitted = self.uncommitted.range((producer_id, offset)..=(producer_id, NO_MARKER)).next();
         next_uncommitted.is_none_or(|(_, first_offset)| offset < *first_offset)

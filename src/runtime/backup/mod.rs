@@ -12,7 +12,9 @@
 //! and deletions may safely resume if the disk is about to fill up. The backup then fails if it needs a file that is
 //! gone.
 
+pub mod access;
 mod contents;
+pub mod listing;
 mod restore;
 mod status;
 
@@ -23,24 +25,25 @@ use std::sync::{Arc, Weak};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use contents::{BackupContents, StoredGroup, StoredPartition, StoredTopic};
-pub(crate) use restore::finish_restore;
+pub use contents::{BackupContents, StoredGroup, StoredPartition, StoredTopic};
+pub use restore::finish_restore;
 pub(super) use restore::resume_retention_hold;
+
+use streamkeeper_base::types::{ClusterId, TimestampMs, TopicId, random_seed};
+use streamkeeper_storage::disk::hint;
+use streamkeeper_storage::log::{Logs, SegmentFile};
+use streamkeeper_storage::store::{ExportedStore, StoreError};
 
 use self::status::{Attempt, BackupStatus};
 use super::checkpoint::Work;
 use super::checkpoint::view::{Segments, ViewRequest};
 use super::disk_space::DiskMonitor;
-use super::{Handle, Input, Options, Unavailable, random_seed};
-use crate::runtime::blocking::run_blocking;
-use crate::storage::disk::hint;
-use crate::storage::log::{Logs, SegmentFile};
-use crate::storage::store::{ExportedStore, StoreError};
-use crate::types::{ClusterId, TimestampMs, TopicId};
+use super::{Handle, Input, Options, Unavailable};
+use crate::blocking::run_blocking;
 
 /// Why a backup could not begin or continue.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ViewError {
+pub enum ViewError {
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
     #[error("a gateway has no data directory; back up its cluster instead")]
@@ -137,12 +140,12 @@ impl Backups {
 }
 
 /// The broker's data as of one LSN. Dropping the view resumes compaction and deletions.
-pub(crate) struct BackupView {
+pub struct BackupView {
     pub(crate) cluster_id: ClusterId,
     /// The view contains everything that was acknowledged before this time.
     pub(crate) time: TimestampMs,
-    pub(crate) state: ExportedStore,
-    pub(crate) segments: Segments,
+    pub state: ExportedStore,
+    pub segments: Segments,
     /// All topics, including those without segments.
     pub(crate) topic_ids: Vec<TopicId>,
     logs: Arc<Logs>,
@@ -153,7 +156,7 @@ pub(crate) struct BackupView {
 
 impl Handle {
     /// Returns a view that contains every acknowledged change.
-    pub(crate) async fn begin_backup(&self) -> Result<BackupView, ViewError> {
+    pub async fn begin_backup(&self) -> Result<BackupView, ViewError> {
         let Some(backups) = self.shared.backups.clone() else { return Err(ViewError::NoData) };
         let status = Arc::clone(&backups.status);
         let attempt = run_blocking(|| Attempt::begin(status)).await.map_err(|_| ViewError::Dropped)?;
@@ -181,13 +184,13 @@ impl BackupView {
     }
 
     /// Reads from the exported KV store. Blocks.
-    pub(crate) fn read_state(&self, buffer: &mut [u8], position: u64) -> Result<(), ViewError> {
+    pub fn read_state(&self, buffer: &mut [u8], position: u64) -> Result<(), ViewError> {
         let result = self.state.read_exact_at(buffer, position);
         result.map_err(|source| ViewError::Read { file: "the copy of the KV store".to_owned(), source })
     }
 
     /// Reads from a segment file. Blocks.
-    pub(crate) fn read_segment(&self, file: SegmentFile, buffer: &mut [u8], position: u64) -> Result<(), ViewError> {
+    pub fn read_segment(&self, file: SegmentFile, buffer: &mut [u8], position: u64) -> Result<(), ViewError> {
         let result = self.logs.open_segment_file(file).and_then(|opened| opened.read_exact_at(buffer, position));
         // Once this runtime has stopped, the next one may store other data under the same file name. Check for a stop
         // after the read, so that such data is never returned.
@@ -206,7 +209,7 @@ impl BackupView {
     }
 
     /// Records that the view has been copied completely. Blocks.
-    pub(crate) fn record_success(&mut self, corrupt_files: u32) {
+    pub fn record_success(&mut self, corrupt_files: u32) {
         self.attempt.succeed(self.time, corrupt_files);
     }
 }

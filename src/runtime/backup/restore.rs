@@ -3,20 +3,21 @@
 
 use std::sync::Arc;
 
-use crate::runtime::engine::Identity;
-use crate::runtime::lost_writes::DataOrigin;
-use crate::runtime::recovery::loader::{RecoverySource, recover};
-use crate::runtime::{Input, OpenError, Options, journal_options};
-use crate::state::transactions;
-use crate::storage::disk::{DescriptorBudget, Disk, RealDisk};
-use crate::storage::journal::Journal;
-use crate::storage::store::{DataDir, SledStore, retention_hold};
-use crate::types::{Rng, TimestampMs};
+use streamkeeper_base::types::{Rng, TimestampMs};
+use streamkeeper_state::transactions;
+use streamkeeper_storage::disk::{DescriptorBudget, Disk, RealDisk};
+use streamkeeper_storage::journal::Journal;
+use streamkeeper_storage::store::{DataDir, SledStore, retention_hold};
+
+use crate::engine::Identity;
+use crate::lost_writes::DataOrigin;
+use crate::recovery::loader::{RecoverySource, recover};
+use crate::{Input, OpenError, Options, journal_options};
 
 /// Completes a data directory that has its KV store and segments. Returns the number of transactions that it aborted.
 ///
 /// The logs are opened as at startup, which checks that they match the KV store.
-pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, OpenError> {
+pub fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, OpenError> {
     let options = Options::offline(dir.path())?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     Journal::create(&journal_options(dir, &disk))?;
@@ -40,7 +41,7 @@ pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, O
 }
 
 /// Returns the time until which a restored broker keeps expired records and offsets.
-pub(in crate::runtime) fn resume_retention_hold(options: &Options) -> Option<TimestampMs> {
+pub(crate) fn resume_retention_hold(options: &Options) -> Option<TimestampMs> {
     let wall = options.clock.wall();
     let hold_end = retention_hold::resume(&options.durability.disk(), &options.data_dir, wall)?;
     let remaining_ms = hold_end.0 - wall.0;

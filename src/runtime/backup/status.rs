@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_storage::disk::RealDisk;
+use streamkeeper_storage::store::last_backup;
 
+use crate::Options;
 use crate::metrics::Metrics;
-use crate::runtime::Options;
-use crate::security::Settings;
-use crate::storage::disk::RealDisk;
-use crate::storage::store::last_backup;
-use crate::types::TimestampMs;
 
 const REMOTE_SETTING: &str = "http.backup.enable";
 
@@ -32,8 +31,7 @@ impl BackupStatus {
         let last_success = last_backup::read(&data_dir);
         options.metrics.backup.set_status(last_success, last_backup::is_incomplete(&data_dir));
 
-        let http_settings = Settings::for_http(options.config.explicit_settings().clone());
-        if http_settings.is_on(REMOTE_SETTING).unwrap_or(false) {
+        if options.config.explicit_text(REMOTE_SETTING).is_some_and(|text| text.trim().eq_ignore_ascii_case("true")) {
             options.metrics.backup.set_enabled();
         }
 

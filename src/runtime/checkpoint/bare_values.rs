@@ -5,10 +5,11 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use streamkeeper_base::stored::envelope;
+use streamkeeper_base::types::Lsn;
+use streamkeeper_storage::journal::MultiPut;
+
 use super::prefixes::{key_cost, remove_prefixed};
-use crate::storage::journal::MultiPut;
-use crate::storage::store::envelope;
-use crate::types::Lsn;
 
 /// The estimated memory of a value once it has a key and an envelope, excluding the key's prefix and the payload.
 const VALUE_OVERHEAD_BYTES: usize = 128;

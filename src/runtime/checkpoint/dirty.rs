@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
+use streamkeeper_base::types::{Lsn, Offset, ProducerId, TopicPartition};
+use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_state::partitions::{self, PartitionStates};
+use streamkeeper_storage::journal::{Entry, Item};
+use streamkeeper_storage::store::{Change, KvStore, StoreError, Visit};
 
 use super::bare_values::BareValues;
 use super::prefixes::{key_cost, remove_prefixed};
-use crate::protocol::batch::BatchHeader;
-use crate::runtime::persist;
-use crate::state::partitions::{self, PartitionStates};
-use crate::storage::journal::{Entry, Item};
-use crate::storage::store::{Change, KvStore, StoreError, Visit};
-use crate::types::{Lsn, Offset, ProducerId, TopicPartition};
+use crate::persist;
 
 type PartitionProducer = (TopicPartition, ProducerId);
 
@@ -229,10 +229,11 @@ impl DirtyState {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::{GroupId, Rng, TimestampMs, TopicId};
+    use streamkeeper_state::coordinator::{OffsetCommitValue, Record};
+
     use super::*;
-    use crate::runtime::persist::{coordinator_item, coordinator_items};
-    use crate::state::coordinator::{OffsetCommitValue, Record};
-    use crate::types::{GroupId, Rng, TimestampMs, TopicId};
+    use crate::persist::{coordinator_item, coordinator_items};
 
     fn put(key: &'static [u8], value: &'static [u8]) -> Item {
         Item::Put { key: Bytes::from_static(key), value: Bytes::from_static(value) }

@@ -11,15 +11,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::types::{ClusterId, Lsn, TimestampMs};
+use streamkeeper_storage::disk::{Disk, OpenMode, Stream};
+use streamkeeper_storage::store::{DataDir, KvStore, StoreError};
+
 use super::CheckpointBatch;
+use crate::Options;
+use crate::disk_space::DiskMonitor;
 use crate::metrics::Metrics;
-use crate::runtime::disk_space::DiskMonitor;
-use crate::runtime::persist::dump::{DumpError, DumpWriter, read_dump};
-use crate::runtime::progress::{NO_DUMP, Progress};
-use crate::runtime::{Clock, Options};
-use crate::storage::disk::{Disk, OpenMode, Stream};
-use crate::storage::store::{DataDir, KvStore, StoreError};
-use crate::types::{ClusterId, Lsn, TimestampMs};
+use crate::persist::dump::{DumpError, DumpWriter, read_dump};
+use crate::progress::{NO_DUMP, Progress};
 
 const DUMP_SUFFIX: &str = ".dump";
 /// The file name of a dump that is still being written.
@@ -76,7 +78,7 @@ fn file_name(lsn: Lsn) -> String {
 }
 
 /// Lists the dumps that are ahead of `lsn`, oldest first.
-pub(in crate::runtime) fn dumps_after(disk: &dyn Disk, dir: &Path, lsn: Lsn) -> Vec<(Lsn, PathBuf)> {
+pub(crate) fn dumps_after(disk: &dyn Disk, dir: &Path, lsn: Lsn) -> Vec<(Lsn, PathBuf)> {
     // A directory that cannot be listed must not prevent the startup. The next dump reports it.
     let mut dumps = dumps_in(disk, dir).unwrap_or_default();
     dumps.retain(|(dumped, _)| *dumped > lsn);
@@ -85,7 +87,7 @@ pub(in crate::runtime) fn dumps_after(disk: &dyn Disk, dir: &Path, lsn: Lsn) -> 
 
 /// Renames the dumps that are ahead of the recovered state, which a rollback has left behind. Their LSNs will be used
 /// again, so `repair` would later mistake them for checkpoints.
-pub(in crate::runtime) fn set_aside_after(disk: &dyn Disk, dir: &Path, recovered: Lsn) -> Result<(), StoreError> {
+pub(crate) fn set_aside_after(disk: &dyn Disk, dir: &Path, recovered: Lsn) -> Result<(), StoreError> {
     for (_, path) in dumps_after(disk, dir, recovered) {
         let renamed = path.with_extension("discarded");
         disk.rename(&path, &renamed).map_err(StoreError::io("rename", &path))?;

@@ -16,6 +16,11 @@ pub(super) mod view;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use streamkeeper_base::types::Lsn;
+use streamkeeper_storage::disk::is_out_of_space;
+use streamkeeper_storage::journal::ExcessSpares;
+use streamkeeper_storage::log;
+use streamkeeper_storage::store::{Change, KvStore, StoreError};
 use tokio::sync::{mpsc, watch};
 
 use super::disk_space::DiskMonitor;
@@ -23,11 +28,6 @@ use super::progress::Progress;
 use super::space_wait::SpaceWait;
 use super::{Failure, Status};
 use crate::metrics::Metrics;
-use crate::storage::disk::is_out_of_space;
-use crate::storage::journal::ExcessSpares;
-use crate::storage::log;
-use crate::storage::store::{Change, KvStore, StoreError};
-use crate::types::Lsn;
 use dirty::DirtyState;
 use dumps::PeriodicDumps;
 

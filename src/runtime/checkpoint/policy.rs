@@ -9,12 +9,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::config::Config;
-use crate::memory::Purpose;
-use crate::runtime::Durability;
-use crate::runtime::progress::Progress;
-use crate::storage::journal;
-use crate::types::Lsn;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::memory::Purpose;
+use streamkeeper_base::types::Lsn;
+use streamkeeper_storage::journal;
+
+use crate::Durability;
+use crate::progress::Progress;
 
 const MIB: usize = 1024 * 1024;
 /// The size of a journal file is `journal.max.bytes` divided by this, up to [`FILE_BYTES_MAX`].

@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
+use streamkeeper_storage::log::SegmentFile;
+use streamkeeper_storage::store::{ExportedStore, StoreError};
 use tokio::sync::oneshot;
 
 use super::Work;
-use crate::storage::log::SegmentFile;
-use crate::storage::store::{ExportedStore, StoreError};
 
 /// A request for a view of the data, on its way from the sequencer to the committer.
 #[derive(Debug)]
-pub(crate) struct ViewRequest {
+pub struct ViewRequest {
     pub(crate) temp_dir: PathBuf,
     pub(crate) reply: oneshot::Sender<(Result<ExportedStore, StoreError>, Segments)>,
 }
@@ -20,7 +20,7 @@ pub(crate) type Segments = Vec<(SegmentFile, u64)>;
 
 impl ViewRequest {
     /// The checkpointer's part of the request. When it runs, the KV store must be at the same LSN as `segments`.
-    pub(in crate::runtime) fn into_work(self, segments: Segments) -> Work {
+    pub(crate) fn into_work(self, segments: Segments) -> Work {
         Work::Task(Box::new(move |store| {
             let state = ExportedStore::create(store, &self.temp_dir);
             let _ = self.reply.send((state, segments));

@@ -7,12 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::config::Config;
-use crate::runtime::segment_settings::SegmentSettingsCache;
-use crate::runtime::{Clock, Durability, Options};
-use crate::storage::journal::{Entry, Item, Reference};
-use crate::storage::log::{BatchLocation, LogError, LogSync, LogWriter};
-use crate::types::{MetadataImage, Offset, TopicPartition};
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{MetadataImage, Offset, TopicPartition};
+use streamkeeper_storage::journal::{Entry, Item, Reference};
+use streamkeeper_storage::log::{BatchLocation, LogError, LogSync, LogWriter};
+
+use crate::segment_settings::SegmentSettingsCache;
+use crate::{Durability, Options};
 
 /// The committer's access to the partition logs.
 pub(crate) struct Appender {

@@ -22,6 +22,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
+use streamkeeper_base::memory::Reservation;
+use streamkeeper_base::types::{AccessImage, Lsn, MetadataImage, Offset, TopicPartition};
+use streamkeeper_state::registry::RegistryImage;
+use streamkeeper_storage::journal::{Entry, Item, Journal};
+use streamkeeper_storage::log::{LogSync, Logs};
+use streamkeeper_storage::store::LossMarker;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::checkpoint::view::ViewRequest;
@@ -31,13 +37,7 @@ use super::engine::LogUpdate;
 use super::engine::inputs::{Outcome, Pause};
 use super::progress::{NO_DUMP, Progress};
 use super::{Durability, Failure, Status, Unavailable};
-use crate::memory::Reservation;
 use crate::metrics::Metrics;
-use crate::state::registry::RegistryImage;
-use crate::storage::journal::{Entry, Item, Journal};
-use crate::storage::log::{LogSync, Logs};
-use crate::storage::store::LossMarker;
-use crate::types::{AccessImage, Lsn, MetadataImage, Offset, TopicPartition};
 use appender::Appender;
 use staged::{StagedBatches, SyncJob};
 use sync_pool::SyncPool;

@@ -8,17 +8,17 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::Lsn;
+use streamkeeper_storage::store::KvStore;
 use tokio::sync::{OwnedRwLockReadGuard, oneshot};
 
-use crate::runtime::checkpoint::Work;
-use crate::runtime::engine::inputs::Pause;
-use crate::runtime::{Handle, Input, Unavailable};
-use crate::storage::store::KvStore;
-use crate::types::Lsn;
+use crate::checkpoint::Work;
+use crate::engine::inputs::Pause;
+use crate::{Handle, Input, Unavailable};
 
 /// Writes stay paused until this guard is dropped.
 #[derive(Debug)]
-pub(crate) struct PauseGuard {
+pub struct PauseGuard {
     /// Dropping this sender wakes the committer.
     _end: oneshot::Sender<()>,
     _compaction: Option<Arc<OwnedRwLockReadGuard<()>>>,
@@ -39,7 +39,7 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
-    pub(crate) async fn pause(&self) -> Result<PauseGuard, Unavailable> {
+    pub async fn pause(&self) -> Result<PauseGuard, Unavailable> {
         let compaction = match &self.shared.backups {
             Some(backups) => Some(backups.pause_compaction().await),
             None => None,
@@ -60,7 +60,7 @@ impl Handle {
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
-    pub(crate) async fn with_store<T: Send + 'static>(
+    pub async fn with_store<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut dyn KvStore) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {

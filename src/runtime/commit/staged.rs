@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
+use streamkeeper_storage::log::{LogError, LogSync};
 use tokio::sync::oneshot;
 
 use super::CommitBatch;
-use crate::runtime::Failure;
-use crate::storage::log::{LogError, LogSync};
+use crate::Failure;
 
 /// No further batch is staged while this many syncs are pending. Each of them may keep a file open.
 pub(super) const SYNCS_MAX: usize = 8;
@@ -17,13 +17,13 @@ pub(super) const SYNCS_MAX: usize = 8;
 const BATCHES_MAX: usize = 16;
 
 /// A sync that a staged batch waits for. Any thread may run it.
-pub(in crate::runtime) struct SyncJob {
+pub(crate) struct SyncJob {
     sync: LogSync,
     result: oneshot::Sender<Result<(), LogError>>,
 }
 
 impl SyncJob {
-    pub(in crate::runtime) fn run(self) {
+    pub(crate) fn run(self) {
         // The committer is gone if it has failed or crashed.
         let _ = self.result.send(self.sync.run());
     }
@@ -31,7 +31,7 @@ impl SyncJob {
 
 /// Batches whose record batches have been appended to the logs, and whose entries are not in the journal yet.
 #[derive(Default)]
-pub(in crate::runtime) struct StagedBatches(VecDeque<Staged>);
+pub(crate) struct StagedBatches(VecDeque<Staged>);
 
 struct Staged {
     batch: CommitBatch,
@@ -71,12 +71,12 @@ impl StagedBatches {
         jobs
     }
 
-    pub(in crate::runtime) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether another batch may be staged now.
-    pub(in crate::runtime) fn has_capacity(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         if self.0.back().is_some_and(|last| last.batch.ends_group_commit()) {
             return false;
         }

@@ -8,13 +8,14 @@
 //! because an operator needs them to recover. Members can join their groups until half of the minimum is used up, so
 //! that a restarted consumer can still read.
 
+use streamkeeper_base::types::{ErrorCode, Lsn, Offset};
+use streamkeeper_protocol::any_of;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_state::coordinator::Input as Groups;
+use streamkeeper_state::{ReplyTo, metadata, partitions, registry, transactions};
+
 use super::{Engine, OutgoingReply, Step, offsets_topic};
-use crate::protocol::any_of;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::runtime::{Input, Reply, Unavailable};
-use crate::state::coordinator::Input as Groups;
-use crate::state::{ReplyTo, metadata, partitions, registry, transactions};
-use crate::types::{ErrorCode, Lsn, Offset};
+use crate::{Input, Reply, Unavailable};
 
 impl Engine {
     /// Returns the input if it is admitted. Otherwise fails the caller's request and returns `None`.
@@ -140,10 +141,11 @@ fn grows_data(input: &Input) -> bool {
 mod tests {
     use std::sync::Arc;
 
+    use streamkeeper_base::types::{Rng, TimestampMs};
+    use streamkeeper_state::Env;
+
     use super::*;
-    use crate::runtime::disk_space::LowDiskSpace;
-    use crate::state::Env;
-    use crate::types::{Rng, TimestampMs};
+    use crate::disk_space::LowDiskSpace;
 
     #[test]
     fn streams_group_receives_the_reason_its_internal_topics_were_not_created() {

@@ -1,15 +1,16 @@
 //! Transactional operations that span several state machines. Every state machine involved decides before any record is
 //! replayed, and all records go into one atomic journal entry.
 
+use streamkeeper_base::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TransactionalId};
+use streamkeeper_protocol::messages::TxnOffsetCommitRequest;
+use streamkeeper_state::coordinator::offsets::txn_commit;
+use streamkeeper_state::partitions::{self, TxnMarker};
+use streamkeeper_state::transactions::{self, IfNotAdded, TransactionCoordinator, TxnWrite};
+use streamkeeper_state::{Decision, ReplyTo, RequestContext, StateMachine, coordinator};
+use streamkeeper_storage::journal::Item;
+
 use super::{Engine, Step, catch_panic, decide};
-use crate::protocol::messages::TxnOffsetCommitRequest;
-use crate::runtime::{Reply, persist};
-use crate::state::coordinator::offsets::txn_commit;
-use crate::state::partitions::{self, TxnMarker};
-use crate::state::transactions::{self, IfNotAdded, TransactionCoordinator, TxnWrite};
-use crate::state::{Decision, ReplyTo, RequestContext, StateMachine, coordinator};
-use crate::storage::journal::Item;
-use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TransactionalId};
+use crate::{Reply, persist};
 
 /// First `TxnOffsetCommit` version that implicitly adds the group to the transaction (KIP-890).
 const IMPLICIT_ADD_SINCE: i16 = 5;

@@ -3,11 +3,12 @@
 //! Every key repeats its group id or transactional id, so a small request can make a very large decision. Encoding
 //! stops at the limit, so such a decision never takes much more memory than that.
 
+use streamkeeper_base::types::{ErrorCode, Lsn};
+use streamkeeper_state::ReplyTo;
+use streamkeeper_storage::journal::Item;
+
 use super::{Engine, OutgoingReply, Step};
-use crate::runtime::{Unavailable, persist};
-use crate::state::ReplyTo;
-use crate::storage::journal::Item;
-use crate::types::{ErrorCode, Lsn};
+use crate::{Unavailable, persist};
 
 /// The caller to reject if a decision is too large, and the error that it gets.
 ///

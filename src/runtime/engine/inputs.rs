@@ -1,25 +1,25 @@
 //! The engine's input and reply types.
 
-use tokio::sync::oneshot;
-
-use super::{offsets_topic, remote};
-use crate::memory::Reservation;
-use crate::protocol::Response;
-use crate::protocol::messages::{
+use streamkeeper_base::memory::Reservation;
+use streamkeeper_base::types::{GroupId, Lsn, MemberId, Offset, TopicId, TopicPartition, TransactionalId};
+use streamkeeper_protocol::Response;
+use streamkeeper_protocol::messages::{
     DescribeShareGroupOffsetsRequest, StreamsGroupHeartbeatResponse, TxnOffsetCommitRequest,
 };
-use crate::runtime::Unavailable;
-use crate::runtime::checkpoint::view::ViewRequest;
-use crate::state::{
+use streamkeeper_state::{
     CheckedResponse, ReplyTo, RequestContext, access, coordinator, metadata, partitions, registry, share_partitions,
     transactions,
 };
-use crate::types::{GroupId, Lsn, MemberId, Offset, TopicId, TopicPartition, TransactionalId};
+use tokio::sync::oneshot;
+
+use super::{offsets_topic, remote};
+use crate::Unavailable;
+use crate::checkpoint::view::ViewRequest;
 
 /// An input to the engine: a request, an expired timer or an effect of an earlier input.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "inputs are moved one at a time and not stored")]
-pub(crate) enum Input {
+pub enum Input {
     /// Groups and offsets.
     Coordinator(coordinator::Input),
     /// ACLs, credentials and quotas.
@@ -68,7 +68,7 @@ pub(crate) enum Input {
 
 /// The engine's reply to a caller.
 #[derive(Debug)]
-pub(crate) enum Reply {
+pub enum Reply {
     /// A complete Kafka response, ready to send.
     Response(Response),
     /// A large heartbeat response, which counts against the budget until its caller takes it.
@@ -104,7 +104,7 @@ pub(crate) type Outcome = Result<Reply, Unavailable>;
 
 /// A request to pause writes, which the committer carries out (`commit/pause.rs`).
 #[derive(Debug)]
-pub(crate) struct Pause {
+pub struct Pause {
     /// Reports that the pause has begun, with the LSN of the last checkpoint that the committer has started.
     pub(crate) begun: oneshot::Sender<Lsn>,
     /// Closed when the caller drops its guard.
@@ -113,7 +113,7 @@ pub(crate) struct Pause {
 
 /// A timer that a test expires early.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Expiry {
+pub enum Expiry {
     /// A group member's session timeout.
     Session(GroupId, MemberId),
     /// An open transaction's timeout.

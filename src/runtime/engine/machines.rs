@@ -1,9 +1,10 @@
 //! The list of state machines, and the operations that the engine applies to all of them.
 
+use streamkeeper_base::types::{Lsn, TimestampMs};
+use streamkeeper_state::{Env, StateMachine};
+
 use super::{Engine, MachineState};
-use crate::runtime::{Input, persist};
-use crate::state::{Env, StateMachine};
-use crate::types::{Lsn, TimestampMs};
+use crate::{Input, persist};
 
 impl<C: StateMachine> MachineState<C> {
     fn rebuild_soft_state(&mut self, env: &mut Env) {

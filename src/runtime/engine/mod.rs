@@ -21,25 +21,27 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
-use super::disk_space::LowDiskSpace;
-use super::{Clock, Expiry, Input, Reply, Unavailable, events, persist};
-use crate::config::Config;
-use crate::memory::{StateKind, StateShare};
-use crate::state::access::{self, AccessControl};
-use crate::state::coordinator::offsets::expiry::has_expired_offsets;
-use crate::state::coordinator::{self, Coordinator};
-use crate::state::metadata::{self, ClusterMetadata};
-use crate::state::partitions::{self, PartitionStates};
-use crate::state::registry::SchemaRegistry;
-use crate::state::share_partitions::SharePartitions;
-use crate::state::transactions::{self, TransactionCoordinator};
-use crate::state::{Decision, Env, ReplyTo, StateMachine};
-use crate::storage::journal::{Entry, Item};
-use crate::storage::log::{AbortedTxn, Logs};
-use crate::storage::store::Key;
-use crate::types::{
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::memory::{StateKind, StateShare};
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::types::{
     AccessImage, ErrorCode, GroupId, IS_CHECKED_BUILD, Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicPartition,
 };
+use streamkeeper_state::access::{self, AccessControl};
+use streamkeeper_state::coordinator::offsets::expiry::has_expired_offsets;
+use streamkeeper_state::coordinator::{self, Coordinator};
+use streamkeeper_state::metadata::{self, ClusterMetadata};
+use streamkeeper_state::partitions::{self, PartitionStates};
+use streamkeeper_state::registry::SchemaRegistry;
+use streamkeeper_state::share_partitions::SharePartitions;
+use streamkeeper_state::transactions::{self, TransactionCoordinator};
+use streamkeeper_state::{Decision, Env, ReplyTo, StateMachine};
+use streamkeeper_storage::journal::{Entry, Item};
+use streamkeeper_storage::log::{AbortedTxn, Logs};
+
+use super::disk_space::LowDiskSpace;
+use super::{Expiry, Input, Reply, Unavailable, events, persist};
 use entry::Rejection;
 use inputs::Pause;
 use successor::successor_reply;
@@ -662,7 +664,7 @@ pub(super) fn to_aborted_txn(last_offset: Offset, value: &partitions::AbortedTra
 /// The cluster and node that a data directory belongs to.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
-    pub(crate) cluster_id: crate::types::ClusterId,
+    pub(crate) cluster_id: streamkeeper_base::types::ClusterId,
     pub(crate) node_id: i32,
 }
 

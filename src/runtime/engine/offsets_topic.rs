@@ -6,21 +6,22 @@
 //!
 //! Every record states what is true at its own LSN, so changes and catch-up pages can be interleaved in any order.
 
+use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
+use streamkeeper_base::types::{Lsn, TimestampMs, TopicId, TopicPartition};
+use streamkeeper_protocol::batch::{BatchHeader, BatchMeta};
+use streamkeeper_state::coordinator::offsets_topic::{Cursor, Page, SeenKeys};
+use streamkeeper_state::{ReplyTo, StateMachine, coordinator, partitions};
+use streamkeeper_storage::journal::Item;
+
 use super::{Engine, Step};
-use crate::protocol::batch::{BatchHeader, BatchMeta};
-use crate::runtime::Reply;
-use crate::state::coordinator::offsets_topic::{Cursor, Page, SeenKeys};
-use crate::state::{ReplyTo, StateMachine, coordinator, partitions};
-use crate::storage::journal::Item;
-use crate::types::topic_names::OFFSETS_TOPIC;
-use crate::types::{Lsn, TimestampMs, TopicId, TopicPartition};
+use crate::Reply;
 
 /// How long a subscription lasts after a read.
 const SUBSCRIPTION_MS: i64 = 5 * 60 * 1000;
 
 /// A step of bringing the topic up to date.
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     /// Starts or renews the subscription. Replies with [`Output::Gap`].
     Subscribe,
     /// Appends a tombstone to `partition` for each deleted key in `keys`. Replies with [`Output::Appended`].
@@ -31,7 +32,7 @@ pub(crate) enum Input {
 
 /// The reply to an [`Input`].
 #[derive(Debug)]
-pub(crate) enum Output {
+pub enum Output {
     /// The gap that has opened since the last such reply, if any. Closing it is now up to the caller.
     Gap(Option<Gap>),
     /// Where the next page of the state begins, if there is one.
@@ -40,7 +41,7 @@ pub(crate) enum Output {
 
 /// The changes that the topic may lack.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Gap {
+pub struct Gap {
     /// The LSN of the first skipped change.
     pub(crate) since: Lsn,
     pub(crate) has_deletions: bool,

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use streamkeeper_state::registry::{Input, RegistryImage};
+use streamkeeper_state::{ReplyTo, StateMachine};
+
 use super::{Engine, Step, decide};
-use crate::runtime::{Reply, events, persist};
-use crate::state::registry::{Input, RegistryImage};
-use crate::state::{ReplyTo, StateMachine};
+use crate::{Reply, events, persist};
 
 impl Engine {
     /// The latest schemas and subjects, which may not be durable yet.

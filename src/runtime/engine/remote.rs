@@ -2,24 +2,25 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicName};
+use streamkeeper_protocol::Response;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_state::coordinator::remote::GatewayQuery;
+use streamkeeper_state::coordinator::streams::TopicOffsets;
+use streamkeeper_state::metadata::{self, TopicValue};
+use streamkeeper_state::{ReplyTo, RequestContext, coordinator};
+use streamkeeper_storage::journal::Entry;
+
 use super::{Engine, OutgoingReply, Step, catch_panic};
-use crate::protocol::Response;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::runtime::{Reply, persist};
-use crate::state::coordinator::remote::GatewayQuery;
-use crate::state::coordinator::streams::TopicOffsets;
-use crate::state::metadata::{self, TopicValue};
-use crate::state::{ReplyTo, RequestContext, coordinator};
-use crate::storage::journal::Entry;
-use crate::types::{GroupId, Lsn, TopicId, TopicName};
+use crate::{Reply, persist};
 
 /// Topics with their id and partition count, or `None` for a topic that does not exist.
-pub(crate) type TopicChanges = Vec<(TopicName, Option<(TopicId, i32)>)>;
+pub type TopicChanges = Vec<(TopicName, Option<(TopicId, i32)>)>;
 
 /// The inputs that only the gateway's runtime receives.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "inputs are moved one at a time and not stored")]
-pub(crate) enum Input {
+pub enum Input {
     /// Updates the topic metadata. The metadata comes from the other cluster and is not journaled.
     Topics(TopicChanges),
     /// A streams group heartbeat. The reply lists the internal topics to create. The caller must create them and report

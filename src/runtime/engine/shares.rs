@@ -6,15 +6,16 @@
 
 use std::ops::Range;
 
+use streamkeeper_base::types::{GroupId, Lsn, ShareProgress, TopicId, TopicPartition};
+use streamkeeper_protocol::messages::DescribeShareGroupOffsetsRequest;
+use streamkeeper_state::coordinator::{self, Coordinator, Effect};
+use streamkeeper_state::partitions::{self, PartitionStates};
+use streamkeeper_state::share_partitions::{self, DeadLetters, Record, SharePartitions};
+use streamkeeper_state::{Decision, ReplyTo, RequestContext, StateMachine, StoredSize};
+use streamkeeper_storage::journal::Item;
+
 use super::{Engine, Step, catch_panic, decide};
-use crate::protocol::messages::DescribeShareGroupOffsetsRequest;
-use crate::runtime::{Input, Reply, persist};
-use crate::state::coordinator::{self, Coordinator, Effect};
-use crate::state::partitions::{self, PartitionStates};
-use crate::state::share_partitions::{self, DeadLetters, Record, SharePartitions};
-use crate::state::{Decision, ReplyTo, RequestContext, StateMachine, StoredSize};
-use crate::storage::journal::Item;
-use crate::types::{GroupId, Lsn, ShareProgress, TopicId, TopicPartition};
+use crate::{Input, Reply, persist};
 
 impl Engine {
     /// Applies a share partition decision. See [`Engine::apply_partitions`] for `items`.

@@ -1,10 +1,11 @@
 //! The engine of a successor, whose clients may remember producer ids and groups from before a test reset.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::apis::Membership;
+use streamkeeper_state::CheckedResponse;
+
 use super::Engine;
-use crate::protocol::apis::Membership;
-use crate::runtime::{PredecessorState, Reply};
-use crate::state::CheckedResponse;
-use crate::types::ErrorCode;
+use crate::{PredecessorState, Reply};
 
 impl Engine {
     /// Marks the engine as a successor and skips the producer ids that the predecessor may have assigned.

@@ -1,7 +1,8 @@
 //! Tests of the engine's handling of panics.
 
+use streamkeeper_base::types::Rng;
+
 use super::*;
-use crate::types::Rng;
 
 fn engine() -> Engine {
     let env = Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0));

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::{BROKER_KEYS, GROUP_KEYS, GroupConfig, Key, TOPIC_KEYS};
+use streamkeeper_base::types::{MetadataImage, TopicId};
+use streamkeeper_protocol::shortened;
+use streamkeeper_state::access::{self, AccessControl};
+use streamkeeper_state::metadata::{ConfigValue, Record, TopicValue};
+use streamkeeper_state::registry::{self, RegistryImage, SubjectConfigValue};
 use tracing::field::debug;
 use tracing::info;
 
 use super::truncated;
-use crate::config::{BROKER_KEYS, GROUP_KEYS, GroupConfig, Key, TOPIC_KEYS};
-use crate::protocol::shortened;
-use crate::state::access::{self, AccessControl};
-use crate::state::metadata::{ConfigValue, Record, TopicValue};
-use crate::state::registry::{self, RegistryImage, SubjectConfigValue};
-use crate::types::{MetadataImage, TopicId};
 
 type Configs = BTreeMap<String, String>;
 
 /// Logs what `record` is about to change in `image`.
-pub(in crate::runtime) fn log_metadata(image: &MetadataImage, record: &Record) {
+pub(crate) fn log_metadata(image: &MetadataImage, record: &Record) {
     let no_configs = Configs::new();
     let diff = |before: &Configs, after: Option<&ConfigValue>, keys| {
         config_changes(before, after.map_or(&no_configs, |value| &value.configs), keys)
@@ -93,7 +93,7 @@ fn config_changes(before: &Configs, after: &Configs, keys: &[Key]) -> Option<Str
 }
 
 /// Logs what `record` is about to change in `image`.
-pub(in crate::runtime) fn log_registry(image: &RegistryImage, record: &registry::Record) {
+pub(crate) fn log_registry(image: &RegistryImage, record: &registry::Record) {
     match record {
         registry::Record::SubjectVersion { subject, version, value } => {
             let change = match value {
@@ -119,7 +119,7 @@ pub(in crate::runtime) fn log_registry(image: &RegistryImage, record: &registry:
 }
 
 /// Logs what `record` is about to change in `state`.
-pub(in crate::runtime) fn log_access(state: &AccessControl, record: &access::Record) {
+pub(crate) fn log_access(state: &AccessControl, record: &access::Record) {
     match record {
         access::Record::Acl { id, value } => {
             let Some(acl) = value.as_ref().or_else(|| state.acl(*id)) else { return };

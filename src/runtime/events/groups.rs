@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_state::coordinator::members::history::{Cause, HistoryEntry};
+use streamkeeper_state::coordinator::streams::explain::TopologyChange;
+use streamkeeper_state::coordinator::{Coordinator, Effect, GroupType, Input, Record, TimerKey};
 use tracing::{info, warn};
 
 use super::truncated;
-use crate::state::coordinator::members::history::{Cause, HistoryEntry};
-use crate::state::coordinator::streams::explain::TopologyChange;
-use crate::state::coordinator::{Coordinator, Effect, GroupType, Input, Record, TimerKey};
 
 /// The properties of an input that are needed to log its decision after the input has been consumed.
 #[derive(Clone, Copy)]
-pub(in crate::runtime) struct Origin {
+pub(crate) struct Origin {
     /// The reason to log if the decision deletes offsets or groups.
     reason: &'static str,
     /// Whether the input can change a classic group's membership, which may happen without producing any record.
@@ -19,7 +19,7 @@ pub(in crate::runtime) struct Origin {
 }
 
 impl Origin {
-    pub(in crate::runtime) fn of(input: &Input) -> Self {
+    pub(crate) fn of(input: &Input) -> Self {
         let reason = match input {
             Input::Expired(TimerKey::OffsetRetention) => "expired",
             Input::TopicsDeleted { .. } => "topic deleted",
@@ -31,13 +31,13 @@ impl Origin {
     }
 
     /// Whether the decision has nothing to log, as with offset commits and most heartbeats.
-    pub(in crate::runtime) fn is_routine(self, records: &[Record]) -> bool {
+    pub(crate) fn is_routine(self, records: &[Record]) -> bool {
         !self.may_change_classic_members
             && matches!(records.first(), None | Some(Record::OffsetCommit { value: Some(_), .. }))
     }
 
     /// Logs deleted offsets and groups.
-    pub(in crate::runtime) fn log_deletions(self, records: &[Record]) {
+    pub(crate) fn log_deletions(self, records: &[Record]) {
         for group_records in records.chunk_by(|previous, next| previous.group() == next.group()) {
             let Some(last) = group_records.last() else { continue };
             let group_id = truncated(last.group());
@@ -55,7 +55,7 @@ impl Origin {
 }
 
 /// Logs the creation of a group, or its migration to another protocol.
-pub(in crate::runtime) fn log_type_change(group_id: &str, before: Option<GroupType>, after: Option<GroupType>) {
+pub(crate) fn log_type_change(group_id: &str, before: Option<GroupType>, after: Option<GroupType>) {
     let group_id = truncated(group_id);
     match (before, after) {
         (None, Some(after)) => info!(group_id, group_type = after.name(), "group created"),
@@ -67,7 +67,7 @@ pub(in crate::runtime) fn log_type_change(group_id: &str, before: Option<GroupTy
 }
 
 /// Logs the differences of an accepted topology change, and the hazards that its override accepted.
-pub(in crate::runtime) fn log_topology_change(group_id: &str, change: &TopologyChange) {
+pub(crate) fn log_topology_change(group_id: &str, change: &TopologyChange) {
     let group_id = truncated(group_id);
     let diff = &change.diff;
     for difference in &diff.differences.first {
@@ -83,7 +83,7 @@ pub(in crate::runtime) fn log_topology_change(group_id: &str, change: &TopologyC
 }
 
 /// Warns of changelogs that were deleted while in use. `coordinator` is the state before the decision with `effects`.
-pub(in crate::runtime) fn log_lost_changelogs(coordinator: &Coordinator, effects: &[Effect]) {
+pub(crate) fn log_lost_changelogs(coordinator: &Coordinator, effects: &[Effect]) {
     for effect in effects {
         let Effect::CreateInternalTopics { group: id, topics } = effect else { continue };
         let Some(group) = coordinator.streams_group(id) else { continue };
@@ -96,7 +96,7 @@ pub(in crate::runtime) fn log_lost_changelogs(coordinator: &Coordinator, effects
 }
 
 /// Logs a change of membership or a rebalance.
-pub(in crate::runtime) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
+pub(crate) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
     let group_id = truncated(group_id);
     let epoch = entry.epoch;
     for cause in &entry.causes {

@@ -7,14 +7,14 @@
 pub(super) mod admin;
 pub(super) mod groups;
 
+use streamkeeper_base::types::MetadataImage;
+use streamkeeper_state::partitions::{self, PartitionStates};
+use streamkeeper_state::transactions::{self, TransactionCoordinator};
+use streamkeeper_state::{Decision, RequestContext, access, coordinator, metadata};
 use tracing::span::EnteredSpan;
 use tracing::{debug, info, info_span};
 
 use super::Input;
-use crate::state::partitions::{self, PartitionStates};
-use crate::state::transactions::{self, TransactionCoordinator};
-use crate::state::{Decision, RequestContext, access, coordinator, metadata};
-use crate::types::MetadataImage;
 
 /// Maximum length of client-supplied text in a log line. Longer text is truncated.
 const TEXT_BYTES_MAX: usize = 256;

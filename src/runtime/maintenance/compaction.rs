@@ -11,20 +11,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::config::TopicConfig;
+use streamkeeper_base::memory::{Budget, Purpose};
+use streamkeeper_base::types::{Lsn, TimestampMs, TopicImage, TopicPartition};
+use streamkeeper_state::partitions;
+use streamkeeper_storage::log::{
+    CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, PartitionLog, Progress,
+};
 use tokio::sync::{RwLock, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
-use crate::config::TopicConfig;
-use crate::memory::{Budget, Purpose};
+use crate::disk_space::DiskMonitor;
 use crate::metrics::Metrics;
-use crate::runtime::disk_space::DiskMonitor;
-use crate::runtime::{Durability, Handle, Input, Unavailable};
-use crate::state::partitions;
-use crate::storage::log::{
-    CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, PartitionLog, Progress,
-};
-use crate::types::{Lsn, TimestampMs, TopicImage, TopicPartition};
+use crate::{Durability, Handle, Input, Unavailable};
 
 const MIB: usize = 1024 * 1024;
 /// Maximum number of aborted transactions removed by one input.

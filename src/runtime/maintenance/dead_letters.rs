@@ -7,16 +7,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use streamkeeper_base::config::{GroupConfig, TopicConfig};
+use streamkeeper_base::memory::Budget;
+use streamkeeper_base::types::{GroupId, Offset, TimestampMs, TopicImage, TopicName, TopicPartition};
+use streamkeeper_protocol::batch::{
+    BatchBuilder, BatchError, BatchHeader, BatchMeta, FieldKind, NewRecord, RecordStream,
+};
+use streamkeeper_state::share_partitions::{DeadLetters, RecordState};
+use streamkeeper_state::{metadata, partitions};
+use streamkeeper_storage::log::{PartitionLog, ReadError, ReadLimit};
 
-use crate::config::{GroupConfig, TopicConfig};
-use crate::memory::Budget;
-use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, FieldKind, NewRecord, RecordStream};
-use crate::runtime::blocking::run_blocking;
-use crate::runtime::{Call, Handle, Input, Unavailable};
-use crate::state::share_partitions::{DeadLetters, RecordState};
-use crate::state::{metadata, partitions};
-use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
-use crate::types::{GroupId, Offset, TimestampMs, TopicImage, TopicName, TopicPartition};
+use crate::blocking::run_blocking;
+use crate::{Call, Handle, Input, Unavailable};
 
 /// The topic config that allows a topic to receive dead letters.
 const DLQ_ENABLE_CONFIG: &str = "errors.deadletterqueue.group.enable";

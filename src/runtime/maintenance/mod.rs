@@ -10,6 +10,7 @@ pub(super) mod retention;
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::types::{TimestampMs, TopicId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -18,7 +19,6 @@ use super::Handle;
 use super::checkpoint::Work;
 use super::disk_space::DiskMonitor;
 use super::handle::{OffsetsTopicReader, PassRequest, Trigger};
-use crate::types::{TimestampMs, TopicId};
 use compaction::{Job, run_compaction};
 use retention::RetentionTask;
 

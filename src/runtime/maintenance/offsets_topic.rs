@@ -7,17 +7,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
+use streamkeeper_base::types::{ErrorCode, Offset};
+use streamkeeper_protocol::batch::{self, RecordIter};
+use streamkeeper_state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
+use streamkeeper_storage::log::{PartitionLog, ReadError, ReadLimit};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::protocol::batch::{self, RecordIter};
-use crate::runtime::blocking::run_blocking;
-use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
-use crate::runtime::handle::OffsetsTopicReader;
-use crate::runtime::{Call, Handle, Unavailable};
-use crate::state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
-use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
-use crate::types::topic_names::OFFSETS_TOPIC;
-use crate::types::{ErrorCode, Offset};
+use crate::blocking::run_blocking;
+use crate::engine::offsets_topic::{Gap, Input, Output};
+use crate::handle::OffsetsTopicReader;
+use crate::{Call, Handle, Unavailable};
 
 /// The capacity of the queue of waiting readers.
 pub(crate) const READERS_QUEUED_MAX: usize = 256;
@@ -32,7 +32,7 @@ impl Handle {
     /// # Errors
     /// The error code for the topic's partitions. The code is retriable if the disk is nearly full, the broker is
     /// stopping, or catching up takes longer than `WAIT_MAX`. After a timeout, catching up continues in the background.
-    pub(crate) async fn refresh_offsets_topic(&self) -> Result<(), ErrorCode> {
+    pub async fn refresh_offsets_topic(&self) -> Result<(), ErrorCode> {
         let (reader, result) = oneshot::channel();
         let refresh = async {
             self.shared.offsets_topic_readers.send(reader).await.ok()?;

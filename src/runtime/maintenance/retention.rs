@@ -7,20 +7,20 @@
 
 use std::sync::{Arc, Weak};
 
+use streamkeeper_base::config::{RETENTION_HOLD, TopicConfig};
+use streamkeeper_base::types::{MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicName, TopicPartition};
+use streamkeeper_state::ReplyTo;
+use streamkeeper_storage::log::{PartitionLog, Retention, TrimError, TrimStep};
+use streamkeeper_storage::store::DataDir;
 use tokio::sync::{RwLock, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
-use crate::config::{RETENTION_HOLD, TopicConfig};
-use crate::runtime::commit::CommitBatch;
-use crate::runtime::disk_space::DiskMonitor;
-use crate::runtime::segment_settings::segment_settings_of;
-use crate::runtime::{Call, Handle, Input, Pending, Reply, Unavailable};
-use crate::state::ReplyTo;
-use crate::storage::log::{PartitionLog, Retention, TrimError, TrimStep};
-use crate::storage::store::DataDir;
-use crate::types::{MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicName, TopicPartition};
+use crate::commit::CommitBatch;
+use crate::disk_space::DiskMonitor;
+use crate::segment_settings::segment_settings_of;
+use crate::{Call, Handle, Input, Pending, Reply, Unavailable};
 
 /// The delay before the first check, unless the check interval is shorter. Matches Kafka's
 /// `LogManager.INITIAL_TASK_DELAY_MS`.

@@ -11,14 +11,14 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::memory::process_limit;
+use streamkeeper_base::types::{ClusterId, Lsn, TopicId, TopicPartition, base64};
+use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_storage::disk::{Disk, OpenMode, Stream};
+use streamkeeper_storage::log::LogError;
+use streamkeeper_storage::store::StoreError;
 
 use super::{PersistError, text};
-use crate::memory::process_limit;
-use crate::protocol::batch::BatchHeader;
-use crate::storage::disk::{Disk, OpenMode, Stream};
-use crate::storage::log::LogError;
-use crate::storage::store::StoreError;
-use crate::types::{ClusterId, Lsn, TopicId, TopicPartition, base64};
 
 /// The format version that this code writes.
 const VERSION: u32 = 1;
@@ -43,9 +43,9 @@ pub(crate) struct DumpHeader {
 /// The last line of a dump.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct DumpTrailer {
-    pub(crate) records: u64,
-    pub(crate) batches: u64,
+pub struct DumpTrailer {
+    pub records: u64,
+    pub batches: u64,
     crc32c: String,
 }
 
@@ -69,7 +69,7 @@ pub(crate) enum DumpItem {
 
 /// An error writing or reading a dump.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum DumpError {
+pub enum DumpError {
     #[error("cannot {action} {}: {source}", path.display())]
     Io { action: &'static str, path: PathBuf, source: io::Error },
     #[error("cannot write the dump: {0}")]

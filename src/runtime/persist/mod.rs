@@ -1,4 +1,5 @@
-//! Converts the records of all state machines to stored keys and values, and back. No other module knows both forms.
+//! Converts the records of all state machines to stored keys and values, and back. `streamkeeper_state::stored` has
+//! the part that the state machines need to limit their decisions.
 //!
 //! Each record type has a unique number: Kafka's if Kafka has the same record, otherwise 64 or higher. Numbers are
 //! never reused. A value's version identifies the struct it was encoded from. The submodules `dump` and `text` define
@@ -7,26 +8,24 @@
 pub(crate) mod dump;
 #[cfg(test)]
 mod golden;
-mod size;
 pub(crate) mod text;
-mod versions;
 
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-pub(crate) use self::size::stored_bytes;
-use crate::state::coordinator::group_records;
-use crate::state::{access, coordinator, metadata, partitions, registry, share_partitions, transactions};
-use crate::storage::journal::{Item, MultiPut};
-use crate::storage::store::envelope::{self, Envelope, EnvelopeError};
-use crate::storage::store::keys::{KeyError, Kind};
-use crate::storage::store::versions::Versioned;
-use crate::storage::store::{Key, StoreError};
-use crate::types::{GroupId, Lsn, Offset, TopicName};
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::stored::envelope::{self, Envelope, EnvelopeError};
+use streamkeeper_base::stored::keys::{KeyError, Kind};
+use streamkeeper_base::stored::versions::Versioned;
+use streamkeeper_base::types::{GroupId, Lsn, Offset, TopicName};
+use streamkeeper_state::stored::{self, Form, TYPICAL_ITEM_BYTES, stored_key_bytes};
+use streamkeeper_state::{
+    access, coordinator, group_records, metadata, partitions, registry, share_partitions, transactions,
+};
+use streamkeeper_storage::journal::{Item, MultiPut};
+use streamkeeper_storage::store::StoreError;
 
-/// The typical size of a key and its value, used to preallocate buffers.
-const TYPICAL_ITEM_BYTES: usize = 192;
 /// The typical size of a committed offset's payload, used to preallocate buffers.
 const TYPICAL_OFFSET_BYTES: usize = 64;
 
@@ -153,70 +152,52 @@ pub(crate) fn partition_item(lsn: Lsn, record: partitions::Record) -> Item {
 
 /// The journal item for a producer id or transaction record.
 pub(crate) fn txn_item(lsn: Lsn, record: &transactions::Record) -> Item {
-    txn_change(lsn, record)
-}
-
-fn txn_change<F: Form>(lsn: Lsn, record: &transactions::Record) -> F {
-    use transactions::Record as R;
-    match record {
-        R::ProducerIds { value } => item(lsn, &Key::ProducerIds, Some(value)),
-        R::TransactionalId { id, value } => item(lsn, &Key::TransactionalId(id.clone()), value.as_ref()),
-        R::Partition { producer_id, partition } => {
-            item(lsn, &Key::TransactionPartition(*producer_id, *partition), Some(&()))
-        }
-        R::NoPartitions { producer_id } => F::prefix_deletion(Key::transaction_prefix(*producer_id)),
-    }
+    stored::txn_change::<Journaled>(lsn, record).0
 }
 
 /// The journal item for a share partition record.
 pub(crate) fn share_partition_item(lsn: Lsn, record: &share_partitions::Record) -> Item {
-    share_partition_change(lsn, record)
-}
-
-fn share_partition_change<F: Form>(lsn: Lsn, record: &share_partitions::Record) -> F {
-    use share_partitions::Record as R;
-    match record {
-        R::SharePartition { group, partition, value } => {
-            item(lsn, &Key::SharePartition(group.clone(), *partition), Some(value))
-        }
-        R::TopicRemoved { group, topic } => F::prefix_deletion(Key::share_prefix(group, *topic)),
-    }
+    stored::share_partition_change::<Journaled>(lsn, record).0
 }
 
 /// The journal item for a single coordinator record.
 pub(super) fn coordinator_item(lsn: Lsn, record: &coordinator::Record) -> Item {
-    coordinator_change(lsn, record)
+    stored::coordinator_change::<Journaled>(lsn, record).0
 }
 
-/// What a record is converted to: its journal item, or only that item's size.
-trait Form {
-    /// A put, or a deletion if there is no value. `buffer` holds the encoded key.
-    fn change<T: Versioned>(buffer: BytesMut, record_type: u8, lsn: Lsn, value: Option<&T>) -> Self;
+/// A record's journal item.
+struct Journaled(Item);
 
-    fn prefix_deletion(prefix: Bytes) -> Self;
-}
-
-impl Form for Item {
+impl Form for Journaled {
     fn change<T: Versioned>(mut buffer: BytesMut, record_type: u8, lsn: Lsn, value: Option<&T>) -> Self {
-        let Some(value) = value else { return Self::Delete { key: buffer.freeze() } };
+        let Some(value) = value else { return Self(Item::Delete { key: buffer.freeze() }) };
         let (key, value) = envelope::encode_after_key(&mut buffer, record_type, T::VERSION, lsn, value);
-        Self::Put { key, value }
+        Self(Item::Put { key, value })
     }
 
     fn prefix_deletion(prefix: Bytes) -> Self {
-        Self::DeletePrefix { prefix }
+        Self(Item::DeletePrefix { prefix })
     }
 }
 
-fn item<T: Versioned, F: Form>(lsn: Lsn, key: &Key, value: Option<&T>) -> F {
-    let mut buffer = BytesMut::with_capacity(TYPICAL_ITEM_BYTES);
-    key.encode_to(&mut buffer);
-    F::change(buffer, key.record_type(), lsn, value)
+fn item<T: Versioned>(lsn: Lsn, key: &Key, value: Option<&T>) -> Item {
+    stored::change::<T, Journaled>(lsn, key, value).0
+}
+
+/// The size of an item's changes to the KV store. A multi-put's prefix counts once per value, because a checkpoint
+/// builds the complete keys.
+pub(crate) fn stored_bytes(item: &Item) -> usize {
+    match item {
+        Item::Put { key, value } => stored_key_bytes(key) + value.len(),
+        Item::Delete { key } | Item::DeletePrefix { prefix: key } => stored_key_bytes(key),
+        Item::MultiPut(put) => put.values().count() * stored_key_bytes(&put.prefix) + put.encoded_values().len(),
+        Item::Append { .. } | Item::Reference(_) => 0,
+    }
 }
 
 /// An error decoding a stored key and value into a record.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PersistError {
+pub enum PersistError {
     /// The key cannot be decoded.
     #[error("{0}; it may have been written by a later version, so try starting that version")]
     Key(#[from] KeyError),
@@ -339,25 +320,6 @@ impl StoredValue<'_> {
 
 macro_rules! persist_group_records {
     ($($group_type:ident $name:ident = $type:literal, { $($part:ident: $part_type:ty)? }, $value:ident;)+) => {
-        fn coordinator_change<F: Form>(lsn: Lsn, record: &coordinator::Record) -> F {
-            use coordinator::Record as R;
-            match record {
-                R::OffsetCommit { group, topic, partition, value } => {
-                    item(lsn, &Key::OffsetCommit(group.clone(), topic.clone(), *partition), value.as_ref())
-                }
-                R::PendingOffset { group, topic, partition, producer_id, value } => {
-                    let key = Key::PendingOffset(group.clone(), topic.clone(), *partition, *producer_id);
-                    item(lsn, &key, value.as_ref())
-                }
-                R::GroupDeleted { group } => F::prefix_deletion(Key::group_prefix(group)),
-                $(R::$name { group, $($part,)? value } => {
-                    const KIND: Kind = Kind::of_type($type);
-                    let parts: &[&str] = &[$(&**$part)?];
-                    item(lsn, &Key::Group(KIND, group.clone(), Arc::from(parts.concat())), value.as_ref())
-                })+
-            }
-        }
-
         /// Decodes the group record for a key of this kind.
         fn group_record(
             kind: Kind,

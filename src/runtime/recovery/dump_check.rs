@@ -9,18 +9,19 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{CollectMap, Lsn, Offset, TopicPartition};
+use streamkeeper_state::partitions;
+use streamkeeper_storage::disk::{Disk, RealDisk};
+use streamkeeper_storage::journal::Journal;
+use streamkeeper_storage::log::{ExpectedLogs, check_logs};
+use streamkeeper_storage::store::{Change, DataDir, KvStore, StoreError, Visit};
+
 use super::loader::{JournalSuffix, directory_status, journal_options, recovered_bounds};
 use super::read_only::{check_logs_alone, empty_engine, journal_end_after};
 use super::replay::replay;
-use crate::runtime::checkpoint::dirty::DirtyState;
-use crate::runtime::persist::dump::{DumpItem, read_dump};
-use crate::runtime::{OpenError, persist};
-use crate::state::partitions;
-use crate::storage::disk::{Disk, RealDisk};
-use crate::storage::journal::Journal;
-use crate::storage::log::{ExpectedLogs, check_logs};
-use crate::storage::store::{Change, DataDir, KvStore, StoreError, Visit};
-use crate::types::{CollectMap, Lsn, Offset, TopicPartition};
+use crate::checkpoint::dirty::DirtyState;
+use crate::persist::dump::{DumpItem, read_dump};
+use crate::{OpenError, persist};
 
 /// Returns the reason why the directory does not continue the dump, if one is found. `lsn` is the dump's LSN. The dump
 /// must be intact, and the journal must have no gap after it.

@@ -14,29 +14,26 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_base::memory::Budget;
+use streamkeeper_base::types::{ClusterId, Lsn, MetadataImage, Offset, Rng, TopicId, TopicPartition};
+use streamkeeper_protocol::batch::{BatchHeader, BatchMeta};
+use streamkeeper_state::{Env, metadata, partitions};
+use streamkeeper_storage::disk::{DescriptorBudget, Disk, RetryingDisk};
+use streamkeeper_storage::journal::{self, Entry, Item, Journal, JournalError, MISSING_BATCH, TornTail};
+use streamkeeper_storage::log::{
+    CheckedLogs, DirStatus, LogError, LogOptions, LogWriter, Logs, RecoveredOffsets, UnsyncedBatches, partition_of,
+};
+use streamkeeper_storage::store::{DataDir, KvStore, LastRun, LossMarker, ScratchStore, SledStore, StoreError};
 
 use super::replay::replay;
-use crate::memory::Budget;
-use crate::protocol::batch::{BatchHeader, BatchMeta};
-use crate::runtime::checkpoint::dirty::DirtyState;
-use crate::runtime::checkpoint::dumps;
-use crate::runtime::checkpoint::policy::CheckpointPolicy;
-use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
-use crate::runtime::persist::dump::read_dump;
-use crate::runtime::segment_settings::{SegmentSettingsCache, segment_settings};
-use crate::runtime::space_wait::SpaceWait;
-use crate::runtime::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
-use crate::state::{Env, metadata, partitions};
-use crate::storage::disk::{DescriptorBudget, Disk, RetryingDisk};
-use crate::storage::journal::{
-    self, Entry, Item, Journal, JournalError, MISSING_BATCH, Reference, ReferenceError, ReferencedBatches, TornTail,
-};
-use crate::storage::log::{
-    BatchLocation, CheckedLogs, DirStatus, LogError, LogOptions, LogWriter, Logs, RecoveredOffsets, UnsyncedBatches,
-    partition_of,
-};
-use crate::storage::store::{DataDir, KvStore, LastRun, LossMarker, ScratchStore, SledStore, StoreError};
-use crate::types::{ClusterId, Lsn, MetadataImage, Offset, Rng, TopicId, TopicPartition};
+use crate::checkpoint::dirty::DirtyState;
+use crate::checkpoint::dumps;
+use crate::checkpoint::policy::CheckpointPolicy;
+use crate::engine::{Engine, Identity, to_aborted_txn};
+use crate::persist::dump::read_dump;
+use crate::segment_settings::{SegmentSettingsCache, segment_settings};
+use crate::space_wait::SpaceWait;
+use crate::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
 
 /// A locked data directory and the state recovered from it.
 pub(crate) struct OpenedDataDir {
@@ -77,7 +74,7 @@ pub(crate) struct Recovered {
 
 impl Recovered {
     /// Processes an input before the committer runs, and journals its entry. Returns whether anything changed.
-    pub(in crate::runtime) fn step(&mut self, input: Input) -> Result<bool, OpenError> {
+    pub(crate) fn step(&mut self, input: Input) -> Result<bool, OpenError> {
         let step = self.engine.step(input, None);
         let entries: Vec<_> = step.entry.into_iter().chain(step.excess).collect();
         if entries.is_empty() {
@@ -380,17 +377,6 @@ pub(crate) fn recovered_bounds(engine: &Engine, suffix: &JournalSuffix) -> Vec<R
         bounds.push(RecoveredOffsets { partition, durable_end, log_start: state.log_start_offset, journal_end });
     }
     bounds
-}
-
-impl ReferencedBatches for UnsyncedBatches {
-    fn is_intact(&self, reference: &Reference) -> Result<bool, ReferenceError> {
-        let location = BatchLocation { segment: reference.segment, position: reference.position };
-        Ok(self.check(reference.partition, location, &reference.header)?)
-    }
-
-    fn make_durable(&self) -> Result<(), ReferenceError> {
-        Ok(self.sync()?)
-    }
 }
 
 /// Classifies a partition directory found on disk: its topic is live, was deleted since the checkpoint, or is unknown.

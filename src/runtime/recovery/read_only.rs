@@ -9,30 +9,30 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{
+    CollectMap, Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition,
+};
+use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_state::Env;
+use streamkeeper_state::partitions::TxnMarker;
+use streamkeeper_storage::disk::{Disk, Finding, RealDisk, shell_path};
+use streamkeeper_storage::journal::{Journal, JournalError};
+use streamkeeper_storage::log::{
+    Announce, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, check_logs, read_logs, salvage,
+};
+use streamkeeper_storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
 
 use super::loader::{
     JournalSuffix, directory_status, journal_options, recovered_bounds, reject_newer_dump, reject_orphaned_logs,
     replay_appends,
 };
 use super::replay::replay;
-use crate::config::Config;
-use crate::protocol::batch::BatchHeader;
-use crate::runtime::engine::Engine;
-use crate::runtime::persist::dump::{DumpError, DumpTrailer, DumpWriter};
-use crate::runtime::segment_settings::segment_settings;
-use crate::runtime::{Clock, OpenError, persist};
-use crate::state::Env;
-use crate::state::partitions::TxnMarker;
-use crate::storage::disk::shell_path;
-use crate::storage::disk::{Disk, Finding, RealDisk};
-use crate::storage::journal::{Journal, JournalError};
-use crate::storage::log::{
-    Announce, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, check_logs, read_logs, salvage,
-};
-use crate::storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
-use crate::types::{
-    CollectMap, Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition,
-};
+use crate::engine::Engine;
+use crate::persist::dump::{DumpError, DumpTrailer, DumpWriter};
+use crate::segment_settings::segment_settings;
+use crate::{OpenError, persist};
 
 /// A data directory that is opened read-only, and locked while it is open.
 pub(crate) struct ReadOnlyDataDir {
@@ -235,7 +235,7 @@ impl ReadOnlyDataDir {
 }
 
 /// Re-creates the abort marker at `offset`.
-pub(in crate::runtime) fn abort_marker(producer_id: ProducerId, offset: Offset) -> Option<(Offset, Bytes)> {
+pub(crate) fn abort_marker(producer_id: ProducerId, offset: Offset) -> Option<(Offset, Bytes)> {
     // Readers use only a marker's producer id and its type (abort), so the other fields are placeholders.
     let marker = TxnMarker { producer_id, producer_epoch: ProducerEpoch(0), is_commit: false, coordinator_epoch: 0 };
     let (_, batch) = marker.batch(TimestampMs(-1), offset).ok()?;

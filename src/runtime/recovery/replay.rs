@@ -6,12 +6,14 @@
 use std::sync::mpsc::{TrySendError, sync_channel};
 use std::thread;
 
-use crate::runtime::checkpoint::dirty::DirtyState;
-use crate::runtime::engine::Engine;
-use crate::runtime::panics::started_or_abort;
-use crate::runtime::persist::{PersistError, Record, read_value};
-use crate::storage::store::{Key, KvStore, StoreError};
-use crate::types::Lsn;
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::types::Lsn;
+use streamkeeper_storage::store::{KvStore, StoreError};
+
+use crate::checkpoint::dirty::DirtyState;
+use crate::engine::Engine;
+use crate::panics::started_or_abort;
+use crate::persist::{PersistError, Record, read_value};
 
 const CHUNK_BYTES: usize = 64 * 1024;
 const CHUNKS_QUEUED_MAX: usize = 4;

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_storage::disk::{Disk, RealDisk};
+use streamkeeper_storage::store::StoreBuilder;
 
-use crate::runtime::recovery::loader::{self, OpenedDataDir, Recovered};
-use crate::runtime::{OpenError, Options, dumps_in};
-use crate::storage::disk::{Disk, RealDisk};
-use crate::storage::store::StoreBuilder;
+use crate::recovery::loader::{self, OpenedDataDir, Recovered};
+use crate::{OpenError, Options, dumps_in};
 
 /// Writes the complete state to a new KV store, then deletes the obsolete and spare journal files.
 pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {

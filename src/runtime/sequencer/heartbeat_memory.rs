@@ -1,10 +1,11 @@
 //! Bounds the memory of heartbeat responses. A heartbeat reserves none, so that it never waits, but its response can have
 //! a large assignment or the endpoints of a whole group.
 
-use crate::memory::{Lane, Pool};
-use crate::protocol::apis::Membership;
-use crate::runtime::Unavailable;
-use crate::runtime::engine::inputs::{Outcome, Reply};
+use streamkeeper_base::memory::{Lane, Pool};
+use streamkeeper_protocol::apis::Membership;
+
+use crate::Unavailable;
+use crate::engine::inputs::{Outcome, Reply};
 
 /// A response up to this size is not counted.
 const UNCHARGED_BYTES_MAX: usize = 1024;
@@ -46,9 +47,10 @@ impl HeartbeatMemory {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_protocol::message;
+    use streamkeeper_protocol::messages::StreamsGroupHeartbeatResponse;
+
     use super::*;
-    use crate::protocol::message;
-    use crate::protocol::messages::StreamsGroupHeartbeatResponse;
 
     #[test]
     fn unsent_responses_are_bounded_and_smaller_ones_still_fit() {

@@ -8,15 +8,16 @@ mod heartbeat_memory;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::types::{Lsn, TimestampMs};
+use streamkeeper_state::coordinator::AssignmentTask;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::Status;
 use super::commit::CommitBatch;
 use super::disk_space::LowDiskSpace;
 use super::handle::Submission;
-use super::{Clock, Status};
-use crate::state::coordinator::AssignmentTask;
-use crate::types::{Lsn, TimestampMs};
 use batching::Batcher;
 
 /// Maximum number of queued requests taken per pass.

@@ -1,17 +1,18 @@
 //! Who waits while a checkpoint or a write is slow.
 
 use futures_util::future::poll_immediate;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::memory::Flow;
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::{CreateTopicsRequest, OffsetCommitRequest};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{coordinator, metadata};
 
 use super::harness::Harness;
 use super::transactions::submit;
 use super::workload::context;
-use crate::memory::Flow;
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::{CreateTopicsRequest, OffsetCommitRequest};
-use crate::protocol::{Response, message};
-use crate::runtime::{Clock, Durability, Expense, Handle, Input, Turn};
-use crate::state::{coordinator, metadata};
+use crate::{Durability, Expense, Handle, Input, Turn};
 
 const PARTITIONS: i32 = 100;
 

@@ -1,12 +1,13 @@
 //! Disk errors at run time (I/O error, full disk, read-only file system): the error that clients get, the broker's exit
 //! message, and the state after a restart.
 
+use streamkeeper_base::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_storage::store::MemStore;
+use streamkeeper_storage::store::mem::Failure as Lost;
+
 use super::workload::{TOPIC, append, commit, committed_offsets, create_topic, partition_of};
 use super::*;
-use crate::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
-use crate::storage::store::MemStore;
-use crate::storage::store::mem::Failure as Lost;
-use crate::types::ErrorCode;
 
 /// Each injected error code and the advice at the end of the broker's exit message.
 const ERRORS: [(i32, &str); 4] = [

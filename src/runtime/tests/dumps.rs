@@ -1,10 +1,11 @@
 //! Periodic state dumps are atomic under power loss, and a failed dump does not affect the broker.
 
+use streamkeeper_base::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
+use streamkeeper_storage::disk::Disk;
+
 use super::workload::{commit, create_topic};
 use super::*;
-use crate::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
-use crate::runtime::persist::dump::read_dump;
-use crate::storage::disk::Disk;
+use crate::persist::dump::read_dump;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn published_dump_is_complete_after_any_power_loss() {

@@ -1,18 +1,19 @@
 //! Tests of the runtime on a disk that fills up.
 
+use streamkeeper_base::types::{ErrorCode, Offset};
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::{
+    AddPartitionsToTxnRequest, CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse,
+};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{ReplyTo, metadata, partitions, transactions};
+use streamkeeper_storage::disk::Disk;
+use streamkeeper_storage::disk::sim::SimDisk;
+
 use super::requests::{join_classic, join_consumers, join_shares, join_streams};
 use super::workload::{TOPIC, append, commit, committed_offsets, context, create_topic, partition_of};
 use super::*;
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::{
-    AddPartitionsToTxnRequest, CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse,
-};
-use crate::protocol::{Response, message};
-use crate::runtime::Call;
-use crate::state::{ReplyTo, metadata, partitions, transactions};
-use crate::storage::disk::Disk;
-use crate::storage::disk::sim::SimDisk;
-use crate::types::{ErrorCode, Offset};
+use crate::Call;
 
 async fn submit(handle: &Handle, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, Unavailable> {
     handle.reserve().await?.submit_any(make_input).await

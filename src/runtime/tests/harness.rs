@@ -6,18 +6,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{Lsn, Rng};
+use streamkeeper_state::coordinator::Assignors;
+use streamkeeper_storage::disk::Disk;
+use streamkeeper_storage::disk::sim::SimDisk;
+use streamkeeper_storage::store::power_loss::{self, Files};
+use streamkeeper_storage::store::{Change, KvStore, MemStore, StoreError, Visit};
 use tempfile::TempDir;
 
-use super::super::{Clock, Durability, LoadedRuntime, OpenError, Options, Runtime};
-use crate::config::Config;
+use super::super::{Durability, LoadedRuntime, OpenError, Options, Runtime};
 use crate::metrics::Metrics;
-use crate::runtime::recovery::loader;
-use crate::state::coordinator::Assignors;
-use crate::storage::disk::Disk;
-use crate::storage::disk::sim::SimDisk;
-use crate::storage::store::power_loss::{self, Files};
-use crate::storage::store::{Change, KvStore, MemStore, StoreError, Visit};
-use crate::types::{Lsn, Rng};
+use crate::recovery::loader;
 
 /// The state of all storage at one instant, from which a power loss can be simulated.
 pub(super) struct CrashImage {

@@ -3,20 +3,21 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{ErrorCode, Lsn, Rng, TimestampMs};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::IncrementalAlterConfigsRequest;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::TaskOffset;
+use streamkeeper_state::coordinator::harness::config;
+use streamkeeper_state::coordinator::{self, GroupExplanation};
+use streamkeeper_state::{Env, Limits, ReplyTo, StoredSize, metadata, share_partitions, transactions};
+use streamkeeper_storage::journal::Entry;
+
 use super::requests::*;
 use super::workload::context;
-use crate::protocol::message;
-use crate::protocol::messages::IncrementalAlterConfigsRequest;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::streams_group_heartbeat_request::TaskOffset;
-use crate::runtime::engine::Engine;
-use crate::runtime::engine::inputs::Outcome;
-use crate::runtime::{Input, Reply, Unavailable, persist};
-use crate::state::coordinator::harness::config;
-use crate::state::coordinator::{self, GroupExplanation};
-use crate::state::{Env, Limits, ReplyTo, StoredSize, metadata, share_partitions, transactions};
-use crate::storage::journal::Entry;
-use crate::types::{ErrorCode, Lsn, Rng, TimestampMs};
+use crate::engine::Engine;
+use crate::engine::inputs::Outcome;
+use crate::{Input, Reply, Unavailable, persist};
 
 pub(super) const TO: ReplyTo = ReplyTo(1);
 const LIMITS: Limits = Limits {
@@ -34,7 +35,7 @@ fn long_name(number: usize) -> String {
     "g".repeat(32_767 - number.len()) + &number
 }
 
-fn member_metadata() -> coordinator::values::ConsumerGroupMemberMetadata {
+pub(super) fn member_metadata() -> coordinator::values::ConsumerGroupMemberMetadata {
     coordinator::values::ConsumerGroupMemberMetadata {
         instance_id: None,
         rack_id: None,
@@ -59,7 +60,7 @@ impl Broker {
         let config = Arc::new(config(&[("group.consumer.assignment.interval.ms", "0")]));
         let mut engine =
             Engine::new(Env { limits: LIMITS, ..Env::new(config, Rng::from_seed(1), TimestampMs(DAY_MS)) });
-        engine.finish_load(Lsn(0), &crate::runtime::engine::Identity { cluster_id: "test".into(), node_id: 1 });
+        engine.finish_load(Lsn(0), &crate::engine::Identity { cluster_id: "test".into(), node_id: 1 });
         let mut broker = Self { engine, entry_bytes_max: 0 };
         broker.call(create_topic(TO, 1_000));
         broker

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{Lsn, TimestampMs};
+use streamkeeper_storage::disk::sim::SimDisk;
+use streamkeeper_storage::store::{Change, KvStore, MemStore, StoreError, Visit};
+
 use super::sim::node;
-use crate::config::Config;
-use crate::runtime::Clock;
-use crate::storage::disk::sim::SimDisk;
-use crate::storage::store::{Change, KvStore, MemStore, StoreError, Visit};
-use crate::types::{Lsn, TimestampMs};
 
 /// A KV store whose load advances the clock.
 struct SlowStore {

@@ -18,11 +18,12 @@ mod workload;
 
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_storage::disk::sim::Fault;
+use streamkeeper_storage::store::power_loss;
+
 use super::*;
-use crate::storage::disk::sim::Fault;
-use crate::storage::store::power_loss;
 use harness::{CrashImage, Harness};
-pub(crate) use sim::node::start_in_tasks;
 use workload::Workload;
 
 /// Simulates a power loss at each crash image and another during recovery, then checks the recovered state.
@@ -169,7 +170,7 @@ async fn requests_wait_while_the_queue_is_full() {
     use futures_util::FutureExt;
 
     let settings = [("queued.max.requests", "2")];
-    let harness = Harness::new(0, Durability::Synced).with(super::Clock::system(), &settings);
+    let harness = Harness::new(0, Durability::Synced).with(Clock::system(), &settings);
     let runtime = harness.start(&harness.disk()).unwrap();
     let handle = runtime.handle().clone();
     let first = handle.reserve().await.unwrap();

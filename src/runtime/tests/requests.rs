@@ -3,25 +3,26 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::workload::context;
-use crate::protocol::message;
-use crate::protocol::messages::alter_share_group_offsets_request::{
+use streamkeeper_base::types::Authorizer;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskOffset, Topology};
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskOffset, Topology};
+use streamkeeper_protocol::messages::{
     AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteGroupsRequest,
     DeleteTopicsRequest, InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest, ShareGroupHeartbeatRequest,
     StreamsGroupHeartbeatRequest,
 };
-use crate::runtime::Input;
-use crate::state::coordinator::Input as Groups;
-use crate::state::share_partitions::{self, ConnectionId, SessionId, ShareRequest};
-use crate::state::{ReplyTo, metadata, transactions};
-use crate::types::Authorizer;
+use streamkeeper_state::coordinator::Input as Groups;
+use streamkeeper_state::share_partitions::{self, ConnectionId, SessionId, ShareRequest};
+use streamkeeper_state::{ReplyTo, metadata, transactions};
+
+use super::workload::context;
+use crate::Input;
 
 /// The topic that the groups use.
 pub(super) const TOPIC: &str = "wide";

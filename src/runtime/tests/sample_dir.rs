@@ -6,24 +6,25 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::types::{Offset, Rng, TimestampMs, TopicPartition};
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
+use streamkeeper_protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatRequest};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::coordinator::{self, Assignors};
+use streamkeeper_state::partitions;
+use streamkeeper_storage::disk::RealDisk;
+use streamkeeper_storage::log::{PartitionLog, ReadError, ReadLimit};
 use tempfile::TempDir;
 
-use super::super::{Clock, Durability, Handle, Input, Options, Reply, Runtime, dumps_in, persist};
+use super::super::{Durability, Handle, Input, Options, Reply, Runtime, dumps_in, persist};
 use super::transactions::{Model, create_topics, fill_logs, submit};
 use super::workload::context;
-use crate::config::Config;
 use crate::metrics::Metrics;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
-use crate::protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatRequest};
-use crate::protocol::{Response, message};
-use crate::runtime::recovery::loader::{self, Recovered};
-use crate::state::coordinator::{self, Assignors};
-use crate::state::partitions;
-use crate::storage::disk::RealDisk;
-use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
-use crate::storage::store::Key;
-use crate::types::{Offset, Rng, TimestampMs, TopicPartition};
+use crate::recovery::loader::{self, Recovered};
 
 const START: TimestampMs = TimestampMs(1_700_000_000_000);
 

@@ -2,26 +2,27 @@
 
 use std::sync::Arc;
 
-use super::workload::context;
-use crate::config::Config;
-use crate::protocol::message;
-use crate::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use crate::protocol::messages::alter_user_scram_credentials_request::{
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{Rng, TimestampMs};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use streamkeeper_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
-use crate::protocol::messages::create_acls_request::AclCreation;
-use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::delete_acls_request::DeleteAclsFilter;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::create_acls_request::AclCreation;
+use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, CreatePartitionsRequest,
     CreateTopicsRequest, DeleteAclsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
 };
-use crate::runtime::Input;
-use crate::runtime::engine::Engine;
-use crate::state::{Env, ReplyTo, access, metadata};
-use crate::types::{Rng, TimestampMs};
+use streamkeeper_state::{Env, ReplyTo, access, metadata};
+
+use super::workload::context;
+use crate::Input;
+use crate::engine::Engine;
 
 const TO: ReplyTo = ReplyTo(1);
 

@@ -5,25 +5,26 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{ErrorCode, TimestampMs};
+use streamkeeper_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::{
+    AddPartitionsToTxnRequest, ConsumerGroupHeartbeatRequest, CreateTopicsRequest, InitProducerIdRequest,
+    ListTransactionsRequest,
+};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{coordinator, metadata, transactions};
+use streamkeeper_storage::journal::Entry;
 use tokio_util::sync::CancellationToken;
 
 use super::harness::Harness;
 use super::transactions::submit;
 use super::workload::context;
-use crate::config::Config;
 use crate::metrics::Metrics;
-use crate::protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::{
-    AddPartitionsToTxnRequest, ConsumerGroupHeartbeatRequest, CreateTopicsRequest, InitProducerIdRequest,
-    ListTransactionsRequest,
-};
-use crate::protocol::{Response, message};
-use crate::runtime::remote::{RemoteJournal, RemoteRuntime, TopicChanges};
-use crate::runtime::{Clock, Durability, Handle, Input, LoadedRuntime, Pending, Reply};
-use crate::state::{coordinator, metadata, transactions};
-use crate::storage::journal::Entry;
-use crate::types::{ErrorCode, TimestampMs};
+use crate::remote::{RemoteJournal, RemoteRuntime, TopicChanges};
+use crate::{Durability, Handle, Input, LoadedRuntime, Pending, Reply};
 
 struct NoJournal;
 

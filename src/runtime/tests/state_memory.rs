@@ -1,19 +1,20 @@
 //! The bound on the memory for stored state: a client that leaks is stopped, and the others keep working.
 
+use streamkeeper_base::memory::{StateKind, StateShare};
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
+use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
+use streamkeeper_protocol::errors::error_names;
+use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{ReplyTo, coordinator, metadata, partitions};
+
 use super::limits::{Broker, TO};
 use super::requests::*;
 use super::workload::context;
-use crate::memory::{StateKind, StateShare};
-use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
-use crate::protocol::errors::error_names;
-use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest};
-use crate::protocol::{Response, message};
-use crate::runtime::{Input, Reply};
-use crate::state::{ReplyTo, coordinator, metadata, partitions};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
+use crate::{Input, Reply};
 
 const ABORT: partitions::TxnMarker = partitions::TxnMarker {
     producer_id: ProducerId(1),

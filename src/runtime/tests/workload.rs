@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use streamkeeper_base::types::{Authorizer, CollectMap, Offset, Rng, TimestampMs, TopicPartition};
+use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord, RecordIter, records};
+use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use streamkeeper_protocol::messages::{CreateTopicsRequest, OffsetCommitRequest, OffsetFetchRequest};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{ReplyTo, RequestContext, coordinator, metadata, partitions};
+use streamkeeper_storage::log::ReadLimit;
 use tokio::task::JoinSet;
 
 use super::super::{Handle, Input, Reply, Runtime, Unavailable};
 use super::harness::Harness;
-use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord, RecordIter, records};
-use crate::protocol::messages::create_topics_request::CreatableTopic;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::{CreateTopicsRequest, OffsetCommitRequest, OffsetFetchRequest};
-use crate::protocol::{Response, message};
-use crate::state::{ReplyTo, RequestContext, coordinator, metadata, partitions};
-use crate::storage::log::ReadLimit;
-use crate::types::{Authorizer, CollectMap, Offset, Rng, TimestampMs, TopicPartition};
 
 pub(super) const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 6;

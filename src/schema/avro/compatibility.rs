@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
+use streamkeeper_base::types::CollectMap;
+
 use super::AvroSchema;
 use super::error::{Quoted, Step, list, located};
 use super::model::{Body, Definition, DefinitionId, Field, Name, Type, comparison_steps};
 use super::primitive::Primitive;
-use crate::schema::{Comparison, DEPTH_MAX, INCOMPATIBILITIES_MAX};
-use crate::types::CollectMap;
+use crate::{Comparison, DEPTH_MAX, INCOMPATIBILITIES_MAX};
 
 /// Maximum work for one check. Each type of the reader may have to be compared with each type of the writer.
 const STEPS_MAX: usize = 10_000_000;

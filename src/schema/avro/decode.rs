@@ -11,9 +11,9 @@ use super::logical::{Logical, Storage};
 use super::model::{Body, Field, Type};
 use super::primitive::Primitive;
 use super::{AvroSchema, union};
-use crate::schema::decoded::{DecodedRecord, PIECE_BYTES, pieces};
-use crate::schema::json_string::{HexCase, push_escaped, push_escaped_bytes, push_string};
-use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX};
+use crate::decoded::{DecodedRecord, PIECE_BYTES, pieces};
+use crate::json_string::{HexCase, push_escaped, push_escaped_bytes, push_string};
+use crate::{DECODED_BYTES_MAX, DEPTH_MAX};
 
 pub(super) fn decode(schema: &AvroSchema, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord> {
     let out = String::with_capacity(payload.len().saturating_mul(3).clamp(64, 1 << 16));

@@ -2,6 +2,7 @@
 
 use std::mem;
 
+use streamkeeper_base::types::CollectMap;
 use uuid::Uuid;
 
 use super::error::{PathError, Quoted, Result, Step, list};
@@ -10,8 +11,7 @@ use super::logical::{Logical, integer};
 use super::model::{Body, Field, Type, comparison_steps};
 use super::primitive::Primitive;
 use super::{AvroSchema, union};
-use crate::schema::{DEPTH_MAX, Value};
-use crate::types::CollectMap;
+use crate::{DEPTH_MAX, Value};
 
 /// A record may take `STEPS_BASE` steps, plus `STEPS_PER_BYTE` for each byte of its JSON. Without this limit, the
 /// expansion of defaults and the search for the branches of nested unions could take exponential time.

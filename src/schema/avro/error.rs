@@ -2,8 +2,10 @@
 
 use std::fmt::{self, Write as _};
 
-use crate::schema::message::{excerpt, first_few};
-use crate::schema::{DEPTH_MAX, SchemaError, Value};
+use streamkeeper_protocol::schema::SchemaError;
+
+use crate::message::{excerpt, first_few};
+use crate::{DEPTH_MAX, Value};
 
 /// Displays a name from the input in single quotes, escaped and shortened.
 pub(super) struct Quoted<'a>(pub(super) &'a str);

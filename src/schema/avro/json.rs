@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use crate::schema::Value;
-use crate::schema::value::string_length;
+use crate::Value;
+use crate::value::string_length;
 
 /// The bits of the NaNs that the string `"NaN"` stands for.
 pub(super) const FLOAT_NAN: u32 = 0x7fc0_0000;

@@ -17,7 +17,9 @@ mod tests;
 mod union;
 mod validate;
 
-use super::{Comparison, DECODED_BYTES_MAX, DecodedRecord, Dependency, Language, SchemaError};
+use streamkeeper_protocol::schema::{Dependency, SchemaError};
+
+use super::{Comparison, DECODED_BYTES_MAX, DecodedRecord, Language};
 use model::{Body, Definition, DefinitionId, Type};
 use print::Style;
 

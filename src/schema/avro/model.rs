@@ -2,7 +2,7 @@
 
 use super::logical::Logical;
 use super::primitive::Primitive;
-use crate::schema::Value;
+use crate::Value;
 
 /// An index into `AvroSchema::definitions`.
 pub(super) type DefinitionId = usize;

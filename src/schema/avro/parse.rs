@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_protocol::schema::{Dependency, SchemaError};
+
 use super::AvroSchema;
 use super::error::{PathError, Quoted, Result, Step};
 use super::json::{parse_java_double, with_java_numbers, without_comments};
 use super::logical::Logical;
 use super::model::{Body, Definition, DefinitionId, Field, Name, Properties, Type};
 use super::primitive::Primitive;
-use crate::schema::{Dependency, SchemaError, Value};
+use crate::Value;
 
 /// Maximum total size of the full names in a schema and its dependencies. The size of the text does not bound that
 /// total, because each full name repeats a namespace that the text may state only once.

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::schema::SchemaError;
+
 use super::AvroSchema;
 use super::error::Quoted;
 use super::model::{Body, Definition, DefinitionId, Field, Name, Type};
 use super::primitive::Primitive;
-use crate::schema::json_string::{HexCase, push_string};
-use crate::schema::{DEPTH_MAX, SchemaError, Value};
-use crate::types::CollectMap;
+use crate::json_string::{HexCase, push_string};
+use crate::{DEPTH_MAX, Value};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {

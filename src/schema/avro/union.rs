@@ -6,7 +6,7 @@
 use super::AvroSchema;
 use super::model::{Body, Type};
 use super::primitive::Primitive;
-use crate::schema::Value;
+use crate::Value;
 
 /// The values of larger unions are always wrapped, which bounds the decoder's work per value.
 const PLAIN_BRANCHES_MAX: usize = 16;

@@ -1,11 +1,13 @@
 //! The checks of names and default values that only new schemas must pass.
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::schema::SchemaError;
+
 use super::AvroSchema;
 use super::error::{Quoted, describe};
 use super::model::{Body, Definition, Field, Type, comparison_steps};
 use super::primitive::Primitive;
-use crate::schema::{DEPTH_MAX, SchemaError, Value};
-use crate::types::CollectMap;
+use crate::{DEPTH_MAX, Value};
 
 /// Maximum work for all defaults of a schema. A record's default includes the defaults of its fields, so without a
 /// limit the work could be exponential or endless.

@@ -18,9 +18,10 @@ mod validate;
 use std::fmt::Display;
 
 use serde_json::value::RawValue;
+use streamkeeper_protocol::schema::{Dependency, SchemaError};
 
 use super::message::{excerpt, first_few};
-use super::{Comparison, DEPTH_MAX, DecodedRecord, Dependency, Language, SchemaError, Value};
+use super::{Comparison, DEPTH_MAX, DecodedRecord, Language, Value};
 use node::{Graph, Node};
 use pattern::Patterns;
 

@@ -8,10 +8,10 @@ use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
     MessageOptions,
 };
+use streamkeeper_base::types::CollectMap;
 
 use super::symbols::Symbols;
 use super::{camel_case, join, literal, map_entry_name, options};
-use crate::types::CollectMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {

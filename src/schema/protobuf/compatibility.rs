@@ -3,9 +3,9 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
+use streamkeeper_base::types::CollectMap;
 
-use crate::schema::INCOMPATIBILITIES_MAX;
-use crate::types::CollectMap;
+use crate::INCOMPATIBILITIES_MAX;
 
 const REPEATED: &str = "repeated";
 

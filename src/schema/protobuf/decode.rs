@@ -13,9 +13,9 @@ use prost_reflect::prost_types::{Duration, Timestamp};
 use prost_reflect::{Kind, MessageDescriptor};
 
 use super::{Result, SchemaError, camel_case, fail};
-use crate::schema::DECODED_BYTES_MAX;
-use crate::schema::decoded::{DecodedRecord, PIECE_BYTES, pieces};
-use crate::schema::json_string::{HexCase, push_escaped, push_string};
+use crate::DECODED_BYTES_MAX;
+use crate::decoded::{DecodedRecord, PIECE_BYTES, pieces};
+use crate::json_string::{HexCase, push_escaped, push_string};
 
 /// Maximum nesting depth of messages, as in Protobuf's own libraries.
 pub(super) const MESSAGE_DEPTH_MAX: usize = 100;

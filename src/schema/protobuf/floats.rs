@@ -3,10 +3,10 @@
 
 use prost_reflect::{Kind, MessageDescriptor};
 use serde_json::Value as Json;
+use streamkeeper_base::types::float::overflows;
 
 use super::decode::special_form;
 use super::{Result, fail};
-use crate::schema::overflows;
 
 /// Checks JSON that is otherwise valid for the message type `descriptor`.
 pub(super) fn check(descriptor: &MessageDescriptor, json: &str) -> Result<()> {

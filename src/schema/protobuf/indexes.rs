@@ -7,7 +7,7 @@ use prost_reflect::prost::encoding::{decode_varint, encode_varint};
 use prost_reflect::{FileDescriptor, MessageDescriptor};
 
 use super::{Result, fail};
-use crate::schema::message::first_few;
+use crate::message::first_few;
 
 pub(super) fn read(file: &FileDescriptor, payload: &mut &[u8]) -> Result<MessageDescriptor> {
     let mut next = || match decode_varint(payload) {

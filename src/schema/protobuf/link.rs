@@ -10,14 +10,14 @@ use prost_reflect::prost_types::{
     MessageOptions, SourceCodeInfo,
 };
 use prost_reflect::{DescriptorError, DescriptorPool, FileDescriptor};
+use streamkeeper_base::types::CollectMap;
 
 use super::parse::{self, Input};
 use super::symbols::Symbols;
 use super::{
     Dependency, NAME_BYTES_MAX, Result, SchemaError, builtin, camel_case, editions, fail, join, literal, options, print,
 };
-use crate::schema::message::{excerpt, first_few};
-use crate::types::CollectMap;
+use crate::message::{excerpt, first_few};
 
 /// The file name of the schema itself. No import can have it.
 const ROOT: &str = "";

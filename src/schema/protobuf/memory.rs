@@ -26,7 +26,7 @@ struct Size {
     imports_descriptor: bool,
 }
 
-pub(in crate::schema) fn memory(text: &str, dependencies: &[Dependency<'_>]) -> usize {
+pub(crate) fn memory(text: &str, dependencies: &[Dependency<'_>]) -> usize {
     let texts = dependencies.iter().map(|dependency| dependency.text).chain([text]);
     let sizes: Vec<_> = texts.map(Size::of).collect();
     // Each file passes through all forms, but only one file at a time. So only the largest file costs `ITEM_BYTES`.

@@ -29,14 +29,15 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost_types::FileDescriptorProto;
+use streamkeeper_protocol::schema::{Dependency, SchemaError};
 
-use super::{Comparison, DecodedRecord, Dependency, Language, SchemaError, Spelling};
+use super::{Comparison, DecodedRecord, Language, Spelling};
 use canonical::Form;
 pub(super) use memory::memory;
 use options::Kept;
 pub(super) use parse::is_well_formed;
 use symbols::Symbols;
-pub(crate) use wire_text::repair_wire_literals;
+pub use wire_text::repair_wire_literals;
 
 /// Maximum length of a fully qualified name.
 const NAME_BYTES_MAX: usize = 512;

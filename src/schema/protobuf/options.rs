@@ -8,12 +8,12 @@ use prost_reflect::prost::Message;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
 use prost_reflect::prost_types::{FileDescriptorProto, MessageOptions, OneofOptions, UninterpretedOption};
 use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
+use streamkeeper_base::types::CollectMap;
 
 use super::literal::{self, OPTION_DEPTH_MAX};
 use super::print::{TEXT_BYTES_MAX, too_large};
 use super::symbols::Symbols;
 use super::{NAME_BYTES_MAX, Result, SchemaError, fail, join};
-use crate::types::CollectMap;
 
 /// The number of the field `uninterpreted_option` in all kinds of options.
 const UNINTERPRETED: u32 = 999;

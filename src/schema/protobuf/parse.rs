@@ -45,7 +45,7 @@ pub(super) fn base64(schema: &str) -> Option<std::result::Result<Vec<u8>, Decode
 }
 
 /// Whether `text` consists of complete statements and blocks, the first of which starts with a keyword.
-pub(in crate::schema) fn is_well_formed(text: &str) -> bool {
+pub(crate) fn is_well_formed(text: &str) -> bool {
     const KEYWORDS: [&str; 9] =
         ["syntax", "edition", "package", "import", "option", "message", "enum", "extend", "service"];
     let is_blank = |token: &str| token.trim().is_empty() || token.starts_with("//") || token.starts_with("/*");

@@ -9,10 +9,10 @@ use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, MethodDescriptorProto,
     ServiceDescriptorProto, UninterpretedOption,
 };
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::schema::SCHEMA_BYTES_MAX;
 
 use super::{Result, camel_case, fail, literal, map_entry_name};
-use crate::schema::SCHEMA_BYTES_MAX;
-use crate::types::CollectMap;
 
 /// Maximum size of a printed schema.
 pub(super) const TEXT_BYTES_MAX: usize = 4 * SCHEMA_BYTES_MAX;

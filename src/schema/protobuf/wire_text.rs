@@ -4,7 +4,7 @@
 //! on its own line, so the end of the line shows where the value ends.
 
 /// Assumes that Wire printed `text`, and restores the missing escapes and quotes.
-pub(crate) fn repair_wire_literals(text: &str) -> String {
+pub fn repair_wire_literals(text: &str) -> String {
     let mut repaired = String::with_capacity(text.len());
     let mut is_in_bytes_field = false;
     for line in text.replace('\\', r"\\").split_inclusive('\n') {

@@ -2,23 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};
-use crate::config::Config;
-use crate::protocol::messages::create_acls_request::AclCreation;
-use crate::protocol::messages::create_acls_response::AclCreationResult;
-use crate::protocol::messages::delete_acls_request::DeleteAclsFilter;
-use crate::protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
-use crate::protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
-use crate::protocol::messages::{
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_base::types::access::{
+    Acl, Acls, CLUSTER_NAME, IpRange, Operation, PatternType, Permission, ResourceType, WILDCARD,
+};
+use streamkeeper_protocol::messages::create_acls_request::AclCreation;
+use streamkeeper_protocol::messages::create_acls_response::AclCreationResult;
+use streamkeeper_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use streamkeeper_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
+use streamkeeper_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
+use streamkeeper_protocol::messages::{
     CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest,
     DescribeAclsResponse,
 };
-use crate::protocol::{ErrorMessages, ResponseMeter, StrBytes, TooLarge, message};
-use crate::state::Env;
-use crate::types::ErrorCode;
-use crate::types::access::{
-    Acl, Acls, CLUSTER_NAME, IpRange, Operation, PatternType, Permission, ResourceType, WILDCARD,
-};
+use streamkeeper_protocol::{ErrorMessages, ResponseMeter, StrBytes, TooLarge, message};
+
+use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};
+use crate::Env;
 
 /// The filter code that matches any value.
 const ANY: i8 = 1;
@@ -136,7 +137,7 @@ impl AccessControl {
 }
 
 /// Returns the ACLs that match the request's filter, grouped by resource pattern.
-pub(crate) fn describe_acls(acls: &Acls, config: &Config, request: DescribeAclsRequest) -> DescribeAclsResponse {
+pub fn describe_acls(acls: &Acls, config: &Config, request: DescribeAclsRequest) -> DescribeAclsResponse {
     let filter = message!(DeleteAclsFilter {
         resource_type_filter: request.resource_type_filter,
         resource_name_filter: request.resource_name_filter,

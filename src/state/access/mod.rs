@@ -12,19 +12,20 @@ mod scram;
 
 use std::sync::Arc;
 
-pub(crate) use acls::describe_acls;
-pub(crate) use quotas::describe_quotas;
-pub(crate) use records::{ClientQuotaValue, Record};
-pub(crate) use scram::describe_credentials;
+pub use acls::describe_acls;
+pub use quotas::describe_quotas;
+pub use records::{ClientQuotaValue, Record};
+pub use scram::describe_credentials;
 
-use crate::memory::{StateKind, StateShare};
-use crate::protocol::messages::{
+use streamkeeper_base::memory::{StateKind, StateShare};
+use streamkeeper_base::types::access::{Acl, QuotaEntity};
+use streamkeeper_base::types::{AccessImage, ErrorCode, Lsn};
+use streamkeeper_protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest,
 };
-use crate::protocol::{ErrorMessages, ResponseMeter, StrBytes, TooLarge};
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine};
-use crate::types::access::{Acl, QuotaEntity};
-use crate::types::{AccessImage, ErrorCode, Lsn};
+use streamkeeper_protocol::{ErrorMessages, ResponseMeter, StrBytes, TooLarge};
+
+use crate::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine};
 use id_map::IdMap;
 
 /// Maximum number of records that one request may write, as in Kafka.
@@ -38,14 +39,14 @@ const DELETED_USER_BYTES: usize = 256;
 
 /// The hard state.
 #[derive(Debug, Default)]
-pub(crate) struct AccessControl {
+pub struct AccessControl {
     image: Arc<AccessImage>,
     acls: IdMap<Acl>,
     quotas: IdMap<QuotaEntity>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     CreateAcls(RequestContext<CreateAclsRequest>),
     DeleteAcls(RequestContext<DeleteAclsRequest>),
     AlterUserScramCredentials(RequestContext<AlterUserScramCredentialsRequest>),
@@ -116,15 +117,15 @@ impl StateMachine for AccessControl {
 
 impl AccessControl {
     /// The latest image, including every replayed record.
-    pub(crate) fn image(&self) -> &Arc<AccessImage> {
+    pub fn image(&self) -> &Arc<AccessImage> {
         &self.image
     }
 
-    pub(crate) fn acl(&self, id: i64) -> Option<&Acl> {
+    pub fn acl(&self, id: i64) -> Option<&Acl> {
         self.acls.get(id)
     }
 
-    pub(crate) fn quota_entity(&self, id: i64) -> Option<&QuotaEntity> {
+    pub fn quota_entity(&self, id: i64) -> Option<&QuotaEntity> {
         self.quotas.get(id)
     }
 }
@@ -173,7 +174,7 @@ fn check_change_count(count: usize) -> Result<(), ItemError> {
 
 impl AccessControl {
     /// The share of the memory for state that ACLs, users and quotas have together.
-    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+    pub fn memory(&self, env: &Env) -> StateShare {
         let entry_count = self.acls.len() + self.image.users.len() + self.quotas.len();
         let bytes = entry_count * ENTRY_BYTES + self.image.deleted_users.len() * DELETED_USER_BYTES;
         env.state_share(StateKind::Access, bytes)

@@ -1,20 +1,21 @@
 //! `AlterClientQuotas` and `DescribeClientQuotas` (KIP-546, KIP-612).
 
-use core::net::IpAddr;
 use std::collections::BTreeSet;
 
-use super::{AccessControl, ClientQuotaValue, ItemError, Record, bounded_name, check_change_count, error_fields};
-use crate::config::Config;
-use crate::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use crate::protocol::messages::describe_client_quotas_request::ComponentData;
-use crate::protocol::messages::{
+use core::net::IpAddr;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::access::{EntityName, Quota, QuotaEntity, QuotaValues};
+use streamkeeper_base::types::{AccessImage, ErrorCode};
+use streamkeeper_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use streamkeeper_protocol::messages::describe_client_quotas_request::ComponentData;
+use streamkeeper_protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
     alter_client_quotas_response as altered, describe_client_quotas_response as described,
 };
-use crate::protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
-use crate::state::Env;
-use crate::types::access::{EntityName, Quota, QuotaEntity, QuotaValues};
-use crate::types::{AccessImage, ErrorCode};
+use streamkeeper_protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
+
+use super::{AccessControl, ClientQuotaValue, ItemError, Record, bounded_name, check_change_count, error_fields};
+use crate::Env;
 
 const USER: &str = "user";
 const CLIENT_ID: &str = "client-id";
@@ -194,7 +195,7 @@ fn validate_quota(entity: &QuotaEntity, key: &str, value: f64) -> Result<Quota, 
 }
 
 /// Returns the entities that match the request's filter, with their quotas.
-pub(crate) fn describe_quotas(
+pub fn describe_quotas(
     image: &AccessImage,
     config: &Config,
     request: &DescribeClientQuotasRequest,

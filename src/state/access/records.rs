@@ -4,12 +4,11 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-
-use crate::types::access::{Acl, QuotaEntity, QuotaValues, ScramCredentials};
+use streamkeeper_base::types::access::{Acl, QuotaEntity, QuotaValues, ScramCredentials};
 
 /// A change to one key. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
+pub enum Record {
     /// An ACL.
     Acl { id: i64, value: Option<Acl> },
     /// The credentials of a user. A deleted user keeps an empty set, so that a startup does not create it again.
@@ -20,9 +19,9 @@ pub(crate) enum Record {
 
 /// The quotas of an entity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ClientQuotaValue {
-    pub(crate) entity: QuotaEntity,
-    pub(crate) quotas: QuotaValues,
+pub struct ClientQuotaValue {
+    pub entity: QuotaEntity,
+    pub quotas: QuotaValues,
 }
 
 /// `Eq` holds although quotas are floats, because a quota is never NaN.

@@ -3,22 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};
-use crate::config::Config;
-use crate::protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
-use crate::protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
-use crate::protocol::messages::describe_user_scram_credentials_response::{
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::access::ScramCredentials;
+use streamkeeper_base::types::access::scram_keys;
+use streamkeeper_base::types::{AccessImage, ErrorCode, ScramCredential, ScramMechanism};
+use streamkeeper_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+use streamkeeper_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
+use streamkeeper_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, DescribeUserScramCredentialsRequest,
     DescribeUserScramCredentialsResponse,
 };
-use crate::protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
-use crate::security::scram;
-use crate::state::Env;
-use crate::types::access::ScramCredentials;
-use crate::types::{AccessImage, ErrorCode, ScramCredential, ScramMechanism};
+use streamkeeper_protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
+
+use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};
+use crate::Env;
 
 const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
 /// Maximum length of a salt. Clients generate 16 to 64 bytes.
@@ -121,7 +122,7 @@ fn credential(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -
             "The salted password must not be empty, and the salt must be at most {SALT_BYTES_MAX} bytes"
         )));
     }
-    Ok(scram::credential(
+    Ok(scram_keys::credential(
         mechanism,
         &upsertion.salted_password,
         upsertion.salt.to_vec(),
@@ -134,7 +135,7 @@ fn unacceptable(text: &str) -> ItemError {
 }
 
 /// Returns the mechanisms and iteration counts of the requested users, or of all users if the request names none.
-pub(crate) fn describe_credentials(
+pub fn describe_credentials(
     image: &AccessImage,
     config: &Config,
     request: &DescribeUserScramCredentialsRequest,

@@ -1,12 +1,13 @@
 //! Limits the number of groups, the members of a group with long ids, and the size of a change.
 
+use streamkeeper_base::memory::StateKind;
+use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_protocol::any_of;
+
 use super::memory::TYPED_GROUP_BYTES;
 use super::offsets::expiry;
 use super::{Coordinator, GroupError, Input, Record, Soft};
-use crate::memory::StateKind;
-use crate::protocol::any_of;
-use crate::state::{Decision, Env, StoredSize};
-use crate::types::{ErrorCode, GroupId};
+use crate::{Decision, Env, StoredSize};
 
 /// A change to a whole group writes up to three keys per member. One key per member may take a decision divided by this.
 const MEMBER_KEYS_DIVISOR: usize = 4;

@@ -5,7 +5,7 @@ use super::{Coordinator, GroupKind, GroupType, Soft};
 
 impl Coordinator {
     /// The group's type, or `None` if the group does not exist or only has offsets.
-    pub(crate) fn type_of(&self, group_id: &str) -> Option<GroupType> {
+    pub fn type_of(&self, group_id: &str) -> Option<GroupType> {
         let kind = &self.groups.get(group_id)?.kind;
         match kind {
             GroupKind::Simple => None,
@@ -16,7 +16,7 @@ impl Coordinator {
 
 impl Soft {
     /// The entries added to the group's history since the last call.
-    pub(crate) fn take_new_decisions(&mut self, group_id: &str) -> impl Iterator<Item = &HistoryEntry> {
+    pub fn take_new_decisions(&mut self, group_id: &str) -> impl Iterator<Item = &HistoryEntry> {
         if let Some(member) = self.fenced_by_test.take() {
             self.histories_mut(group_id).for_each(|history| history.record_injected_fence(&member));
         }

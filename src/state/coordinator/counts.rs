@@ -7,7 +7,7 @@ use super::streams::StreamsGroupState;
 
 /// Group counts by type and state, and the number of warm-up tasks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct GroupCounts {
+pub struct GroupCounts {
     /// The number of groups with each label.
     by_label: Counts<GroupLabel>,
     warmups: usize,
@@ -15,27 +15,27 @@ pub(crate) struct GroupCounts {
 
 impl GroupCounts {
     /// The number of streams groups in `state`.
-    pub(crate) fn streams(&self, state: StreamsGroupState) -> usize {
+    pub fn streams(&self, state: StreamsGroupState) -> usize {
         self.by_label.of(&GroupLabel::Streams(state))
     }
 
     /// The number of consumer groups in `state`.
-    pub(crate) fn consumers(&self, state: ConsumerGroupState) -> usize {
+    pub fn consumers(&self, state: ConsumerGroupState) -> usize {
         self.by_label.of(&GroupLabel::Consumer(state))
     }
 
     /// The number of share groups in `state`.
-    pub(crate) fn shares(&self, state: super::ShareGroupState) -> usize {
+    pub fn shares(&self, state: super::ShareGroupState) -> usize {
         self.by_label.of(&GroupLabel::Share(state))
     }
 
     /// The number of groups of a type.
-    pub(crate) fn of_type(&self, group_type: GroupType) -> usize {
+    pub fn of_type(&self, group_type: GroupType) -> usize {
         self.by_label.iter().filter(|(label, _)| label.group_type() == group_type).map(|(_, count)| count).sum()
     }
 
     /// The number of warm-up tasks across all streams groups.
-    pub(crate) fn warmups(&self) -> usize {
+    pub fn warmups(&self) -> usize {
         self.warmups
     }
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::delete_groups_response::DeletableGroupResult;
+use streamkeeper_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
+
 use super::{Coordinator, Group, Record, Soft};
-use crate::protocol::message;
-use crate::protocol::messages::delete_groups_response::DeletableGroupResult;
-use crate::protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
-use crate::state::{Decision, RequestContext};
-use crate::types::{ErrorCode, GroupId};
+use crate::{Decision, RequestContext};
 
 /// Deletes each group independently of the others. A group that is listed twice gets one result.
 pub(super) fn decide(

@@ -1,20 +1,21 @@
 //! Handles `DescribeGroups`, `DescribeGroupsGeneric` and the describe APIs of consumer, share and streams groups. Each
 //! response has one entry per requested group id.
 
-use super::{Coordinator, GroupError, GroupKind, GroupType, Soft, classic, consumer, share, streams};
-use crate::protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
-use crate::protocol::messages::describe_groups_generic::DescribedGroup as DescribedGenericGroup;
-use crate::protocol::messages::describe_groups_response::DescribedGroup;
-use crate::protocol::messages::share_group_describe_response::DescribedGroup as DescribedShareGroup;
-use crate::protocol::messages::{
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
+use streamkeeper_protocol::messages::describe_groups_generic::DescribedGroup as DescribedGenericGroup;
+use streamkeeper_protocol::messages::describe_groups_response::DescribedGroup;
+use streamkeeper_protocol::messages::share_group_describe_response::DescribedGroup as DescribedShareGroup;
+use streamkeeper_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsGenericRequest,
     DescribeGroupsGenericResponse, DescribeGroupsRequest, DescribeGroupsResponse, DescribedStreamsGroup,
     DraftStreamsGroupDescribeRequest, DraftStreamsGroupDescribeResponse, ShareGroupDescribeRequest,
     ShareGroupDescribeResponse, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
 };
-use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::ErrorCode;
+use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message};
+
+use super::{Coordinator, GroupError, GroupKind, GroupType, Soft, classic, consumer, share, streams};
+use crate::{Decision, Env, RequestContext};
 
 /// The authorized operations on a group when no ACLs apply: `READ`, `DELETE`, `DESCRIBE`, `DESCRIBE_CONFIGS` and
 /// `ALTER_CONFIGS`.
@@ -26,7 +27,7 @@ const FIRST_VERSION_WITH_NOT_FOUND: i16 = 6;
 
 /// The request type of a describe API.
 #[diagnostic::on_unimplemented(note = "add the API and its handler to src/state/coordinator/describe.rs")]
-pub(crate) trait DescribeRequest: Sized {
+pub trait DescribeRequest: Sized {
     fn wrap(context: RequestContext<Self>) -> Describe;
 }
 
@@ -36,7 +37,7 @@ macro_rules! describe_apis {
         /// A request that describes groups. These requests change no state, so the rest of the coordinator treats them
         /// all alike.
         #[derive(Debug)]
-        pub(crate) enum Describe {
+        pub enum Describe {
             $($name(RequestContext<$request>),)+
         }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::types::ErrorCode;
+use streamkeeper_base::types::ErrorCode;
 
 /// An error code for the client, usually with a human-readable message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,13 +1,14 @@
 //! Collects the facts that `streamkeeper explain` reports about a group of any type.
 
+use streamkeeper_base::types::{GroupId, Lsn};
+
 use super::classic::explain::ExplainedClassicGroup;
 use super::{Coordinator, GroupKind, Soft, classic, consumer, share, streams};
-use crate::state::Env;
-use crate::types::{GroupId, Lsn};
+use crate::Env;
 
 /// The explanation of a group of any type.
 #[derive(Clone, Debug)]
-pub(crate) enum GroupExplanation {
+pub enum GroupExplanation {
     /// The group does not exist.
     Unknown,
     /// A simple group, which only has committed offsets.
@@ -24,7 +25,7 @@ pub(crate) enum GroupExplanation {
 
 impl Coordinator {
     /// Explains a group. Also returns the LSN that must be durable before the reply is sent.
-    pub(crate) fn explain(&self, soft: &Soft, env: &Env, group_id: &GroupId) -> (GroupExplanation, Lsn) {
+    pub fn explain(&self, soft: &Soft, env: &Env, group_id: &GroupId) -> (GroupExplanation, Lsn) {
         let explained = match self.groups.get(group_id) {
             None => GroupExplanation::Unknown,
             Some(group) => match &group.kind {

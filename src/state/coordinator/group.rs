@@ -1,5 +1,8 @@
 //! A group of any type, together with the offsets committed under its id.
 
+use streamkeeper_base::config::{Config, RebalanceProtocol};
+use streamkeeper_base::types::{ErrorCode, Lsn, MemberId};
+
 use super::classic::{ClassicGroup, ClassicGroupState};
 use super::consumer::{ConsumerGroup, ConsumerGroupState};
 use super::memory::RecordSizes;
@@ -7,8 +10,6 @@ use super::offsets::{GroupOffsets, PendingOffsets};
 use super::share::{ShareGroup, ShareGroupState};
 use super::streams::{StreamsGroup, StreamsGroupState};
 use super::{Coordinator, GroupError, Soft};
-use crate::config::{Config, RebalanceProtocol};
-use crate::types::{ErrorCode, Lsn, MemberId};
 
 /// The hard state stored under one group id.
 #[derive(Debug, Default)]
@@ -43,7 +44,7 @@ pub(crate) enum GroupKind {
 
 /// The type of a group as `ListGroups` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum GroupType {
+pub enum GroupType {
     /// Classic groups, including simple groups.
     Classic,
     /// KIP-848.
@@ -56,7 +57,7 @@ pub(crate) enum GroupType {
 
 /// A group's type and state, by which lists and metrics classify it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum GroupLabel {
+pub enum GroupLabel {
     /// A classic group that only has offsets.
     Simple,
     /// A classic group in this state.
@@ -159,7 +160,7 @@ impl GroupKind {
 }
 
 impl GroupType {
-    pub(crate) const ALL: &[Self] = &[Self::Classic, Self::Consumer, Self::Share, Self::Streams];
+    pub const ALL: &[Self] = &[Self::Classic, Self::Consumer, Self::Share, Self::Streams];
 
     /// Returns `UNSUPPORTED_VERSION` if this type is not listed in `group.coordinator.rebalance.protocols`.
     pub(crate) fn check_enabled(self, config: &Config) -> Result<(), GroupError> {
@@ -176,7 +177,7 @@ impl GroupType {
     }
 
     /// The type's name in `ListGroups` and in metrics.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
@@ -187,7 +188,7 @@ impl GroupType {
 }
 
 impl GroupLabel {
-    pub(crate) const fn group_type(self) -> GroupType {
+    pub const fn group_type(self) -> GroupType {
         match self {
             Self::Simple | Self::Classic(_) => GroupType::Classic,
             Self::Consumer(_) => GroupType::Consumer,
@@ -197,7 +198,7 @@ impl GroupLabel {
     }
 
     /// The state's name on the wire.
-    pub(crate) const fn state_name(self) -> &'static str {
+    pub const fn state_name(self) -> &'static str {
         match self {
             Self::Simple => "Empty",
             Self::Classic(state) => state.name(),

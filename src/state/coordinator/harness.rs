@@ -1,48 +1,53 @@
 //! A test harness that drives the coordinator in place of the sequencer. It provides a manual clock, editable cluster
 //! metadata and an in-memory store to restart from.
 
+#![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "only tests use this module")]
+
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{
+    Authorizer, GroupId, Lsn, MetadataImage, Rng, TimestampMs, TopicId, TopicImage, TopicName,
+};
+use streamkeeper_protocol::Response;
+
 use super::{AssignmentTask, Computed, Coordinator, Effect, GroupKind, Input, Record, Soft, TimerKey};
-use crate::config::Config;
-use crate::protocol::Response;
-use crate::state::{Decision, Env, ReplyTo, RequestContext, StateMachine};
-use crate::types::{Authorizer, GroupId, Lsn, MetadataImage, Rng, TimestampMs, TopicId, TopicImage, TopicName};
+use crate::{Decision, Env, ReplyTo, RequestContext, StateMachine};
 
 /// A coordinator with its environment and store.
-pub(crate) struct Harness {
-    pub(crate) coordinator: Coordinator,
-    pub(crate) soft: Soft,
-    pub(crate) env: Env,
+pub struct Harness {
+    pub coordinator: Coordinator,
+    pub soft: Soft,
+    pub env: Env,
     /// Every record written so far, with its LSN.
-    pub(crate) log: Vec<(Lsn, Record)>,
+    pub log: Vec<(Lsn, Record)>,
     /// The latest record for each key.
     store: BTreeMap<StoreKey, (Lsn, Record)>,
     /// Two coordinators loaded from the store, in forward and in reverse key order. Cached until the next write.
     loads: OnceCell<[Coordinator; 2]>,
     /// Effects that the test has not consumed yet.
-    pub(crate) effects: Vec<Effect>,
+    pub effects: Vec<Effect>,
     /// The client id to send with requests.
-    pub(crate) client_id: String,
+    pub client_id: String,
     request_count: u64,
     topics_created: u32,
 }
 
 /// The result of processing one input.
 #[derive(Debug)]
-pub(crate) struct InputResult {
-    pub(crate) records: Vec<Record>,
-    pub(crate) replies: Vec<(ReplyTo, Response)>,
-    pub(crate) required_lsn: Lsn,
+pub struct InputResult {
+    pub records: Vec<Record>,
+    pub replies: Vec<(ReplyTo, Response)>,
+    pub required_lsn: Lsn,
 }
 
 /// A record's key in the store. Keys sort by group, then by record type, so that parent records precede their children.
-pub(crate) type StoreKey = (GroupId, u8, String, i32);
+pub type StoreKey = (GroupId, u8, String, i32);
 
 /// The default broker config with these settings applied.
-pub(crate) fn config(settings: &[(&str, &str)]) -> Config {
+pub fn config(settings: &[(&str, &str)]) -> Config {
     let mut config = Config::default();
     for (name, value) in settings {
         config.set(name, value).expect("a known setting").expect("a valid value");
@@ -52,7 +57,7 @@ pub(crate) fn config(settings: &[(&str, &str)]) -> Config {
 
 impl Harness {
     /// Creates a coordinator with no groups and no topics. The clock starts at 1,000,000 seconds.
-    pub(crate) fn new(config: Config) -> Self {
+    pub fn new(config: Config) -> Self {
         Self {
             coordinator: Coordinator::default(),
             soft: Soft::default(),
@@ -68,7 +73,7 @@ impl Harness {
     }
 
     /// Decides an input and replays its records.
-    pub(crate) fn input(&mut self, input: Input) -> InputResult {
+    pub fn input(&mut self, input: Input) -> InputResult {
         let decision = self.coordinator.decide(&mut self.soft, &mut self.env, input);
         let Decision { records, replies, effects, required_lsn } = decision;
         let consistent = self.coordinator.consistent_groups(&records);
@@ -80,14 +85,14 @@ impl Harness {
     }
 
     /// Replays records in order.
-    pub(crate) fn write_all(&mut self, records: &[Record]) {
+    pub fn write_all(&mut self, records: &[Record]) {
         for record in records {
             self.write(record);
         }
     }
 
     /// Replays a record at the next LSN and stores it.
-    pub(crate) fn write(&mut self, record: &Record) {
+    pub fn write(&mut self, record: &Record) {
         let lsn = self.log.last().map_or(Lsn(0), |(lsn, _)| *lsn).next();
         self.coordinator.replay(lsn, record);
         self.store(lsn, record);
@@ -96,7 +101,7 @@ impl Harness {
     }
 
     /// Sends a request whose response may arrive later.
-    pub(crate) fn send<R>(
+    pub fn send<R>(
         &mut self,
         version: i16,
         request: R,
@@ -116,7 +121,7 @@ impl Harness {
     }
 
     /// Sends a request and returns its response, which must be immediate.
-    pub(crate) fn call<R>(
+    pub fn call<R>(
         &mut self,
         version: i16,
         request: R,
@@ -131,7 +136,7 @@ impl Harness {
     }
 
     /// Advances the clock. Timers fire in order, each at its own deadline.
-    pub(crate) fn advance_ms(&mut self, ms: i64) -> Vec<(TimerKey, InputResult)> {
+    pub fn advance_ms(&mut self, ms: i64) -> Vec<(TimerKey, InputResult)> {
         let end = self.env.now.plus_ms(ms);
         let mut results = Vec::new();
         while let Some(deadline) = Coordinator::next_deadline(&self.soft).filter(|deadline| *deadline <= end) {
@@ -144,24 +149,24 @@ impl Harness {
     }
 
     /// Simulates a restart: drops all in-memory state and loads the store in key order.
-    pub(crate) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.coordinator = self.loaded();
         self.soft = self.coordinator.on_loaded(&mut self.env);
         self.effects.clear();
     }
 
     /// Loads a new coordinator from the store in key order.
-    pub(crate) fn loaded(&self) -> Coordinator {
+    pub fn loaded(&self) -> Coordinator {
         load(self.store.values())
     }
 
     /// Loads a new coordinator from the store in reverse key order, so that child records precede their parents.
-    pub(crate) fn loaded_backwards(&self) -> Coordinator {
+    pub fn loaded_backwards(&self) -> Coordinator {
         load(self.store.values().rev())
     }
 
     /// The latest record for each key, in key order.
-    pub(crate) fn stored(&self) -> impl Iterator<Item = &Record> {
+    pub fn stored(&self) -> impl Iterator<Item = &Record> {
         self.store.values().map(|(_, record)| record)
     }
 
@@ -177,12 +182,12 @@ impl Harness {
     }
 
     /// Edits the metadata image.
-    pub(crate) fn edit_image(&mut self, edit: impl FnOnce(&mut MetadataImage)) {
+    pub fn edit_image(&mut self, edit: impl FnOnce(&mut MetadataImage)) {
         edit(Arc::make_mut(&mut self.env.image));
     }
 
     /// Creates a topic with a new topic id, replacing any topic of the same name.
-    pub(crate) fn create_topic(&mut self, name: &str, partition_count: i32) {
+    pub fn create_topic(&mut self, name: &str, partition_count: i32) {
         self.topics_created += 1;
         let id = TopicId::from_bytes(u128::from(self.topics_created).to_be_bytes());
         let topic = TopicImage { id, name: TopicName::from(name), partition_count, configs: Arc::default() };
@@ -194,7 +199,7 @@ impl Harness {
     }
 
     /// Deletes a topic.
-    pub(crate) fn delete_topic(&mut self, name: &str) {
+    pub fn delete_topic(&mut self, name: &str) {
         self.edit_image(|image| {
             image.topics_version += 1;
             image.remove_topic(name);
@@ -202,7 +207,7 @@ impl Harness {
     }
 
     /// Increases a topic's partition count to `partition_count`.
-    pub(crate) fn grow_topic(&mut self, name: &str, partition_count: i32) {
+    pub fn grow_topic(&mut self, name: &str, partition_count: i32) {
         self.edit_image(|image| {
             image.topics_version += 1;
             if let Some(topic) = image.topic(name) {
@@ -213,7 +218,7 @@ impl Harness {
     }
 
     /// Sets a group config.
-    pub(crate) fn set_group_config(&mut self, group: &str, key: &str, value: &str) {
+    pub fn set_group_config(&mut self, group: &str, key: &str, value: &str) {
         self.edit_image(|image| {
             image.group_configs.update(GroupId::from(group), |configs| {
                 Arc::make_mut(configs).insert(key.to_owned(), value.to_owned());
@@ -222,7 +227,7 @@ impl Harness {
     }
 
     /// Creates the internal topics that pending effects request, and reports the result to the coordinator.
-    pub(crate) fn create_internal_topics(&mut self) {
+    pub fn create_internal_topics(&mut self) {
         for effect in std::mem::take(&mut self.effects) {
             let Effect::CreateInternalTopics { group, topics } = effect else { continue };
             for topic in &topics {
@@ -234,7 +239,7 @@ impl Harness {
     }
 
     /// Computes the assignments that pending effects request, and reports the results to the coordinator.
-    pub(crate) fn compute_assignments(
+    pub fn compute_assignments(
         &mut self,
         compute: impl Fn(&AssignmentTask) -> Result<Computed, String>,
     ) -> Vec<InputResult> {
@@ -248,7 +253,7 @@ impl Harness {
     }
 
     /// Asserts that loading the store in either key order reproduces the in-memory hard state.
-    pub(crate) fn check(&self) {
+    pub fn check(&self) {
         for loaded in self.loads.get_or_init(|| [self.loaded(), self.loaded_backwards()]) {
             assert_same(&self.coordinator, loaded);
         }
@@ -264,7 +269,7 @@ fn load<'a>(records: impl Iterator<Item = &'a (Lsn, Record)>) -> Coordinator {
 }
 
 /// Asserts that two coordinators have the same hard state, ignoring LSNs.
-pub(crate) fn assert_same(left: &Coordinator, right: &Coordinator) {
+pub fn assert_same(left: &Coordinator, right: &Coordinator) {
     assert_eq!(left.groups.keys().collect::<Vec<_>>(), right.groups.keys().collect::<Vec<_>>());
     for (group, other) in left.groups.values().zip(right.groups.values()) {
         match (&group.kind, &other.kind) {
@@ -297,6 +302,6 @@ fn store_key(record: &Record) -> StoreKey {
             }
         };
     }
-    let (rank, suffix, partition) = super::group_records!(key_suffix);
+    let (rank, suffix, partition) = crate::group_records!(key_suffix);
     (record.group().clone(), rank, suffix, partition)
 }

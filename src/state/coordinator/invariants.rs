@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{GroupId, IS_CHECKED_BUILD};
+
 use super::members::invariants::{Violation, require};
 use super::members::timers;
 use super::{Coordinator, GroupKind, Record, Soft};
-use crate::types::{GroupId, IS_CHECKED_BUILD};
 
 /// The maximum size of a group whose members are all checked after each change. Without a limit, these checks would
 /// take quadratic time.
@@ -16,7 +17,7 @@ const RECOUNTED_MEMBERS_MAX: usize = 32;
 
 /// The groups that were consistent before a decision's records were replayed.
 #[must_use]
-pub(crate) struct ConsistentGroups(Vec<GroupId>);
+pub struct ConsistentGroups(Vec<GroupId>);
 
 impl Coordinator {
     /// Asserts that the records of a decision are a valid next step for each existing group that they change.
@@ -36,7 +37,7 @@ impl Coordinator {
     }
 
     /// In a checked build, returns the groups that `records` is about to change and that are consistent now.
-    pub(crate) fn consistent_groups(&self, records: &[Record]) -> ConsistentGroups {
+    pub fn consistent_groups(&self, records: &[Record]) -> ConsistentGroups {
         if !IS_CHECKED_BUILD {
             return ConsistentGroups(Vec::new());
         }
@@ -46,7 +47,7 @@ impl Coordinator {
     }
 
     /// Asserts that the groups are still consistent after the replay, and that each member can time out.
-    pub(crate) fn assert_still_consistent(&self, soft: &Soft, groups: ConsistentGroups) {
+    pub fn assert_still_consistent(&self, soft: &Soft, groups: ConsistentGroups) {
         for group_id in groups.0 {
             assert_eq!(self.check_group(&group_id), Ok(()), "group {group_id:?} has become inconsistent");
             let Some(group) = self.groups.get(&group_id) else { continue };
@@ -77,12 +78,13 @@ impl Coordinator {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+    use streamkeeper_protocol::{Response, message};
+
     use super::*;
-    use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-    use crate::protocol::{Response, message};
-    use crate::state::coordinator::Input;
-    use crate::state::coordinator::harness::{Harness, config};
-    use crate::state::coordinator::values::ConsumerGroupMetadata;
+    use crate::coordinator::Input;
+    use crate::coordinator::harness::{Harness, config};
+    use crate::coordinator::values::ConsumerGroupMetadata;
 
     /// Joins a member to the consumer group `g`, and returns the error code.
     fn join(harness: &mut Harness, member_id: &str) -> i16 {

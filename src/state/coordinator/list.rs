@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_protocol::messages::list_groups_response::ListedGroup;
+use streamkeeper_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
+use streamkeeper_protocol::{ResponseMeter, TooLarge, message};
+
 use super::group::GroupLabel;
 use super::{Coordinator, Soft};
-use crate::protocol::messages::list_groups_response::ListedGroup;
-use crate::protocol::messages::{ListGroupsRequest, ListGroupsResponse};
-use crate::protocol::{ResponseMeter, TooLarge, message};
-use crate::state::{Decision, Env, RequestContext};
+use crate::{Decision, Env, RequestContext};
 
 /// Lists the groups that match the request's filters. An unknown state or type in a filter matches no group and is not
 /// an error.

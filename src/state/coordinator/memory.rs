@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use streamkeeper_base::memory::{StateKind, StateShare, overflow_bytes};
+use streamkeeper_base::types::ErrorCode;
+
 use super::{Coordinator, Group, GroupError, GroupKind, Record, offsets};
-use crate::memory::{StateKind, StateShare, overflow_bytes};
-use crate::state::{Env, StoredSize};
-use crate::types::ErrorCode;
+use crate::{Env, StoredSize};
 
 /// A group that has only offsets, without those and its id.
 const SIMPLE_GROUP_BYTES: usize = 512;
@@ -122,7 +123,7 @@ impl Group {
 
 impl Coordinator {
     /// The groups' share of the memory for state.
-    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+    pub fn memory(&self, env: &Env) -> StateShare {
         env.state_share(StateKind::Groups, self.memory_bytes)
     }
 

@@ -1,37 +1,38 @@
 //! Counters of coordinator activity since startup, defined like the meters of Kafka's `GroupCoordinatorMetrics`.
 
+use streamkeeper_protocol::any_of;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+
 use super::{Input, Record, TimerKey};
-use crate::protocol::any_of;
-use crate::protocol::member_epoch::JOIN_EPOCH;
 
 /// Running totals, which reset on restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Meters {
+pub struct Meters {
     /// Consumer group epoch bumps caused by a heartbeat. Leaves are not counted.
-    pub(crate) consumer_rebalances: u64,
+    pub consumer_rebalances: u64,
     /// Share group epoch bumps caused by a heartbeat. Leaves are not counted.
-    pub(crate) share_rebalances: u64,
+    pub share_rebalances: u64,
     /// Classic group generations that received their assignment.
-    pub(crate) classic_rebalances: u64,
+    pub classic_rebalances: u64,
     /// Streams group epoch bumps caused by a heartbeat or by `StreamsGroupInitialize`. Leaves are not counted.
-    pub(crate) streams_rebalances: u64,
+    pub streams_rebalances: u64,
     /// Warm-up tasks of streams groups that caught up.
-    pub(crate) streams_warmups: u64,
+    pub streams_warmups: u64,
     /// Topology descriptions that were stored.
-    pub(crate) descriptions_stored: u64,
+    pub descriptions_stored: u64,
     /// Topology descriptions that were permanently rejected.
-    pub(crate) descriptions_rejected: u64,
+    pub descriptions_rejected: u64,
     /// Offsets committed by `OffsetCommit` requests. Transactional commits are not counted.
-    pub(crate) offset_commits: u64,
+    pub offset_commits: u64,
     /// Offsets removed because their retention period expired.
-    pub(crate) offset_expirations: u64,
+    pub offset_expirations: u64,
     /// Offsets removed by `OffsetDelete` requests.
-    pub(crate) offset_deletions: u64,
+    pub offset_deletions: u64,
 }
 
 /// The counter that an input may increment.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Meter {
+pub enum Meter {
     ClassicRebalances,
     ConsumerRebalances,
     ShareRebalances,
@@ -44,7 +45,7 @@ pub(crate) enum Meter {
 impl Meter {
     /// The counter for this input, if any.
     #[allow(clippy::unnested_or_patterns, reason = "`any_of!` expands to an or-pattern")]
-    pub(crate) fn of(input: &Input) -> Option<Self> {
+    pub fn of(input: &Input) -> Option<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => {
                 Self::ConsumerRebalances.unless_leaving(context.request.member_epoch)

@@ -1,4 +1,4 @@
-//! The group coordinator: the state machine (see [`crate::state`]) for groups of every type and their committed
+//! The group coordinator: the state machine (see [`crate`]) for groups of every type and their committed
 //! offsets. Kafka's counterpart is `GroupCoordinatorShard`.
 //!
 //! This file defines the state, inputs and effects, and dispatches each input to its module. The modules of the group
@@ -7,8 +7,8 @@
 
 mod capacity;
 mod changes;
-pub(crate) mod classic;
-pub(crate) mod consumer;
+pub mod classic;
+pub mod consumer;
 mod convert;
 mod counts;
 mod delete;
@@ -18,59 +18,63 @@ mod explain;
 mod group;
 mod invariants;
 mod list;
-pub(crate) mod members;
+pub mod members;
 mod memory;
 mod meters;
 mod notes;
 mod offload;
-pub(crate) mod offsets;
-pub(crate) mod offsets_topic;
+pub mod offsets;
+pub mod offsets_topic;
 mod records;
-pub(crate) mod remote;
+pub mod remote;
 mod replay;
-pub(crate) mod share;
-pub(crate) mod stats;
-pub(crate) mod streams;
-pub(crate) mod unstable;
+pub mod share;
+pub mod stats;
+pub mod streams;
+pub mod unstable;
 
-#[cfg(test)]
-pub(crate) mod harness;
-#[cfg(test)]
-pub(crate) mod test_support;
+#[cfg(any(test, feature = "test-support"))]
+pub mod harness;
+#[cfg(any(test, feature = "test-support"))]
+pub mod test_support;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use classic::ClassicGroupState;
-pub(crate) use classic::explain::{ClassicWait, ExplainedClassicGroup, ExplainedClassicMember};
-pub(crate) use consumer::ConsumerGroupState;
+pub use classic::ClassicGroupState;
+pub use classic::explain::{ClassicWait, ExplainedClassicGroup, ExplainedClassicMember};
+pub use consumer::ConsumerGroupState;
 pub(crate) use counts::GroupCounts;
-pub(crate) use describe::{Describe, DescribeRequest};
+pub(crate) use describe::Describe;
+pub use describe::DescribeRequest;
 pub(crate) use error::GroupError;
-pub(crate) use explain::GroupExplanation;
-pub(crate) use group::{Group, GroupKind, GroupLabel, GroupType};
-pub(crate) use meters::{Meter, Meters};
-pub(crate) use offload::{AssignmentTask, Computed, TaskInput};
-pub(crate) use records::{OffsetCommitValue, Record, group_records, values};
-pub(crate) use share::ShareGroupState;
-pub(crate) use streams::StreamsGroupState;
-pub(crate) use streams::assignor::{Assignors, Plan};
+pub use explain::GroupExplanation;
+pub use group::GroupType;
+pub(crate) use group::{Group, GroupKind, GroupLabel};
+pub use meters::{Meter, Meters};
+pub use offload::{AssignmentTask, Computed, TaskInput};
+pub use records::{OffsetCommitValue, Record, values};
+pub use share::ShareGroupState;
+pub use streams::StreamsGroupState;
+pub use streams::assignor::Assignors;
+pub(crate) use streams::assignor::Plan;
 
-use crate::protocol::messages::{
+use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
+use streamkeeper_protocol::messages::{
     AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
     DraftStreamsGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest,
     OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, ShareGroupHeartbeatRequest,
     StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, StreamsGroupTopologyDescriptionUpdateRequest,
     SyncGroupRequest, TxnOffsetCommitRequest,
 };
-use crate::state::{CheckedResponse, Decision, Env, Evictable, ReplyTo, RequestContext, StateMachine, Timers};
-use crate::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
+
+use crate::{CheckedResponse, Decision, Env, Evictable, ReplyTo, RequestContext, StateMachine, Timers};
 
 /// The hard state of all groups and their committed offsets.
 #[derive(Debug, Default)]
-pub(crate) struct Coordinator {
+pub struct Coordinator {
     groups: BTreeMap<GroupId, Group>,
     counts: GroupCounts,
     offset_index: offsets::OffsetIndex,
@@ -84,22 +88,22 @@ pub(crate) struct Coordinator {
 
 impl Coordinator {
     /// The number of groups by type and state.
-    pub(crate) fn counts(&self) -> &GroupCounts {
+    pub fn counts(&self) -> &GroupCounts {
         &self.counts
     }
 
     /// The number of committed offsets across all groups.
-    pub(crate) fn offset_count(&self) -> usize {
+    pub fn offset_count(&self) -> usize {
         self.offset_index.count()
     }
 
     /// The number of groups of all types.
-    pub(crate) fn group_count(&self) -> usize {
+    pub fn group_count(&self) -> usize {
         self.groups.len()
     }
 
     /// Whether the group is a share group that has initialized partitions of the topic.
-    pub(crate) fn has_share_state(&self, group_id: &str, topic: TopicId) -> bool {
+    pub fn has_share_state(&self, group_id: &str, topic: TopicId) -> bool {
         let kind = self.groups.get(group_id).map(|group| &group.kind);
         matches!(kind, Some(GroupKind::Share(group)) if group.has_initialized(topic))
     }
@@ -121,7 +125,7 @@ impl Coordinator {
     }
 
     /// Returns the group if it is a streams group.
-    pub(crate) fn streams_group(&self, group_id: &str) -> Option<&streams::StreamsGroup> {
+    pub fn streams_group(&self, group_id: &str) -> Option<&streams::StreamsGroup> {
         self.groups.get(group_id)?.kind.as_streams()
     }
 
@@ -142,7 +146,7 @@ impl Coordinator {
 
 /// The coordinator's soft state, which is kept in memory and rebuilt after a restart.
 #[derive(Debug, Default)]
-pub(crate) struct Soft {
+pub struct Soft {
     timers: Timers<TimerKey>,
     /// When any group was last loaded, which renews its sessions without a heartbeat.
     loaded_at: Option<TimestampMs>,
@@ -150,7 +154,7 @@ pub(crate) struct Soft {
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     held_joins: streams::held_joins::HeldJoins,
     /// Belongs to the next input. The runtime sets it before each streams heartbeat.
-    pub(crate) topic_offsets: streams::TopicOffsets,
+    pub topic_offsets: streams::TopicOffsets,
     consumers: BTreeMap<GroupId, consumer::SoftGroup>,
     slow_regexes: consumer::SlowRegexes,
     shares: BTreeMap<GroupId, share::SoftGroup>,
@@ -169,7 +173,7 @@ pub(crate) struct Soft {
 impl Soft {
     /// Cancels a member's session timer, and returns the input for its expiration. Returns `None` if the member has no
     /// session.
-    pub(crate) fn expire_session(&mut self, group: &GroupId, member: &MemberId) -> Option<Input> {
+    pub fn expire_session(&mut self, group: &GroupId, member: &MemberId) -> Option<Input> {
         let session = members::timers::session(group, member);
         let has_session = self.timers.cancel(&session);
         self.fenced_by_test = has_session.then(|| member.clone());
@@ -177,12 +181,12 @@ impl Soft {
     }
 
     /// The counters accumulated since startup.
-    pub(crate) fn meters(&self) -> &Meters {
+    pub fn meters(&self) -> &Meters {
         &self.meters
     }
 
     /// The number of classic groups in `state`.
-    pub(crate) fn classic_in_state(&self, coordinator: &Coordinator, state: ClassicGroupState) -> usize {
+    pub fn classic_in_state(&self, coordinator: &Coordinator, state: ClassicGroupState) -> usize {
         if state != ClassicGroupState::Empty {
             return self.classic.count_in_state(state);
         }
@@ -219,7 +223,7 @@ impl Soft {
 /// Identifies a timer. Some timers apply to one epoch only. The group's soft state stores that epoch, which is checked
 /// when the timer fires.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum TimerKey {
+pub enum TimerKey {
     /// The session timeout of a member of any group type.
     Session(GroupId, MemberId),
     /// The rebalance timeout, within which a member must revoke its partitions or tasks. For a classic member of a
@@ -241,7 +245,7 @@ pub(crate) enum TimerKey {
 /// A request or event for the coordinator.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "inputs are passed on one at a time and never stored")]
-pub(crate) enum Input {
+pub enum Input {
     /// See KIP-848.
     ConsumerGroupHeartbeat(RequestContext<ConsumerGroupHeartbeatRequest>),
     /// Joins a classic group. The request is parked until the other members have joined.
@@ -314,13 +318,13 @@ pub(crate) enum Input {
 
 impl Input {
     /// The input for a request of any describe API.
-    pub(crate) fn describe<R: DescribeRequest>(context: RequestContext<R>) -> Self {
+    pub fn describe<R: DescribeRequest>(context: RequestContext<R>) -> Self {
         Self::Describe(R::wrap(context))
     }
 
     /// The error for a request whose decision is too large. It is `None` if the input may change soft state, which
     /// cannot be undone. Such an input is checked before it does.
-    pub(crate) fn error_if_too_large(&self) -> Option<ErrorCode> {
+    pub fn error_if_too_large(&self) -> Option<ErrorCode> {
         match self {
             // Kafka returns this error when the records exceed its batch size.
             Self::OffsetCommit(_) | Self::OffsetDelete(_) | Self::DeleteGroups(_) => {
@@ -333,7 +337,7 @@ impl Input {
 
     /// Whether this input cannot change a group's state or a counter without writing a record. Only frequent inputs are
     /// listed.
-    pub(crate) fn changes_only_by_records(&self) -> bool {
+    pub fn changes_only_by_records(&self) -> bool {
         matches!(
             self,
             Self::StreamsGroupHeartbeat(_)
@@ -346,7 +350,7 @@ impl Input {
 
 /// Work that the coordinator delegates to the runtime.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub enum Effect {
     /// Creates the internal topics of a streams group. The result arrives as [`Input::InternalTopicsCreated`].
     CreateInternalTopics {
         /// The group that needs the topics.
@@ -374,14 +378,14 @@ pub(crate) enum Effect {
 
 /// A topic that the coordinator creates for a streams group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct InternalTopic {
+pub struct InternalTopic {
     /// The name, as sent by the client.
-    pub(crate) name: TopicName,
-    pub(crate) partition_count: i32,
+    pub name: TopicName,
+    pub partition_count: i32,
     /// 0 or -1 selects the broker's default.
-    pub(crate) replication_factor: i16,
+    pub replication_factor: i16,
     /// The topic configs, as sent by the client.
-    pub(crate) configs: BTreeMap<String, String>,
+    pub configs: BTreeMap<String, String>,
 }
 
 impl StateMachine for Coordinator {
@@ -472,13 +476,13 @@ impl StateMachine for Coordinator {
 
 impl Coordinator {
     /// Replaces `decide` for a heartbeat that only restarts a session timeout. The decision has no records or effects.
-    pub(crate) fn try_fast_path(&self, soft: &mut Soft, env: &Env, input: &Input) -> Option<Decision<Self>> {
+    pub fn try_fast_path(&self, soft: &mut Soft, env: &Env, input: &Input) -> Option<Decision<Self>> {
         let Input::StreamsGroupHeartbeat(context) = input else { return None };
         streams::heartbeat::unchanged::try_decide(self, soft, env, context)
     }
 
     /// The first part of `decide`. The decision for an input with an [`Input::error_if_too_large`] may still be dropped.
-    pub(crate) fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+    pub fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         if let Some(rejection) = capacity::reject_if_full(self, soft, env, &input) {
             return rejection;
         }
@@ -502,7 +506,7 @@ impl Coordinator {
     }
 
     /// The second part of `decide`: updates the soft state for records that are about to be replayed.
-    pub(crate) fn accept(&self, soft: &mut Soft, env: &Env, meter: Option<Meter>, records: &[Record]) {
+    pub fn accept(&self, soft: &mut Soft, env: &Env, meter: Option<Meter>, records: &[Record]) {
         if let Some(meter) = meter {
             soft.meters.count(meter, records);
         }
@@ -529,7 +533,7 @@ impl Coordinator {
     }
 
     /// Replays records of one LSN, in order.
-    pub(crate) fn replay_all(&mut self, lsn: Lsn, mut records: &[Record]) {
+    pub fn replay_all(&mut self, lsn: Lsn, mut records: &[Record]) {
         while let Some((record, rest)) = records.split_first() {
             self.last_lsn = self.last_lsn.max(lsn);
             let count = self.replay_leading_offsets(lsn, records);

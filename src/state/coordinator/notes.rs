@@ -2,11 +2,12 @@
 //! and for a streams group the attempts to change its topology. A group whose notes are evicted is explained as after a
 //! restart.
 
+use streamkeeper_base::types::GroupId;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+
 use super::members::history::History;
 use super::{Input, Soft, TimerKey, streams};
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::state::Env;
-use crate::types::GroupId;
+use crate::Env;
 
 impl Input {
     /// Whether this input can add to its group's notes without writing a record.

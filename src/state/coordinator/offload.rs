@@ -1,37 +1,38 @@
 //! The assignments that are computed outside the sequencer: their requests and their results.
 
+use streamkeeper_base::types::GroupId;
+
 use super::{Assignors, Coordinator, Plan, Soft, consumer, streams};
-use crate::state::{Decision, Env};
-use crate::types::GroupId;
+use crate::{Decision, Env};
 
 /// A request to compute an assignment on a background thread.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AssignmentTask {
-    pub(crate) group: GroupId,
+pub struct AssignmentTask {
+    pub group: GroupId,
     /// The group epoch when the assignment was requested. For a probe, that epoch already has an assignment.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The name of the assignor.
-    pub(crate) assignor: String,
-    pub(crate) input: TaskInput,
+    pub assignor: String,
+    pub input: TaskInput,
 }
 
 /// The input of an assignor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum TaskInput {
+pub enum TaskInput {
     Consumer(consumer::AssignorInput),
     Streams(streams::AssignorInput),
 }
 
 /// The result of an assignor.
 #[derive(Clone, Debug)]
-pub(crate) enum Computed {
+pub enum Computed {
     Consumer(consumer::assignor::Assignment),
     Streams(Plan),
 }
 
 impl TaskInput {
     /// The estimated peak memory of the computation.
-    pub(crate) fn memory_bytes(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         match self {
             Self::Consumer(input) => input.memory_bytes(),
             Self::Streams(input) => input.memory_bytes(),
@@ -39,7 +40,7 @@ impl TaskInput {
     }
 
     /// Runs the assignor with this name.
-    pub(crate) fn compute(self, name: &str, assignors: &Assignors) -> Result<Computed, String> {
+    pub fn compute(self, name: &str, assignors: &Assignors) -> Result<Computed, String> {
         match self {
             Self::Consumer(input) => Ok(Computed::Consumer(input.assign(name))),
             Self::Streams(input) => assignors.plan(name, &input.into_spec()).map(Computed::Streams),

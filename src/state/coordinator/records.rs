@@ -5,12 +5,13 @@
 //! change. To change one, add a new struct with a new version, and a migration step in `migrations/`.
 //!
 //! To add a record type, add a line to [`group_records`], which generates the per-record code here and in
-//! `runtime/persist`. Then add its key to the table in `storage/store/keys.rs`, and handle the record in the `apply`
+//! `stored`. Then add its key to the table in `base/stored/keys`, and handle the record in the `apply`
 //! method of its group type.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::types::{GroupId, Lsn, MemberId, ProducerId, TimestampMs, TopicId, TopicName};
 
 use super::classic::records::GroupMetadataValue;
 use super::consumer::records::{
@@ -29,10 +30,10 @@ use super::streams::records::{
     StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
     StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
 };
-use crate::types::{GroupId, Lsn, MemberId, ProducerId, TimestampMs, TopicId, TopicName};
 
 /// Invokes the given macro with the table of all group records. Each row has the group type, the record name, the type
 /// number (Kafka's, if it has one), the key field that follows the group id, and the value type.
+#[macro_export]
 macro_rules! group_records {
     ($for_all:ident) => {
         $for_all! {
@@ -59,14 +60,13 @@ macro_rules! group_records {
         }
     };
 }
-pub(crate) use group_records;
 
 macro_rules! define_record {
     ($($group_type:ident $name:ident = $type:literal, { $($part:ident: $part_type:ty)? }, $value:ident;)+) => {
         /// One change to the coordinator's hard state.
         #[derive(Clone, Debug, PartialEq, Eq)]
         #[allow(missing_docs, reason = "the names are Kafka's, and the value structs are documented")]
-        pub(crate) enum Record {
+        pub enum Record {
             /// A committed offset (record type 1).
             OffsetCommit { group: GroupId, topic: TopicName, partition: i32, value: Option<OffsetCommitValue> },
             /// An offset committed in a transaction that is still open. Kafka has no such record type.
@@ -84,7 +84,7 @@ macro_rules! define_record {
 
         impl Record {
             /// The id of the group that the record belongs to.
-            pub(crate) fn group(&self) -> &GroupId {
+            pub fn group(&self) -> &GroupId {
                 match self {
                     Self::OffsetCommit { group, .. } | Self::PendingOffset { group, .. } | Self::GroupDeleted { group } => group,
                     $(Self::$name { group, .. } => group,)+
@@ -121,8 +121,8 @@ macro_rules! define_record {
         }
 
         /// Type aliases that map each record name to its value type.
-        pub(crate) mod values {
-            $(pub(crate) type $name = super::$value;)+
+        pub mod values {
+            $(pub type $name = super::$value;)+
         }
     };
 }
@@ -131,20 +131,20 @@ group_records!(define_record);
 /// The value of a committed offset (record type 1). Also used for an offset in an open transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct OffsetCommitValue {
+pub struct OffsetCommitValue {
     /// The committed offset. It is not validated against the log and can have any value.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The leader epoch of the last consumed record, or -1 if unknown.
-    pub(crate) leader_epoch: i32,
+    pub leader_epoch: i32,
     /// The metadata string supplied by the client.
-    pub(crate) metadata: String,
+    pub metadata: String,
     /// The commit time by the broker's clock.
-    pub(crate) commit_timestamp: TimestampMs,
+    pub commit_timestamp: TimestampMs,
     /// The expiry time, if the client set its own retention time (`OffsetCommit` v2-4).
-    pub(crate) expire_timestamp: Option<TimestampMs>,
+    pub expire_timestamp: Option<TimestampMs>,
     /// Zero if the topic id was unknown.
-    pub(crate) topic_id: TopicId,
+    pub topic_id: TopicId,
     /// The LSN of the original commit, if it differs from the LSN of this record. A transactional offset is stored when
     /// the transaction ends, but is ordered by the LSN of its `TxnOffsetCommit`.
-    pub(crate) sent: Option<Lsn>,
+    pub sent: Option<Lsn>,
 }

@@ -3,17 +3,18 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, TopicName};
+use streamkeeper_protocol::StrBytes;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::members::offset_rules::Committer;
 use super::streams::{required_topics, timers};
 use super::{Coordinator, Soft};
-use crate::protocol::StrBytes;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::Env;
-use crate::types::{ErrorCode, GroupId, Lsn, TopicName};
+use crate::Env;
 
 /// A query from the gateway.
 #[derive(Debug)]
-pub(crate) enum GatewayQuery {
+pub enum GatewayQuery {
     /// Returns the `GroupStatus` of each of these group ids.
     Statuses(Vec<StrBytes>),
     /// Returns the `GroupInventory`.
@@ -28,18 +29,18 @@ pub(crate) enum GatewayQuery {
 
 /// The fields of an offset commit that validation needs.
 #[derive(Debug)]
-pub(crate) struct CommitAttempt {
-    pub(crate) group: StrBytes,
-    pub(crate) member: StrBytes,
-    pub(crate) epoch: i32,
-    pub(crate) version: i16,
-    pub(crate) is_transactional: bool,
-    pub(crate) partitions: Vec<(StrBytes, i32)>,
+pub struct CommitAttempt {
+    pub group: StrBytes,
+    pub member: StrBytes,
+    pub epoch: i32,
+    pub version: i16,
+    pub is_transactional: bool,
+    pub partitions: Vec<(StrBytes, i32)>,
 }
 
 /// The reply to a `GatewayQuery`.
 #[derive(Debug)]
-pub(crate) enum GatewayReply {
+pub enum GatewayReply {
     Statuses(Vec<GroupStatus>),
     Inventory(GroupInventory),
     TopicsToInspect(Lsn, BTreeSet<TopicName>),
@@ -48,7 +49,7 @@ pub(crate) enum GatewayReply {
 
 /// Whether a group id belongs to a streams group in this coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum GroupStatus {
+pub enum GroupStatus {
     /// No streams group has this id.
     Unknown,
     /// A streams group without members.
@@ -59,17 +60,17 @@ pub(crate) enum GroupStatus {
 
 /// All streams groups, and the topics of their topologies.
 #[derive(Debug, Default)]
-pub(crate) struct GroupInventory {
-    pub(crate) live: Vec<GroupId>,
-    pub(crate) empty: Vec<GroupId>,
-    pub(crate) topics: BTreeSet<TopicName>,
+pub struct GroupInventory {
+    pub live: Vec<GroupId>,
+    pub empty: Vec<GroupId>,
+    pub topics: BTreeSet<TopicName>,
 }
 
 impl Coordinator {
     /// Returns the reply and the LSN that must be durable before the reply is sent. Only validation results reach
     /// clients and need to wait. The other replies only route requests and have LSN 0, so that requests for groups in
     /// the other cluster do not wait for the journal.
-    pub(crate) fn query(&self, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
+    pub fn query(&self, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
         match query {
             GatewayQuery::Statuses(ids) => {
                 let statuses = ids.iter().map(|id| self.group_status(id)).collect();
@@ -110,7 +111,7 @@ impl Coordinator {
     }
 
     /// Restarts the timeouts of a streams group's members in full, as a load does.
-    pub(crate) fn reset_sessions(&self, soft: &mut Soft, env: &Env, id: &GroupId) {
+    pub fn reset_sessions(&self, soft: &mut Soft, env: &Env, id: &GroupId) {
         if let Some(group) = self.streams_group(id) {
             timers::arm_all(soft, env, id, group);
             soft.loaded_at = Some(env.now);
@@ -126,7 +127,7 @@ impl Coordinator {
     }
 
     /// Lists all streams groups and their topics.
-    pub(crate) fn inventory(&self) -> GroupInventory {
+    pub fn inventory(&self) -> GroupInventory {
         let mut inventory = GroupInventory::default();
         for (id, group) in &self.groups {
             let Some(group) = group.kind.as_streams() else { continue };

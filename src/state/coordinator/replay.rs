@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{GroupId, Lsn};
+
 use super::{Group, GroupKind, Record};
-use crate::types::{GroupId, Lsn};
 
 /// Applies a record to its group. Records without a group type, such as offsets, are ignored.
 pub(super) fn apply(groups: &mut BTreeMap<GroupId, Group>, lsn: Lsn, record: &Record) {

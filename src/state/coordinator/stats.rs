@@ -5,12 +5,13 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{GroupId, MetadataImage, ShareProgress, TopicImage};
+
 use super::members::findings::Findings;
 use super::members::membership::Membership;
 use super::streams::stats::{Health, StreamsDetails};
 use super::{Coordinator, Group, GroupExplanation, GroupKind, GroupLabel, Soft, classic, consumer, share, streams};
-use crate::state::Env;
-use crate::types::{GroupId, MetadataImage, ShareProgress, TopicImage};
+use crate::Env;
 
 /// The target weight of a page. A page ends as soon as the total `GroupStats::weight` of its groups reaches it.
 const PAGE_WEIGHT: usize = 2_000;
@@ -22,7 +23,7 @@ type Positions = Vec<(Arc<TopicImage>, Vec<Position>)>;
 
 /// Selects the groups to collect statistics for.
 #[derive(Clone, Debug)]
-pub(crate) enum StatsQuery {
+pub enum StatsQuery {
     /// The page that starts after this group id, or the first page.
     After(Option<GroupId>),
     /// A single group, with its details.
@@ -31,49 +32,49 @@ pub(crate) enum StatsQuery {
 
 /// The reply to a `StatsQuery`.
 #[derive(Debug, Default)]
-pub(crate) struct StatsPage {
+pub struct StatsPage {
     /// Sorted by group id.
-    pub(crate) groups: Vec<GroupStats>,
+    pub groups: Vec<GroupStats>,
     /// Whether more groups follow this page.
-    pub(crate) has_more: bool,
-    pub(crate) details: Option<GroupDetails>,
+    pub has_more: bool,
+    pub details: Option<GroupDetails>,
 }
 
 /// Information that is only returned when a single group is queried.
 #[derive(Debug)]
-pub(crate) struct GroupDetails {
-    pub(crate) explained: GroupExplanation,
-    pub(crate) streams: Option<StreamsDetails>,
+pub struct GroupDetails {
+    pub explained: GroupExplanation,
+    pub streams: Option<StreamsDetails>,
 }
 
 /// The statistics of one group.
 #[derive(Debug)]
-pub(crate) struct GroupStats {
-    pub(crate) id: GroupId,
-    pub(crate) label: GroupLabel,
-    pub(crate) membership: Membership,
+pub struct GroupStats {
+    pub id: GroupId,
+    pub label: GroupLabel,
+    pub membership: Membership,
     /// How long the group has been unstable (neither stable nor empty), or `None` if it is stable or empty.
-    pub(crate) unstable_ms: Option<i64>,
+    pub unstable_ms: Option<i64>,
     /// Empty unless the group is a streams group.
-    pub(crate) health: Health,
-    pub(crate) findings: Findings,
+    pub health: Health,
+    pub findings: Findings,
     /// The group's positions in the topics that exist.
-    pub(crate) positions: Positions,
+    pub positions: Positions,
 }
 
 /// A group's position in one partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Position {
-    pub(crate) partition: i32,
+pub struct Position {
+    pub partition: i32,
     /// The committed offset, or the start offset for a share group.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The number of records from `offset` on that a share group has already completed.
-    pub(crate) completed_count: i64,
+    pub completed_count: i64,
 }
 
 impl GroupStats {
     /// The estimated cost of collecting these statistics, where one offset costs 1.
-    pub(crate) fn weight(&self) -> usize {
+    pub fn weight(&self) -> usize {
         let costly_items = 1 + self.positions.len() + self.membership.member_count;
         let cheap_items =
             self.findings.assigned_count + self.findings.missing_topics.count + self.health.offset_count();
@@ -84,13 +85,7 @@ impl GroupStats {
 
 impl Coordinator {
     /// Collects the statistics of the selected groups.
-    pub(crate) fn stats(
-        &self,
-        soft: &Soft,
-        env: &Env,
-        query: &StatsQuery,
-        share_progress: ShareProgressFn<'_>,
-    ) -> StatsPage {
+    pub fn stats(&self, soft: &Soft, env: &Env, query: &StatsQuery, share_progress: ShareProgressFn<'_>) -> StatsPage {
         match query {
             StatsQuery::After(after) => self.stats_page(soft, env, after.as_ref(), share_progress),
             StatsQuery::Group(id) => self.stats_with_details(soft, env, id, share_progress),

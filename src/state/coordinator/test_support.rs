@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TimestampMs};
+
 use super::streams::StreamsGroup;
 use super::{
     ClassicGroupState, ConsumerGroupState, Coordinator, GroupCounts, GroupKind, GroupLabel, GroupType, Soft, TimerKey,
 };
-use crate::types::{GroupId, MemberId, MetadataImage, TimestampMs};
 
 /// A group's stored epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Epochs {
+pub struct Epochs {
     group_type: Option<GroupType>,
     is_empty: bool,
     /// The group epoch, or the generation of a classic group.
@@ -20,14 +21,14 @@ pub(crate) struct Epochs {
 
 impl Epochs {
     /// The epochs of a nonexistent group.
-    pub(crate) const NONE: Self = Self { group_type: None, is_empty: true, epoch: 0, assignment_epoch: 0 };
+    pub const NONE: Self = Self { group_type: None, is_empty: true, epoch: 0, assignment_epoch: 0 };
 
     /// Whether a group may go from the epochs `before` to these epochs.
     ///
     /// Epochs may only decrease if the group was empty and has been replaced by a new group. A replacement is detected
     /// by a change of type. That misses a group that was replaced twice and has its old type again, so the caller sets
     /// `was_classic` if the group id belonged to a classic group at any time since `before`.
-    pub(crate) fn may_follow(&self, before: &Self, was_classic: bool) -> bool {
+    pub fn may_follow(&self, before: &Self, was_classic: bool) -> bool {
         let is_monotonic = before.epoch <= self.epoch && before.assignment_epoch <= self.assignment_epoch;
         let may_be_replaced = before.is_empty && (was_classic || before.group_type != self.group_type);
         is_monotonic || may_be_replaced
@@ -36,7 +37,7 @@ impl Epochs {
 
 impl Coordinator {
     /// Whether the group has this member.
-    pub(crate) fn has_member(&self, soft: &Soft, group: &str, member: &str) -> bool {
+    pub fn has_member(&self, soft: &Soft, group: &str, member: &str) -> bool {
         match self.groups.get(group).map(|group| &group.kind) {
             Some(GroupKind::Streams(group)) => group.has_member(member),
             Some(GroupKind::Consumer(group)) => group.has_member(member),
@@ -47,12 +48,12 @@ impl Coordinator {
         }
     }
 
-    pub(crate) fn find_streams_group(&self, group: &str) -> Option<&StreamsGroup> {
+    pub fn find_streams_group(&self, group: &str) -> Option<&StreamsGroup> {
         self.streams_group(group)
     }
 
     /// The group's stored epochs.
-    pub(crate) fn epochs(&self, group: &str) -> Epochs {
+    pub fn epochs(&self, group: &str) -> Epochs {
         let Some(group) = self.groups.get(group) else { return Epochs::NONE };
         let (epoch, assignment_epoch) = match &group.kind {
             GroupKind::Streams(group) => group.epochs(),
@@ -67,12 +68,7 @@ impl Coordinator {
     /// Returns all tasks of a streams group that is `Stable` and whose topics are ready. Returns an empty list for a
     /// `Stable` classic or consumer group, which has no tasks. Returns `None` in all other cases, including for every
     /// share group.
-    pub(crate) fn tasks_if_stable(
-        &self,
-        soft: &Soft,
-        group: &str,
-        image: &MetadataImage,
-    ) -> Option<Vec<(Arc<str>, i32)>> {
+    pub fn tasks_if_stable(&self, soft: &Soft, group: &str, image: &MetadataImage) -> Option<Vec<(Arc<str>, i32)>> {
         let stored_group = self.groups.get(group)?;
         if let GroupKind::Streams(group) = &stored_group.kind {
             return group.stable_tasks(image);
@@ -83,7 +79,7 @@ impl Coordinator {
     }
 
     /// Asserts that the maintained group counts match a recount.
-    pub(crate) fn check_counts(&self) {
+    pub fn check_counts(&self) {
         let mut recounted = GroupCounts::default();
         for group in self.groups.values() {
             recounted.update_label(None, Some(group.label()));
@@ -95,12 +91,12 @@ impl Coordinator {
 
 impl Soft {
     /// Whether a classic group has advanced beyond `generation`.
-    pub(crate) fn is_past_generation(&self, group: &str, generation: i32) -> bool {
+    pub fn is_past_generation(&self, group: &str, generation: i32) -> bool {
         self.classic.get(group).is_some_and(|group| generation < group.generation())
     }
 
     /// The members whose sessions have expired by `now`.
-    pub(crate) fn expired_members(&self, now: TimestampMs) -> Vec<(GroupId, MemberId)> {
+    pub fn expired_members(&self, now: TimestampMs) -> Vec<(GroupId, MemberId)> {
         let session_member = |key: &TimerKey| match key {
             TimerKey::Session(group, member) => Some((group.clone(), member.clone())),
             _ => None,

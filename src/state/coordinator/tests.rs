@@ -1,16 +1,17 @@
 //! Tests behavior common to all group types: listing, describing, deleting, and the LSN that a response depends on.
 
-use super::harness::{Harness, config};
-use super::{Coordinator, Group, GroupLabel, GroupType, Input, Meters};
-use crate::protocol::messages::describe_groups_response::DescribedGroup;
-use crate::protocol::messages::{
+use streamkeeper_base::types::{ErrorCode, GroupId, Lsn};
+use streamkeeper_protocol::messages::describe_groups_response::DescribedGroup;
+use streamkeeper_protocol::messages::{
     DeleteGroupsRequest, DescribeGroupsGenericRequest, DescribeGroupsRequest, DescribedStreamsGroup, ListGroupsRequest,
     OffsetCommitRequest, OffsetDeleteRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse, streams_group_heartbeat_request,
 };
-use crate::protocol::{Response, StrBytes, message};
-use crate::state::StateMachine;
-use crate::types::{ErrorCode, GroupId, Lsn};
+use streamkeeper_protocol::{Response, StrBytes, message};
+
+use super::harness::{Harness, config};
+use super::{Coordinator, Group, GroupLabel, GroupType, Input, Meters};
+use crate::StateMachine;
 
 const NOT_FOUND: i16 = ErrorCode::GroupIdNotFound.code();
 
@@ -81,7 +82,7 @@ fn list(harness: &mut Harness, version: i16, states: &[&str], types: &[&str]) ->
         panic!("expected a ListGroups response")
     };
     assert_eq!(response.error_code, 0);
-    let show = |group: &crate::protocol::messages::list_groups_response::ListedGroup| {
+    let show = |group: &streamkeeper_protocol::messages::list_groups_response::ListedGroup| {
         format!("{}:{}:{}:{}", group.group_id, group.protocol_type, group.group_state, group.group_type)
     };
     response.groups.iter().map(show).collect()
@@ -320,8 +321,12 @@ fn reset_after_a_panic_rebuilds_only_the_affected_group() {
 
 #[test]
 fn meters_count_the_same_events_as_kafka() {
-    use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-    use crate::protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
+    use streamkeeper_protocol::messages::offset_commit_request::{
+        OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    };
+    use streamkeeper_protocol::messages::offset_delete_request::{
+        OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
+    };
     let mut harness = Harness::new(config(&[("group.streams.initial.rebalance.delay.ms", "0")]));
     // A load arms the timer that scans for expired offsets.
     harness.restart();
@@ -355,8 +360,12 @@ fn meters_count_the_same_events_as_kafka() {
 
 #[test]
 fn a_simple_group_without_offsets_is_listed_described_and_deleted_as_in_kafka() {
-    use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-    use crate::protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
+    use streamkeeper_protocol::messages::offset_commit_request::{
+        OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    };
+    use streamkeeper_protocol::messages::offset_delete_request::{
+        OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
+    };
     let mut harness = Harness::new(config(&[]));
     harness.create_topic("in", 1);
     let topic = message!(OffsetCommitRequestTopic {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{GroupId, TimestampMs};
+
 use super::{ClassicGroupState, Coordinator, GroupLabel, GroupType, Soft};
-use crate::types::{GroupId, TimestampMs};
 
 /// The time at which each currently unstable group became unstable.
 #[derive(Debug, Default)]
@@ -11,9 +12,9 @@ pub(super) struct UnstableGroups(BTreeMap<GroupId, TimestampMs>);
 
 /// Reports that a group became stable after being unstable for `after_ms`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stabilized {
-    pub(crate) group_type: GroupType,
-    pub(crate) after_ms: i64,
+pub struct Stabilized {
+    pub group_type: GroupType,
+    pub after_ms: i64,
 }
 
 impl UnstableGroups {
@@ -24,19 +25,19 @@ impl UnstableGroups {
 
 impl GroupLabel {
     /// Whether the group is stable. That state has the same name for all group types.
-    pub(crate) fn is_stable(self) -> bool {
+    pub fn is_stable(self) -> bool {
         self.state_name() == ClassicGroupState::Stable.name()
     }
 
     /// Whether the group is neither stable nor empty.
-    pub(crate) fn is_unstable(self) -> bool {
+    pub fn is_unstable(self) -> bool {
         !self.is_stable() && self.state_name() != ClassicGroupState::Empty.name()
     }
 }
 
 impl Coordinator {
     /// Records the group's state after a decision has been replayed. Returns `Some` if the group just became stable.
-    pub(crate) fn track_stability(&self, soft: &mut Soft, group_id: GroupId, now: TimestampMs) -> Option<Stabilized> {
+    pub fn track_stability(&self, soft: &mut Soft, group_id: GroupId, now: TimestampMs) -> Option<Stabilized> {
         let label = self.groups.get(&group_id).map(|group| soft.label(&group_id, group));
         if label.is_some_and(GroupLabel::is_unstable) {
             soft.unstable.0.entry(group_id).or_insert(now);

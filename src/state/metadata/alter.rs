@@ -3,17 +3,18 @@
 //! Kafka's counterparts are `ConfigAdminManager` and `ConfigurationControlManager`. This module handles topic and group
 //! configs, and [`super::alter_broker`] handles broker configs.
 
+use streamkeeper_base::config::{Config, GroupConfig, Kind, TopicConfig};
+use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
+use streamkeeper_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
+
 use super::configs::{Configs, DELETE, apply_changes, check_lengths, resource, unknown_resource_type};
 use super::{
     ClusterMetadata, ConfigValue, ITEMS_PER_REQUEST_MAX, MetadataError, Record, STRING_BYTES_MAX, TopicValue, names,
 };
-use crate::config::{Config, GroupConfig, Kind, TopicConfig};
-use crate::protocol::message;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
-use crate::protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId};
+use crate::{Decision, Env, RequestContext};
 
 impl ClusterMetadata {
     pub(super) fn incremental_alter_configs(

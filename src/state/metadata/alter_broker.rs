@@ -4,11 +4,12 @@
 //! returns `INVALID_REQUEST`, whereas for topics it returns `INVALID_CONFIG`. Kafka stores unknown keys for its plugins.
 //! This broker has none, so it rejects them, but a stored one can still be deleted.
 
+use streamkeeper_base::config::{Config, Kind, broker_key, is_broker_setting, unknown_setting};
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+
 use super::configs::{APPEND, Configs, DELETE, SET, SUBTRACT, apply_changes, check_lengths, merged_broker_configs};
 use super::{ClusterMetadata, ConfigValue, MetadataError, Record, describe};
-use crate::config::{Config, Kind, broker_key, is_broker_setting, unknown_setting};
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::types::ErrorCode;
 
 /// Listener-prefixed configs that may also be set cluster-wide.
 const CLUSTER_LISTENER_KEYS: [&str; 3] = ["max.connections", "max.connection.creation.rate", "num.network.threads"];

@@ -2,21 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::config::list_elements;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::AlterableConfig;
+
 use super::{MetadataError, STRING_BYTES_MAX};
-use crate::config::list_elements;
-use crate::protocol::messages::incremental_alter_configs_request::AlterableConfig;
-use crate::types::ErrorCode;
 
 /// The configs of one resource.
 pub(super) type Configs = BTreeMap<String, String>;
 
 /// Resource type ids from Kafka's `ConfigResource.Type`.
-pub(crate) mod resource {
-    pub(crate) const TOPIC: i8 = 2;
-    pub(crate) const BROKER: i8 = 4;
-    pub(crate) const BROKER_LOGGER: i8 = 8;
-    pub(crate) const CLIENT_METRICS: i8 = 16;
-    pub(crate) const GROUP: i8 = 32;
+pub mod resource {
+    pub const TOPIC: i8 = 2;
+    pub const BROKER: i8 = 4;
+    pub const BROKER_LOGGER: i8 = 8;
+    pub const CLIENT_METRICS: i8 = 16;
+    pub const GROUP: i8 = 32;
 }
 
 /// Operation ids from Kafka's `AlterConfigOp.OpType`.

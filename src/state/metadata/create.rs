@@ -5,6 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::config::{Config, TopicConfig};
+use streamkeeper_base::memory::StateShare;
+use streamkeeper_base::types::topic_names::is_internal;
+use streamkeeper_base::types::{CollectMap, ErrorCode, GroupId, MetadataImage, Rng, TopicId, TopicName};
+use streamkeeper_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
+use streamkeeper_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
+use streamkeeper_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
+use streamkeeper_protocol::{ResponseMeter, TooLarge, message, wire_uuid};
+
 use super::configs::{Configs, check_lengths};
 use super::describe::{self, ConfigEntry};
 use super::replay::CollisionIndex;
@@ -12,15 +21,7 @@ use super::{
     ClusterMetadata, Effect, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record, TopicSpec,
     TopicValue, names,
 };
-use crate::config::{Config, TopicConfig};
-use crate::memory::StateShare;
-use crate::protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
-use crate::protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
-use crate::protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
-use crate::protocol::{ResponseMeter, TooLarge, message, wire_uuid};
-use crate::state::{Caller, Decision, Env, ReplyTo, RequestContext};
-use crate::types::topic_names::is_internal;
-use crate::types::{CollectMap, ErrorCode, GroupId, MetadataImage, Rng, TopicId, TopicName};
+use crate::{Caller, Decision, Env, ReplyTo, RequestContext};
 
 /// The partition count of a request that leaves the choice to the broker.
 const DEFAULT_PARTITION_COUNT: i32 = -1;

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::memory::StateShare;
+use streamkeeper_base::types::{ErrorCode, TopicImage};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use streamkeeper_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
+use streamkeeper_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
+
 use super::create::{check_assigned_brokers, check_max_partitions};
 use super::{
     ClusterMetadata, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record, TopicValue, names,
 };
-use crate::config::Config;
-use crate::memory::StateShare;
-use crate::protocol::message;
-use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
-use crate::protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, TopicImage};
+use crate::{Decision, Env, RequestContext};
 
 impl ClusterMetadata {
     pub(super) fn create_partitions(

@@ -4,12 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{ErrorCode, TopicId, TopicName};
+use streamkeeper_protocol::messages::delete_topics_response::DeletableTopicResult;
+use streamkeeper_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
+use streamkeeper_protocol::{StrBytes, message, topic_id, wire_uuid};
+
 use super::{ClusterMetadata, Effect, ITEMS_PER_REQUEST_MAX, MetadataError, Record};
-use crate::protocol::messages::delete_topics_response::DeletableTopicResult;
-use crate::protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
-use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, TopicId, TopicName};
+use crate::{Decision, Env, RequestContext};
 
 /// The first `DeleteTopics` version that supports `TOPIC_DELETION_DISABLED`.
 const FIRST_VERSION_WITH_DELETION_DISABLED: i16 = 3;

@@ -5,31 +5,32 @@
 
 use std::collections::BTreeSet;
 
-use super::configs::{Configs, resource, unknown_resource_type};
-use super::{ITEMS_PER_REQUEST_MAX, MetadataError, names};
-use crate::config::{
+use streamkeeper_base::config::{
     BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, Kind, SECURITY_KEYS, TOPIC_KEYS,
     TopicConfig, broker_key, listener_key,
 };
-use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
-use crate::protocol::messages::describe_configs_response::{
+use streamkeeper_base::types::{ErrorCode, MetadataImage};
+use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use streamkeeper_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
-use crate::protocol::messages::list_config_resources_response::ConfigResource;
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::list_config_resources_response::ConfigResource;
+use streamkeeper_protocol::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
-use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message};
-use crate::types::{ErrorCode, MetadataImage};
+use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message};
+
+use super::configs::{Configs, resource, unknown_resource_type};
+use super::{ITEMS_PER_REQUEST_MAX, MetadataError, names};
 
 /// Config source ids from Kafka's `DescribeConfigsResponse.ConfigSource`.
-pub(crate) mod source {
-    pub(crate) const TOPIC: i8 = 1;
-    pub(crate) const DYNAMIC_BROKER: i8 = 2;
-    pub(crate) const DYNAMIC_DEFAULT_BROKER: i8 = 3;
-    pub(crate) const STATIC: i8 = 4;
-    pub(crate) const DEFAULT: i8 = 5;
-    pub(crate) const GROUP: i8 = 8;
+pub mod source {
+    pub const TOPIC: i8 = 1;
+    pub const DYNAMIC_BROKER: i8 = 2;
+    pub const DYNAMIC_DEFAULT_BROKER: i8 = 3;
+    pub const STATIC: i8 = 4;
+    pub const DEFAULT: i8 = 5;
+    pub const GROUP: i8 = 8;
 }
 
 /// The first `DescribeConfigs` version whose response has each config's type and documentation.
@@ -73,7 +74,7 @@ impl Synonym {
 }
 
 /// Handles `DescribeConfigs`, given the metadata image and the broker's static config.
-pub(crate) fn describe_configs(
+pub fn describe_configs(
     image: &MetadataImage,
     config: &Config,
     request: &DescribeConfigsRequest,
@@ -462,7 +463,7 @@ fn default_entry(name: &str, value: &str, kind: Kind, doc: &'static str) -> Conf
 }
 
 /// Handles `ListConfigResources` (KIP-1142). Lists all topics, this broker, and the groups that have config overrides.
-pub(crate) fn list_config_resources(
+pub fn list_config_resources(
     image: &MetadataImage,
     config: &Config,
     request: &ListConfigResourcesRequest,

@@ -7,24 +7,25 @@
 use std::collections::BTreeSet;
 use std::ops::{Bound, RangeInclusive};
 
-use super::names;
-use crate::config::Config;
-use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use crate::protocol::messages::describe_topic_partitions_response::{
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::access::ResourceType;
+use streamkeeper_base::types::topic_names::is_internal;
+use streamkeeper_base::types::{Authorizer, ErrorCode, MetadataImage, TopicId, TopicImage, TopicName};
+use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use streamkeeper_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
-use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-use crate::protocol::messages::metadata_response::{
+use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     DescribeClusterRequest, DescribeClusterResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     MetadataRequest, MetadataResponse,
 };
-use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id, wire_uuid};
-use crate::types::access::ResourceType;
-use crate::types::topic_names::is_internal;
-use crate::types::{Authorizer, ErrorCode, MetadataImage, TopicId, TopicImage, TopicName};
+use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id, wire_uuid};
+
+use super::names;
 
 /// Bit field of all ACL operations that apply to a topic.
 const TOPIC_OPERATIONS: i32 = 3576;
@@ -52,7 +53,7 @@ const CONTROLLER_ENDPOINT: i8 = 2;
 ///
 /// Also returns the missing topics to auto-create, which the response still reports as unknown. A missing internal
 /// topic is always created. Other topics are created only if both the request and the broker config allow it.
-pub(crate) fn metadata(
+pub fn metadata(
     image: &MetadataImage,
     config: &Config,
     (host, port): (&str, u16),
@@ -183,7 +184,7 @@ fn unknown_id(id: TopicId) -> MetadataResponseTopic {
 }
 
 /// The error code for a missing topic: unknown, or invalid if the name is illegal.
-pub(crate) fn missing_topic_error(name: &str) -> ErrorCode {
+pub fn missing_topic_error(name: &str) -> ErrorCode {
     if names::check(name).is_ok() { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException }
 }
 
@@ -214,7 +215,7 @@ fn described_topic(topic: &TopicImage, image: &MetadataImage, meter: &mut Respon
 
 /// Handles `DescribeTopicPartitions` (KIP-966). Returns one page of partitions, sorted by topic name, and a cursor for
 /// the next page.
-pub(crate) fn describe_topic_partitions(
+pub fn describe_topic_partitions(
     image: &MetadataImage,
     config: &Config,
     authorizer: &Authorizer,
@@ -326,7 +327,7 @@ fn invalid_cursor_response(request: &DescribeTopicPartitionsRequest) -> Describe
 }
 
 /// Handles `DescribeCluster`. A broker listener rejects requests for controller endpoints.
-pub(crate) fn describe_cluster(
+pub fn describe_cluster(
     image: &MetadataImage,
     config: &Config,
     (host, port): (&str, u16),

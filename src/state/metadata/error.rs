@@ -1,7 +1,7 @@
 //! The error type for metadata requests.
 
-use crate::protocol::{StrBytes, shortened};
-use crate::types::ErrorCode;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::{StrBytes, shortened};
 
 /// A protocol error code with an optional message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

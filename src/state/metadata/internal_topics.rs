@@ -5,11 +5,12 @@
 //! Clients and health checks assume that these topics exist. Each is created the first time a client requests it by
 //! name, regardless of the auto-creation settings. Until then its partitions cost nothing.
 
+use streamkeeper_base::config::TopicConfig;
+use streamkeeper_base::types::TopicName;
+use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
+
 use super::{ClusterMetadata, Record, TopicSpec, TopicValue};
-use crate::config::TopicConfig;
-use crate::state::{Decision, Env};
-use crate::types::TopicName;
-use crate::types::topic_names::OFFSETS_TOPIC;
+use crate::{Decision, Env};
 
 /// Kafka's default partition count for these topics.
 const PARTITIONS: i32 = 50;
@@ -28,7 +29,7 @@ impl ClusterMetadata {
     ///
     /// This runs before the topic is filled. It is not part of creating the topic, because a client or an earlier
     /// broker version may have created the topic.
-    pub(crate) fn limit_offsets_topic_segments(&self, env: &Env) -> Decision<Self> {
+    pub fn limit_offsets_topic_segments(&self, env: &Env) -> Decision<Self> {
         const SEGMENT_BYTES: &str = "segment.bytes";
 
         let Some(topic) = self.image.topic(OFFSETS_TOPIC) else { return Decision::empty() };

@@ -8,9 +8,10 @@
 //! behind the epochs that clients have seen, and an emptied directory has none. The epoch is therefore derived from the
 //! startup time.
 
+use streamkeeper_base::types::TimestampMs;
+
 use super::{ClusterMetadata, ClusterValue, Record};
-use crate::state::{Decision, Env};
-use crate::types::TimestampMs;
+use crate::{Decision, Env};
 
 /// 2020-01-01 in Unix time. Epochs count seconds from this date, which fits an `i32` until 2088.
 const EPOCH_ORIGIN_S: i64 = 1_577_836_800;

@@ -4,14 +4,15 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse, alter_configs_request};
+
 use super::configs::{Configs, DELETE, SET, resource, unknown_resource_type};
 use super::{ClusterMetadata, MetadataError};
-use crate::config::GroupConfig;
-use crate::protocol::message;
-use crate::protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::{AlterConfigsRequest, AlterConfigsResponse, alter_configs_request};
-use crate::state::{Decision, Env, RequestContext};
+use crate::{Decision, Env, RequestContext};
 
 impl ClusterMetadata {
     pub(super) fn alter_configs(&self, env: &mut Env, context: &RequestContext<AlterConfigsRequest>) -> Decision<Self> {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::memory::{StateKind, StateShare, overflow_bytes};
+use streamkeeper_base::types::{ErrorCode, TopicImage};
+
 use super::error::MetadataError;
 use super::{ClusterMetadata, Record};
-use crate::memory::{StateKind, StateShare, overflow_bytes};
-use crate::state::Env;
-use crate::types::{ErrorCode, TopicImage};
+use crate::Env;
 
 /// A topic or a group's configs, without the name and the configs.
 const RESOURCE_BYTES: usize = 900;
@@ -37,7 +38,7 @@ fn resource_bytes(name: &str, configs: &BTreeMap<String, String>) -> usize {
 
 impl ClusterMetadata {
     /// The topics' share of the memory for state.
-    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+    pub fn memory(&self, env: &Env) -> StateShare {
         env.state_share(StateKind::Topics, self.memory_bytes)
     }
 

@@ -1,4 +1,4 @@
-//! The cluster metadata state machine (see [`crate::state`]). It owns topics and dynamic configs and publishes them as
+//! The cluster metadata state machine (see [`crate`]). It owns topics and dynamic configs and publishes them as
 //! a [`MetadataImage`].
 //!
 //! Kafka's counterparts are `ReplicationControlManager` and `ConfigurationControlManager`. Each request produces one
@@ -30,21 +30,20 @@ mod replicas;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use configs::resource as config_resource;
-pub(crate) use describe::{describe_configs, list_config_resources, source as config_source};
-pub(crate) use discovery::{describe_cluster, describe_topic_partitions, metadata, missing_topic_error};
+pub use configs::resource as config_resource;
+pub use describe::{describe_configs, list_config_resources, source as config_source};
+pub use discovery::{describe_cluster, describe_topic_partitions, metadata, missing_topic_error};
 pub(crate) use error::MetadataError;
-pub(crate) use records::{ClusterValue, ConfigValue, Record, TopicValue};
-pub(crate) use replicas::{
-    alter_partition_reassignments, describe_quorum, elect_leaders, list_partition_reassignments,
-};
+pub use records::{ClusterValue, ConfigValue, Record, TopicValue};
+pub use replicas::{alter_partition_reassignments, describe_quorum, elect_leaders, list_partition_reassignments};
 
-use crate::protocol::messages::{
+use streamkeeper_base::types::{ClusterId, GroupId, Lsn, MetadataImage, TopicId, TopicName};
+use streamkeeper_protocol::messages::{
     AlterConfigsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
     IncrementalAlterConfigsRequest,
 };
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine};
-use crate::types::{ClusterId, GroupId, Lsn, MetadataImage, TopicId, TopicName};
+
+use crate::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine};
 
 /// Maximum number of partitions that one request may create, as in Kafka.
 const PARTITIONS_PER_REQUEST_MAX: i64 = 10_000;
@@ -58,7 +57,7 @@ const STRING_BYTES_MAX: usize = 32_767;
 
 /// Hard state: the latest metadata image and indexes derived from it.
 #[derive(Debug, Default)]
-pub(crate) struct ClusterMetadata {
+pub struct ClusterMetadata {
     image: Arc<MetadataImage>,
     collisions: replay::CollisionIndex,
     /// The partition count summed over all topics.
@@ -72,18 +71,18 @@ pub(crate) struct ClusterMetadata {
 /// A topic that the broker creates automatically: a streams group's internal topic, or a topic named in a `Metadata`
 /// request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TopicSpec {
-    pub(crate) name: TopicName,
+pub struct TopicSpec {
+    pub name: TopicName,
     /// -1 for the default.
-    pub(crate) partition_count: i32,
+    pub partition_count: i32,
     /// -1 for the default.
-    pub(crate) replication_factor: i16,
-    pub(crate) configs: Vec<(String, String)>,
+    pub replication_factor: i16,
+    pub configs: Vec<(String, String)>,
 }
 
 /// Inputs to the metadata state machine.
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     CreateTopics(RequestContext<CreateTopicsRequest>),
     DeleteTopics(RequestContext<DeleteTopicsRequest>),
     CreatePartitions(RequestContext<CreatePartitionsRequest>),
@@ -110,7 +109,7 @@ pub(crate) enum Input {
 
 /// Effects on other state machines and on storage.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub enum Effect {
     /// The result of [`Input::CreateInternalTopics`]: each topic, with an error message if it could not be created.
     InternalTopicResults { group: GroupId, results: Vec<(TopicName, Option<String>)> },
     /// These topics were deleted. Their committed offsets, partition state and logs must be removed.
@@ -155,19 +154,19 @@ impl StateMachine for ClusterMetadata {
 
 impl ClusterMetadata {
     /// The latest image, including every record replayed so far.
-    pub(crate) fn image(&self) -> &Arc<MetadataImage> {
+    pub fn image(&self) -> &Arc<MetadataImage> {
         &self.image
     }
 
     /// Sets the cluster id and node id. They need no record because they are stored in the data directory itself.
-    pub(crate) fn set_identity(&mut self, cluster_id: ClusterId, node_id: i32) {
+    pub fn set_identity(&mut self, cluster_id: ClusterId, node_id: i32) {
         let image = Arc::make_mut(&mut self.image);
         image.cluster_id = cluster_id;
         image.node_id = node_id;
     }
 
     /// When a topic named in `ids` is next created, it gets the mapped id. Each id is used once.
-    pub(crate) fn reuse_ids(&mut self, ids: BTreeMap<TopicName, TopicId>) {
+    pub fn reuse_ids(&mut self, ids: BTreeMap<TopicName, TopicId>) {
         self.reusable_ids = ids;
     }
 

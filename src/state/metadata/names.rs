@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{ErrorCode, topic_names};
+
 use super::MetadataError;
-use crate::types::{ErrorCode, topic_names};
 
 /// KRaft's metadata log. The name is reserved.
 pub(super) const CLUSTER_METADATA: &str = "__cluster_metadata";

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-
-use crate::types::{GroupId, TopicId, TopicName};
+use streamkeeper_base::types::{GroupId, TopicId, TopicName};
 
 /// A metadata change. A `None` value is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
+pub enum Record {
     /// Cluster-wide state.
     Cluster { value: Option<ClusterValue> },
     /// Creates, updates or deletes a topic.
@@ -22,22 +21,22 @@ pub(crate) enum Record {
 /// Cluster-wide state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct ClusterValue {
-    pub(crate) leader_epoch: i32,
+pub struct ClusterValue {
+    pub leader_epoch: i32,
 }
 
 /// A topic's name, partition count and config overrides.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct TopicValue {
-    pub(crate) name: TopicName,
-    pub(crate) partition_count: i32,
-    pub(crate) configs: BTreeMap<String, String>,
+pub struct TopicValue {
+    pub name: TopicName,
+    pub partition_count: i32,
+    pub configs: BTreeMap<String, String>,
 }
 
 /// The explicitly set configs of one resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct ConfigValue {
-    pub(crate) configs: BTreeMap<String, String>,
+pub struct ConfigValue {
+    pub configs: BTreeMap<String, String>,
 }

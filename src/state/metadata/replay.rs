@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Lsn, TopicId, TopicImage, TopicName};
+
 use super::configs::merged_broker_configs;
 use super::memory::topic_bytes;
 use super::{ClusterMetadata, ConfigValue, Record, TopicValue, names};
-use crate::types::{Lsn, TopicId, TopicImage, TopicName};
 
 impl ClusterMetadata {
     pub(super) fn apply(&mut self, lsn: Lsn, record: &Record) {

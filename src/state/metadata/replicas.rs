@@ -3,21 +3,24 @@
 //!
 //! Kafka's counterparts are `ReplicationControlManager` and `KafkaRaftClient`.
 
-use super::create::check_assigned_brokers;
-use super::{MetadataError, names};
-use crate::protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
-use crate::protocol::messages::alter_partition_reassignments_response::{
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TimestampMs};
+use streamkeeper_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
+use streamkeeper_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
-use crate::protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
-use crate::protocol::messages::elect_leaders_request::TopicPartitions;
-use crate::protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::describe_quorum_response::{
+    Listener, Node, PartitionData, ReplicaState, TopicData,
+};
+use streamkeeper_protocol::messages::elect_leaders_request::TopicPartitions;
+use streamkeeper_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
+use streamkeeper_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, DescribeQuorumRequest,
     DescribeQuorumResponse, ElectLeadersRequest, ElectLeadersResponse, ListPartitionReassignmentsResponse,
 };
-use crate::protocol::{ErrorMessages, StrBytes, message};
-use crate::types::{ErrorCode, MetadataImage, TimestampMs};
+use streamkeeper_protocol::{ErrorMessages, StrBytes, message};
+
+use super::create::check_assigned_brokers;
+use super::{MetadataError, names};
 
 /// The valid election types: preferred (0) and unclean (1).
 const ELECTION_TYPES: std::ops::RangeInclusive<i8> = 0..=1;
@@ -30,12 +33,12 @@ const FIRST_QUORUM_VERSION_WITH_NODES: i16 = 2;
 const QUORUM_EPOCH: i32 = 1;
 
 /// Handles `ListPartitionReassignments`. No reassignment is ever in progress.
-pub(crate) fn list_partition_reassignments() -> ListPartitionReassignmentsResponse {
+pub fn list_partition_reassignments() -> ListPartitionReassignmentsResponse {
     message!(ListPartitionReassignmentsResponse { error_message: None })
 }
 
 /// Handles `AlterPartitionReassignments`. Only a reassignment to the current broker succeeds.
-pub(crate) fn alter_partition_reassignments(
+pub fn alter_partition_reassignments(
     image: &MetadataImage,
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
@@ -87,11 +90,7 @@ fn check_reassignment(
 }
 
 /// Handles `ElectLeaders`. No election is ever needed.
-pub(crate) fn elect_leaders(
-    image: &MetadataImage,
-    request: &ElectLeadersRequest,
-    version: i16,
-) -> ElectLeadersResponse {
+pub fn elect_leaders(image: &MetadataImage, request: &ElectLeadersRequest, version: i16) -> ElectLeadersResponse {
     let mut messages = ErrorMessages::new();
     let is_valid_type = ELECTION_TYPES.contains(&request.election_type);
     let top_level_error = if is_valid_type { ErrorCode::None } else { ErrorCode::InvalidRequest };
@@ -155,7 +154,7 @@ fn election_results(
 
 /// Handles `DescribeQuorum`. This node is the only voter, and the metadata image's LSN serves as the last offset of the
 /// metadata log. `host` and `port` are the listener's advertised address.
-pub(crate) fn describe_quorum(
+pub fn describe_quorum(
     image: &MetadataImage,
     (host, port): (&str, u16),
     now: TimestampMs,

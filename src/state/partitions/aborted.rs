@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{Offset, TimestampMs, TopicPartition};
+
 use super::{PartitionStates, Record};
-use crate::state::{Decision, Env};
-use crate::types::{Offset, TimestampMs, TopicPartition};
+use crate::{Decision, Env};
 
 /// Maximum number of aborted transactions that one step removes.
 const REMOVED_PER_STEP: usize = 1_000;
@@ -87,11 +88,12 @@ impl PartitionStates {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::{Lsn, ProducerId, TopicId};
+
     use super::*;
-    use crate::state::partitions::tests::Fixture;
-    use crate::state::partitions::{AbortedTransactionValue, Input, LogEndOffsetValue};
-    use crate::state::{ReplyTo, StateMachine};
-    use crate::types::{Lsn, ProducerId, TopicId};
+    use crate::partitions::tests::Fixture;
+    use crate::partitions::{AbortedTransactionValue, Input, LogEndOffsetValue};
+    use crate::{ReplyTo, StateMachine};
 
     /// A fixture with two partitions of 2,500 aborted transactions each. Each log start offset has just advanced past
     /// all but 10 of them, which ran the first removal step.

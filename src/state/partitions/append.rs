@@ -1,13 +1,13 @@
 //! Appends batches and advances log start offsets.
 
 use bytes::BytesMut;
+use streamkeeper_base::types::{ErrorCode, Lsn, Offset, ProducerId, TopicPartition};
+use streamkeeper_protocol::batch::{BatchMeta, set_base_offset, set_leader_epoch};
 
 use super::aborted::Backlog;
 use super::producer::{BatchCheck, ProducerState};
 use super::{Append, LogStartOffsetValue, NO_OFFSET, PartitionStates, Record, Reply, STORED_EPOCH, reject};
-use crate::protocol::batch::{BatchMeta, set_base_offset, set_leader_epoch};
-use crate::state::{Decision, Env, ReplyTo};
-use crate::types::{ErrorCode, Lsn, Offset, ProducerId, TopicPartition};
+use crate::{Decision, Env, ReplyTo};
 
 impl PartitionStates {
     pub(super) fn append(&self, env: &Env, append: Append) -> Decision<Self> {

@@ -1,11 +1,12 @@
 //! Tracks the start offset of each leader epoch in a partition, like Kafka's `LeaderEpochFileCache`.
 //!
-//! The current epoch is part of the cluster metadata ([`crate::types::MetadataImage::leader_epoch`]). A partition
+//! The current epoch is part of the cluster metadata ([`streamkeeper_base::types::MetadataImage::leader_epoch`]). A partition
 //! records the epoch when its first batch in that epoch is written.
 
+use streamkeeper_base::types::{Offset, TopicPartition};
+
 use super::{LeaderEpochValue, PartitionStates, Record};
-use crate::state::Env;
-use crate::types::{Offset, TopicPartition};
+use crate::Env;
 
 /// Maximum number of epochs kept per partition. Every restart followed by a write adds an epoch. Without a limit, a log
 /// that is only compacted would keep its epochs forever. A removed epoch is reported as ending at the start of the
@@ -35,7 +36,7 @@ impl PartitionStates {
     }
 
     /// The start offset of every leader epoch in every partition.
-    pub(crate) fn leader_epochs(&self) -> impl Iterator<Item = (TopicPartition, i32, Offset)> {
+    pub fn leader_epochs(&self) -> impl Iterator<Item = (TopicPartition, i32, Offset)> {
         self.leader_epochs.iter().map(|((partition, epoch), start)| (*partition, *epoch, *start))
     }
 

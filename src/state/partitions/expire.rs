@@ -12,9 +12,10 @@
 use std::collections::VecDeque;
 use std::ops::Bound;
 
+use streamkeeper_base::types::{Lsn, ProducerId, TimestampMs, TopicPartition};
+
 use super::{PartitionStates, Record};
-use crate::state::{Decision, Env};
-use crate::types::{Lsn, ProducerId, TimestampMs, TopicPartition};
+use crate::{Decision, Env};
 
 /// Maximum number of producers that one step checks.
 const PRODUCERS_PER_STEP: usize = 500;

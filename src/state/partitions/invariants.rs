@@ -5,7 +5,7 @@ use super::{PartitionStates, ProducerState, Record};
 impl PartitionStates {
     /// Asserts that `record` may be replayed next. This does not apply to loading, which also replays records that the
     /// checkpoint already includes.
-    pub(crate) fn assert_valid_next(&self, record: &Record) {
+    pub fn assert_valid_next(&self, record: &Record) {
         match record {
             Record::Append { partition, base_offset, meta, .. } => {
                 let log_end_offset = self.partition_state(*partition).log_end_offset;

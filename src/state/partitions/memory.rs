@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::memory::{StateKind, StateShare};
+use streamkeeper_base::types::{ProducerId, TopicId};
+
 use super::{Append, PartitionStates};
-use crate::memory::{StateKind, StateShare};
-use crate::state::Env;
-use crate::types::{ProducerId, TopicId};
+use crate::Env;
 
 /// A partition with records, including its log and its first segment.
 pub(super) const PARTITION_BYTES: usize = 2_600;
@@ -47,7 +48,7 @@ impl TopicBytes {
 
 impl PartitionStates {
     /// The partitions' share of the memory for state.
-    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+    pub fn memory(&self, env: &Env) -> StateShare {
         env.state_share(StateKind::Partitions, self.writer_bytes.total + self.aborted_bytes.total)
     }
 
@@ -59,7 +60,7 @@ impl PartitionStates {
     /// Whether there is memory for the state that a client's batch adds: a partition's first records, a new producer, or
     /// a transaction that may be aborted. Those of a topic's transactions count apart, so that leaked producers do not
     /// stop the transactions of its existing producers.
-    pub(crate) fn has_memory_for(&self, env: &Env, Append { partition, meta, .. }: &Append) -> bool {
+    pub fn has_memory_for(&self, env: &Env, Append { partition, meta, .. }: &Append) -> bool {
         let share = self.memory(env);
         if share.is_ample(PARTITION_BYTES + PRODUCER_BYTES + ABORTED_BYTES) {
             return true;

@@ -1,4 +1,4 @@
-//! The state machine (see [`crate::state`]) for partition state: each partition's log start offset, log end offset,
+//! The state machine (see [`crate`]) for partition state: each partition's log start offset, log end offset,
 //! producer state, transactions and leader epochs.
 //!
 //! Offsets are assigned here, before a batch is journaled, so the journal, the segments and all readers agree on them.
@@ -29,20 +29,21 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use memory::{ABORTED_BYTES, PARTITION_BYTES, PRODUCER_BYTES, TopicBytes};
 
-pub(crate) use producer::ProducerDescription;
+pub use producer::ProducerDescription;
 use producer::ProducerState;
-pub(crate) use records::{
+pub use records::{
     AbortedTransactionValue, LeaderEpochValue, LogEndOffsetValue, LogStartOffsetValue, ProducerStateValue, Record,
 };
-pub(crate) use transactions::TxnMarker;
+pub use transactions::TxnMarker;
 
-pub(crate) use crate::protocol::batch::BatchMeta;
-use crate::state::{Decision, Env, ReplyTo, StateMachine};
-use crate::types::{ErrorCode, Lsn, Offset, ProducerId, TimestampMs, TopicId, TopicPartition};
+use streamkeeper_base::types::{ErrorCode, Lsn, Offset, ProducerId, TimestampMs, TopicId, TopicPartition};
+pub(crate) use streamkeeper_protocol::batch::BatchMeta;
+
+use crate::{Decision, Env, ReplyTo, StateMachine};
 
 /// The hard state of all partitions.
 #[derive(Debug, Default)]
-pub(crate) struct PartitionStates {
+pub struct PartitionStates {
     partitions: BTreeMap<TopicPartition, PartitionState>,
     /// The state of each idempotent producer in each partition it has written to.
     producers: BTreeMap<(TopicPartition, ProducerId), ProducerState>,
@@ -62,11 +63,11 @@ pub(crate) struct PartitionStates {
 
 /// The log start offset and log end offset of one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PartitionState {
+pub struct PartitionState {
     /// The offset that the next record will be assigned.
-    pub(crate) log_end_offset: Offset,
+    pub log_end_offset: Offset,
     /// The first offset that can still be read.
-    pub(crate) log_start_offset: Offset,
+    pub log_start_offset: Offset,
     /// LSN of the last change to the log start offset.
     pub(crate) log_start_lsn: Lsn,
     /// LSN of the last change to either offset.
@@ -75,14 +76,14 @@ pub(crate) struct PartitionState {
 
 /// Soft state: the progress of the producer expiration scan, and the aborted transactions still to be removed.
 #[derive(Debug, Default)]
-pub(crate) struct Soft {
+pub struct Soft {
     expiration_scan: expire::ExpirationScan,
     aborted_backlog: aborted::Backlog,
 }
 
 /// Inputs to the partition state machine.
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     /// Append one validated batch.
     Append(Append),
     /// End a producer's transaction in one partition at an administrator's request (`WriteTxnMarkers`).
@@ -104,20 +105,20 @@ pub(crate) enum Input {
 
 /// A request to append a validated batch to a partition's log.
 #[derive(Debug)]
-pub(crate) struct Append {
-    pub(crate) to: ReplyTo,
-    pub(crate) partition: TopicPartition,
-    pub(crate) meta: BatchMeta,
+pub struct Append {
+    pub to: ReplyTo,
+    pub partition: TopicPartition,
+    pub meta: BatchMeta,
     /// The encoded batch. The state machine fills in its base offset.
-    pub(crate) batch: Bytes,
+    pub batch: Bytes,
     /// Whether the producer's epoch is bumped for each transaction (KIP-890), so that each transaction starts at
     /// sequence 0.
-    pub(crate) has_epoch_per_transaction: bool,
+    pub has_epoch_per_transaction: bool,
 }
 
 /// Replies from the partition state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Reply {
+pub enum Reply {
     /// The batch was appended, either now or (for a duplicate) earlier.
     Appended { base_offset: Offset, log_append_time: TimestampMs, log_start_offset: Offset },
     /// The resulting log start offset.
@@ -227,34 +228,30 @@ impl StateMachine for PartitionStates {
 
 impl PartitionStates {
     /// Returns a partition's offsets, which are both 0 if it has never been written to.
-    pub(crate) fn partition_state(&self, partition: TopicPartition) -> PartitionState {
+    pub fn partition_state(&self, partition: TopicPartition) -> PartitionState {
         self.partitions.get(&partition).copied().unwrap_or_default()
     }
 
     /// The partition's log end offset in the form that a checkpoint stores, or `None` if the partition has never been
     /// written to.
-    pub(crate) fn log_end_offset_value(&self, partition: TopicPartition) -> Option<LogEndOffsetValue> {
+    pub fn log_end_offset_value(&self, partition: TopicPartition) -> Option<LogEndOffsetValue> {
         let state = self.partitions.get(&partition)?;
         Some(LogEndOffsetValue { next_offset: state.log_end_offset })
     }
 
     /// A producer's state in the form that a checkpoint stores, or `None` if the producer has expired or has never
     /// written to the partition.
-    pub(crate) fn producer_state_value(
-        &self,
-        partition: TopicPartition,
-        producer: ProducerId,
-    ) -> Option<ProducerStateValue> {
+    pub fn producer_state_value(&self, partition: TopicPartition, producer: ProducerId) -> Option<ProducerStateValue> {
         self.producers.get(&(partition, producer)).map(ProducerState::to_value)
     }
 
     /// All partitions that have been written to. Used by log recovery.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (TopicPartition, &PartitionState)> {
+    pub fn iter(&self) -> impl Iterator<Item = (TopicPartition, &PartitionState)> {
         self.partitions.iter().map(|(partition, state)| (*partition, state))
     }
 
     /// Removes all state of a topic. The runtime calls this when it replays the topic's deletion.
-    pub(crate) fn remove_topic(&mut self, topic: TopicId) {
+    pub fn remove_topic(&mut self, topic: TopicId) {
         let first = TopicPartition { topic_id: topic, partition: i32::MIN };
         let last = TopicPartition { topic_id: topic, partition: i32::MAX };
         let offsets = (first, Offset(i64::MIN))..=(last, Offset(i64::MAX));

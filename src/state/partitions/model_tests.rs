@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use streamkeeper_base::types::ProducerEpoch;
 
 use super::tests::{Fixture, append, only_reply};
 use super::*;
-use crate::types::ProducerEpoch;
 
 const TOPIC: TopicId = TopicId::from_bytes([1; 16]);
 
@@ -219,7 +219,7 @@ fn restarted(history: &[(Lsn, Record)], split: usize, rotation: prop::sample::In
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(400))]
+    #![proptest_config(streamkeeper_base::seeded!(400))]
 
     #[test]
     fn replies_match_the_model_across_restarts(steps in prop::collection::vec(any_step(), 1..80)) {

@@ -4,9 +4,10 @@
 
 use std::collections::VecDeque;
 
+use streamkeeper_base::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use streamkeeper_protocol::batch::{BatchMeta, add_to_sequence};
+
 use super::records::{ProducerBatch, ProducerStateValue};
-use crate::protocol::batch::{BatchMeta, add_to_sequence};
-use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// Maximum number of batches retained per producer. A producer has at most this many in flight, so a retry always
 /// matches a retained batch.
@@ -45,16 +46,16 @@ impl Default for ProducerState {
 
 /// A producer's state in one partition, as reported by `DescribeProducers`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ProducerDescription {
-    pub(crate) producer_id: ProducerId,
-    pub(crate) producer_epoch: ProducerEpoch,
+pub struct ProducerDescription {
+    pub producer_id: ProducerId,
+    pub producer_epoch: ProducerEpoch,
     /// -1 if the producer has written nothing in this epoch.
-    pub(crate) last_sequence: i32,
-    pub(crate) last_timestamp: TimestampMs,
+    pub last_sequence: i32,
+    pub last_timestamp: TimestampMs,
     /// Whether any of the producer's transactions has ended in this partition.
-    pub(crate) has_completed_txn: bool,
+    pub has_completed_txn: bool,
     /// The first offset of the producer's open transaction.
-    pub(crate) txn_first_offset: Option<Offset>,
+    pub txn_first_offset: Option<Offset>,
 }
 
 /// The result of checking a batch against its producer's state.

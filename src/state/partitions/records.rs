@@ -7,13 +7,13 @@
 //! The value structs are part of the on-disk format and must not change once released.
 
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
 use super::{Batch, BatchMeta};
-use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
 /// One change to the hard state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
+pub enum Record {
     /// A batch with its assigned offset. Written to the journal as raw bytes, never to the KV store.
     Append { partition: TopicPartition, base_offset: Offset, meta: BatchMeta, batch: Batch },
     /// The log start offset has advanced. Dumps call this record `HeadStart`.
@@ -50,54 +50,54 @@ impl Record {
 /// name in dumps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct LogStartOffsetValue {
-    pub(crate) log_start: Offset,
+pub struct LogStartOffsetValue {
+    pub log_start: Offset,
 }
 
 /// The stored log end offset of a partition: the offset that the next record will be assigned. `HeadEnd` is the
 /// record's name in dumps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct LogEndOffsetValue {
-    pub(crate) next_offset: Offset,
+pub struct LogEndOffsetValue {
+    pub next_offset: Offset,
 }
 
 /// An aborted transaction in one partition. The offset of its marker is in the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct AbortedTransactionValue {
-    pub(crate) producer_id: ProducerId,
-    pub(crate) first_offset: Offset,
+pub struct AbortedTransactionValue {
+    pub producer_id: ProducerId,
+    pub first_offset: Offset,
     /// The last stable offset just after the marker was appended.
-    pub(crate) last_stable_offset: Offset,
+    pub last_stable_offset: Offset,
 }
 
 /// The start offset of a leader epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct LeaderEpochValue {
-    pub(crate) start_offset: Offset,
+pub struct LeaderEpochValue {
+    pub start_offset: Offset,
 }
 
 /// The stored state of a producer in one partition: its epoch and up to five most recent batches, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct ProducerStateValue {
-    pub(crate) producer_epoch: ProducerEpoch,
+pub struct ProducerStateValue {
+    pub producer_epoch: ProducerEpoch,
     pub(crate) last_timestamp: TimestampMs,
     /// The first offset of the producer's open transaction.
-    pub(crate) open_since: Option<Offset>,
+    pub open_since: Option<Offset>,
     /// Whether any of the producer's transactions has ended in this partition.
     pub(crate) has_ended_any: bool,
-    pub(crate) batches: Vec<ProducerBatch>,
+    pub batches: Vec<ProducerBatch>,
 }
 
 /// The metadata of a recent batch, kept to detect duplicates. Kafka's counterpart is `BatchMetadata`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct ProducerBatch {
+pub struct ProducerBatch {
     pub(crate) base_sequence: i32,
-    pub(crate) last_sequence: i32,
-    pub(crate) base_offset: Offset,
+    pub last_sequence: i32,
+    pub base_offset: Offset,
     pub(crate) timestamp: TimestampMs,
 }

@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use streamkeeper_base::types::{CollectMap, Lsn};
+use streamkeeper_protocol::schema::wire::SchemaKey;
+
 use super::error::{
     REFERENCE_EXISTS, SUBJECT_NOT_SOFT_DELETED, SUBJECT_SOFT_DELETED, VERSION_NOT_SOFT_DELETED, VERSION_SOFT_DELETED,
 };
@@ -11,8 +14,6 @@ use super::{
     Change, Deleted, Mode, Outcome, Record, RegistryError, RegistryImage, SchemaIdsValue, SchemaValue, Settings,
     Subject, SubjectConfigValue, SubjectVersionValue, VersionSelector,
 };
-use crate::schema::wire::SchemaKey;
-use crate::types::{CollectMap, Lsn};
 
 /// Maximum number of versions of a subject, so that deleting the subject fits in one journal entry.
 pub(super) const VERSIONS_MAX: usize = 10_000;
@@ -25,17 +26,17 @@ const IMPORTED_ID_MAX: i32 = 2_000_000_000;
 
 /// A schema that has passed all checks that require parsing.
 #[derive(Clone, Debug)]
-pub(crate) struct Registration {
-    pub(crate) subject: Subject,
-    pub(crate) schema: Arc<SchemaValue>,
+pub struct Registration {
+    pub subject: Subject,
+    pub schema: Arc<SchemaValue>,
     /// The id to import the schema under.
-    pub(crate) id: Option<i32>,
+    pub id: Option<i32>,
     /// The version to import the schema as. Outside import mode, it must be the next version.
-    pub(crate) version: Option<i32>,
+    pub version: Option<i32>,
     /// Whether to import the version as soft-deleted.
-    pub(crate) deleted: bool,
+    pub deleted: bool,
     /// The LSN of the image that the checks used.
-    pub(crate) checked_at: Lsn,
+    pub checked_at: Lsn,
 }
 
 type Decided = Result<(Outcome, Vec<Record>), RegistryError>;
@@ -115,7 +116,7 @@ impl RegistryImage {
     }
 
     /// Fails if the subject's mode forbids changes.
-    pub(crate) fn check_writable(&self, subject: &str) -> Result<(), RegistryError> {
+    pub fn check_writable(&self, subject: &str) -> Result<(), RegistryError> {
         match self.mode(subject) {
             Mode::Readwrite | Mode::Import => Ok(()),
             _ if subject.is_empty() => Err(RegistryError::not_permitted("The registry is in read-only mode")),

@@ -5,12 +5,12 @@ use std::fmt::Display;
 
 const SUBJECT_NOT_FOUND: u16 = 40401;
 const VERSION_NOT_FOUND: u16 = 40402;
-pub(crate) const SCHEMA_NOT_FOUND: u16 = 40403;
+pub const SCHEMA_NOT_FOUND: u16 = 40403;
 pub(super) const SUBJECT_SOFT_DELETED: u16 = 40404;
 pub(super) const SUBJECT_NOT_SOFT_DELETED: u16 = 40405;
 pub(super) const VERSION_SOFT_DELETED: u16 = 40406;
 pub(super) const VERSION_NOT_SOFT_DELETED: u16 = 40407;
-pub(crate) const INVALID_SCHEMA: u16 = 42201;
+pub const INVALID_SCHEMA: u16 = 42201;
 const OPERATION_NOT_PERMITTED: u16 = 42205;
 pub(super) const REFERENCE_EXISTS: u16 = 42206;
 const TOO_LARGE: u16 = 42209;
@@ -18,13 +18,13 @@ const TOO_LARGE: u16 = 42209;
 /// An error response. The first three digits of `error_code` are the HTTP status.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, thiserror::Error)]
 #[error("{message}")]
-pub(crate) struct RegistryError {
-    pub(crate) error_code: u16,
-    pub(crate) message: String,
+pub struct RegistryError {
+    pub error_code: u16,
+    pub message: String,
 }
 
 impl RegistryError {
-    pub(crate) fn new(error_code: u16, message: impl Into<String>) -> Self {
+    pub fn new(error_code: u16, message: impl Into<String>) -> Self {
         Self { error_code, message: message.into() }
     }
 
@@ -32,19 +32,19 @@ impl RegistryError {
         Self::new(SUBJECT_NOT_FOUND, format!("Subject '{subject}' not found."))
     }
 
-    pub(crate) fn version_not_found(version: impl Display) -> Self {
+    pub fn version_not_found(version: impl Display) -> Self {
         Self::new(VERSION_NOT_FOUND, format!("Version {version} not found."))
     }
 
-    pub(crate) fn schema_not_found(key: impl Display) -> Self {
+    pub fn schema_not_found(key: impl Display) -> Self {
         Self::new(SCHEMA_NOT_FOUND, format!("Schema {key} not found"))
     }
 
-    pub(crate) fn no_such_schema() -> Self {
+    pub fn no_such_schema() -> Self {
         Self::new(SCHEMA_NOT_FOUND, "Schema not found")
     }
 
-    pub(crate) fn invalid_schema(reason: impl Display) -> Self {
+    pub fn invalid_schema(reason: impl Display) -> Self {
         Self::new(INVALID_SCHEMA, format!("Invalid schema: {reason}"))
     }
 
@@ -52,7 +52,7 @@ impl RegistryError {
         Self::new(OPERATION_NOT_PERMITTED, message)
     }
 
-    pub(crate) fn too_large(message: impl Into<String>) -> Self {
+    pub fn too_large(message: impl Into<String>) -> Self {
         Self::new(TOO_LARGE, message)
     }
 }

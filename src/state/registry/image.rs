@@ -6,6 +6,9 @@ use std::ops::Bound;
 use std::sync::{Arc, LazyLock};
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+use streamkeeper_base::types::Lsn;
+use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError, VersionSelector};
 use uuid::Uuid;
 
 use super::records::entry_bytes;
@@ -13,18 +16,15 @@ use super::{
     CompatibilityLevel, Mode, Record, Reference, RegistryError, SchemaValue, Settings, Subject, SubjectConfigValue,
     SubjectVersionValue, without_default_context,
 };
-use crate::schema::wire::SchemaKey;
-use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError, VersionSelector};
-use crate::types::Lsn;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RegistryImage {
+pub struct RegistryImage {
     /// The LSN of the last change.
-    pub(crate) lsn: Lsn,
+    pub lsn: Lsn,
     /// The highest id that has been used.
-    pub(crate) last_id: i32,
+    pub last_id: i32,
     /// The size that counts toward `schema.registry.max.bytes`.
-    pub(crate) bytes: usize,
+    pub bytes: usize,
     /// After a test reset, this includes schemas that no version uses.
     pub(super) schemas: RedBlackTreeMapSync<i32, (Uuid, Arc<SchemaValue>)>,
     subjects: RedBlackTreeMapSync<Subject, Versions>,
@@ -48,7 +48,7 @@ struct Versions {
 /// A token that stays the same as long as a subject's versions are only appended to. If a subject has the same lineage
 /// in two images, the later image has all versions of the earlier image, with the same schemas.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Lineage(Arc<()>);
+pub struct Lineage(Arc<()>);
 
 impl PartialEq for Lineage {
     fn eq(&self, other: &Self) -> bool {
@@ -58,14 +58,14 @@ impl PartialEq for Lineage {
 
 /// Selects versions by whether they are soft-deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Deleted {
+pub enum Deleted {
     Excluded,
     Included,
     Only,
 }
 
 impl Deleted {
-    pub(crate) fn selects(self, version: SubjectVersionValue) -> bool {
+    pub fn selects(self, version: SubjectVersionValue) -> bool {
         match self {
             Self::Excluded => !version.deleted,
             Self::Included => true,
@@ -155,11 +155,11 @@ impl RegistryImage {
     }
 
     /// Counts the subjects, the versions and the schemas, including the soft-deleted ones.
-    pub(crate) fn counts(&self) -> [usize; 3] {
+    pub fn counts(&self) -> [usize; 3] {
         [self.subjects.size(), self.usages.size(), self.schemas.size()]
     }
 
-    pub(crate) fn lineage(&self, subject: &str) -> Option<&Lineage> {
+    pub fn lineage(&self, subject: &str) -> Option<&Lineage> {
         self.subjects.get(subject).map(|versions| &versions.lineage)
     }
 
@@ -169,7 +169,7 @@ impl RegistryImage {
     }
 
     /// Looks up a schema. Returns its id and value.
-    pub(crate) fn schema(&self, key: SchemaKey) -> Result<(i32, &Arc<SchemaValue>), RegistryError> {
+    pub fn schema(&self, key: SchemaKey) -> Result<(i32, &Arc<SchemaValue>), RegistryError> {
         let id = match key {
             SchemaKey::Id(id) => Some(id),
             SchemaKey::Guid(guid) => self.preferred_id(guid, |_| true),
@@ -182,12 +182,12 @@ impl RegistryImage {
         Err(RegistryError::schema_not_found(key))
     }
 
-    pub(crate) fn guid(&self, id: i32) -> Option<Uuid> {
+    pub fn guid(&self, id: i32) -> Option<Uuid> {
         self.schemas.get(&id).map(|(guid, _)| *guid)
     }
 
     /// Whether the schema with this id has the content of `value`.
-    pub(crate) fn has_value(&self, id: i32, value: &SchemaValue) -> bool {
+    pub fn has_value(&self, id: i32, value: &SchemaValue) -> bool {
         self.schemas.get(&id).is_some_and(|(_, stored)| stored.has_content_of(value))
     }
 
@@ -197,7 +197,7 @@ impl RegistryImage {
     }
 
     /// The ids of the schemas with this GUID. Imports and test resets can leave more than one.
-    pub(crate) fn ids_of(&self, guid: Uuid) -> impl Iterator<Item = i32> {
+    pub fn ids_of(&self, guid: Uuid) -> impl Iterator<Item = i32> {
         self.guids.range((guid, i32::MIN)..=(guid, i32::MAX)).map(|(_, id)| *id)
     }
 
@@ -207,24 +207,24 @@ impl RegistryImage {
     }
 
     /// The numbers of the subject's versions that have this schema id, including the soft-deleted ones.
-    pub(crate) fn versions_with(&self, subject: &Subject, id: i32) -> impl Iterator<Item = i32> + use<'_> {
+    pub fn versions_with(&self, subject: &Subject, id: i32) -> impl Iterator<Item = i32> + use<'_> {
         let bound = |version| (id, Arc::clone(subject), version);
         self.usages.range(bound(i32::MIN)..=bound(i32::MAX)).map(|(_, _, version)| *version)
     }
 
     /// The number and id of each version that the subject had before a test reset, the highest id first.
-    pub(crate) fn former_versions(&self, subject: &Subject) -> impl Iterator<Item = (i32, i32)> + use<'_> {
+    pub fn former_versions(&self, subject: &Subject) -> impl Iterator<Item = (i32, i32)> + use<'_> {
         let bound = |extreme| (Arc::clone(subject), extreme, extreme);
         self.former_versions.range(bound(i32::MIN)..=bound(i32::MAX)).rev().map(|(_, id, version)| (*version, *id))
     }
 
     /// Whether a version has this schema id.
-    pub(crate) fn is_in_use(&self, id: i32) -> bool {
+    pub fn is_in_use(&self, id: i32) -> bool {
         self.usages(id, Deleted::Included).next().is_some()
     }
 
     /// The subjects and versions that have this schema id.
-    pub(crate) fn usages(&self, id: i32, deleted: Deleted) -> impl Iterator<Item = (&Subject, i32)> {
+    pub fn usages(&self, id: i32, deleted: Deleted) -> impl Iterator<Item = (&Subject, i32)> {
         let from_id = self.usages.range((id, Subject::from(""), i32::MIN)..);
         let of_id = from_id.take_while(move |(usage_id, _, _)| *usage_id == id);
         let usages = of_id.map(|(_, subject, version)| (subject, *version));
@@ -233,14 +233,14 @@ impl RegistryImage {
 
     /// The ids of the schemas that refer to this version. A schema counts only if `deleted` selects one of the versions
     /// that use it.
-    pub(crate) fn referrers(&self, subject: &Subject, version: i32, deleted: Deleted) -> impl Iterator<Item = i32> {
+    pub fn referrers(&self, subject: &Subject, version: i32, deleted: Deleted) -> impl Iterator<Item = i32> {
         let bound = |id| (Arc::clone(subject), version, id);
         let ids = self.referrers.range(bound(i32::MIN)..=bound(i32::MAX)).map(|(_, _, id)| *id);
         ids.filter(move |id| self.usages(*id, deleted).next().is_some())
     }
 
     /// The subjects that start with `prefix`, in order. A subject is soft-deleted if all its versions are.
-    pub(crate) fn subjects<'a>(&'a self, prefix: &'a str, deleted: Deleted) -> impl Iterator<Item = &'a Subject> {
+    pub fn subjects<'a>(&'a self, prefix: &'a str, deleted: Deleted) -> impl Iterator<Item = &'a Subject> {
         let subjects = self.subjects.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         let subjects = subjects.map(|(subject, _)| subject).take_while(move |subject| subject.starts_with(prefix));
         let is_live = |subject: &str| self.versions(subject, Deleted::Excluded).next_back().is_some();
@@ -252,7 +252,7 @@ impl RegistryImage {
     }
 
     /// The versions of a subject, in order.
-    pub(crate) fn versions<'a>(
+    pub fn versions<'a>(
         &'a self,
         subject: &str,
         deleted: Deleted,
@@ -266,7 +266,7 @@ impl RegistryImage {
         self.subjects.get(subject).map_or(0, |versions| versions.by_number.size())
     }
 
-    pub(crate) fn exact_version(&self, subject: &str, version: i32) -> Option<SubjectVersionValue> {
+    pub fn exact_version(&self, subject: &str, version: i32) -> Option<SubjectVersionValue> {
         self.subjects.get(subject)?.by_number.get(&version).copied()
     }
 
@@ -275,7 +275,7 @@ impl RegistryImage {
     }
 
     /// Looks up one version of a subject. Returns its number and value.
-    pub(crate) fn version(
+    pub fn version(
         &self,
         subject: &str,
         selector: VersionSelector,
@@ -292,7 +292,7 @@ impl RegistryImage {
 
     /// Looks up a version that a test reset has removed, and returns its number and schema id. The version is found
     /// only if a schema that outlived the reset refers to it. Running clients still request such versions.
-    pub(crate) fn inherited_version(&self, subject: &Subject, selector: VersionSelector) -> Option<(i32, i32)> {
+    pub fn inherited_version(&self, subject: &Subject, selector: VersionSelector) -> Option<(i32, i32)> {
         let VersionSelector::Number(version) = selector else { return None };
         if self.exact_version(subject, version).is_some() {
             return None;
@@ -307,29 +307,29 @@ impl RegistryImage {
     }
 
     /// A reference whose subject and version have been given to another schema since a test reset.
-    pub(crate) fn outdated_reference<'a>(&self, schema: &'a SchemaValue) -> Option<&'a Reference> {
+    pub fn outdated_reference<'a>(&self, schema: &'a SchemaValue) -> Option<&'a Reference> {
         schema.references.iter().find(|reference| {
             self.exact_version(&reference.subject, reference.version).is_some_and(|value| value.id != reference.id)
         })
     }
 
     /// An image that has only this schema.
-    #[cfg(all(test, feature = "registry"))]
-    pub(crate) fn with_schema(id: i32, value: SchemaValue) -> Self {
+    #[cfg(any(test, feature = "test-support"))]
+    pub fn with_schema(id: i32, value: SchemaValue) -> Self {
         let mut image = Self::default();
         image.replay(Lsn(1), &Record::Schema { id, value: Some(Arc::new(value)) });
         image
     }
 
     /// The settings that a subject has itself.
-    pub(crate) fn own_config(&self, subject: &str) -> &SubjectConfigValue {
+    pub fn own_config(&self, subject: &str) -> &SubjectConfigValue {
         static EMPTY: LazyLock<SubjectConfigValue> = LazyLock::new(SubjectConfigValue::default);
         self.configs.get(subject).unwrap_or(&EMPTY)
     }
 
     /// Returns the subject that `name` is an alias of, or else the subject `name`. Import mode ignores aliases, because
     /// the source registry may have versions under a name that became an alias later.
-    pub(crate) fn resolve_alias<'a>(&'a self, name: &'a str) -> &'a str {
+    pub fn resolve_alias<'a>(&'a self, name: &'a str) -> &'a str {
         let subject = without_default_context(name);
         match &self.own_config(subject).settings.alias {
             Some(alias) if self.mode(subject) != Mode::Import => without_default_context(alias),
@@ -338,16 +338,16 @@ impl RegistryImage {
     }
 
     /// The settings that apply to a subject, including those that it inherits.
-    pub(crate) fn settings(&self, subject: &str) -> Settings {
+    pub fn settings(&self, subject: &str) -> Settings {
         self.own_config(subject).settings.or(&self.own_config("").settings)
     }
 
     /// The level of the subject, or else the global one.
-    pub(crate) fn compatibility(&self, subject: &str) -> Option<CompatibilityLevel> {
+    pub fn compatibility(&self, subject: &str) -> Option<CompatibilityLevel> {
         self.own_config(subject).settings.compatibility.or(self.own_config("").settings.compatibility)
     }
 
-    pub(crate) fn mode(&self, subject: &str) -> Mode {
+    pub fn mode(&self, subject: &str) -> Mode {
         match self.own_config("").mode {
             Some(Mode::ReadonlyOverride) => Mode::ReadonlyOverride,
             global => self.own_config(subject).mode.or(global).unwrap_or_default(),
@@ -355,7 +355,7 @@ impl RegistryImage {
     }
 
     /// The schemas that `references` lead to, directly or indirectly. Each schema comes after its own dependencies.
-    pub(crate) fn dependencies<'a>(&'a self, references: &'a [Reference]) -> Result<Vec<Dependency<'a>>, SchemaError> {
+    pub fn dependencies<'a>(&'a self, references: &'a [Reference]) -> Result<Vec<Dependency<'a>>, SchemaError> {
         let mut dependencies = Vec::new();
         let mut seen = BTreeSet::new();
         let mut bytes = 0;

@@ -12,18 +12,19 @@ mod tests;
 
 use std::sync::Arc;
 
-pub(crate) use crate::config::CompatibilityLevel;
-pub(crate) use changes::Registration;
-pub(crate) use error::{INVALID_SCHEMA, RegistryError, SCHEMA_NOT_FOUND};
-pub(crate) use image::{Deleted, Lineage, RegistryImage};
-pub(crate) use records::{
+pub use changes::Registration;
+pub use error::{INVALID_SCHEMA, RegistryError, SCHEMA_NOT_FOUND};
+pub use image::{Deleted, Lineage, RegistryImage};
+pub use records::{
     CompatibilityPolicy, Contract, Mode, Record, Reference, SchemaIdsValue, SchemaValue, SchemaValueV1, Settings,
     SubjectConfigValue, SubjectConfigValueV1, SubjectVersionValue, content_guid, parse_name,
 };
+pub use streamkeeper_base::config::CompatibilityLevel;
 
-pub(crate) use crate::schema::VersionSelector;
-use crate::state::{Decision, Env, ReplyTo, StateMachine};
-use crate::types::{Lsn, TimestampMs};
+use streamkeeper_base::types::{Lsn, TimestampMs};
+pub use streamkeeper_protocol::schema::VersionSelector;
+
+use crate::{Decision, Env, ReplyTo, StateMachine};
 
 /// The number of ids that are skipped after changes were lost.
 const IDS_SKIPPED: i32 = 100_000;
@@ -31,24 +32,24 @@ const IDS_SKIPPED: i32 = 100_000;
 const RESTORED_ID_STEP_MS: i64 = 10;
 
 /// The name of a subject. In configs and modes, the empty name stands for the global setting.
-pub(crate) type Subject = Arc<str>;
+pub type Subject = Arc<str>;
 
 /// The prefixes that qualify a subject with the default context and with any context.
 const DEFAULT_CONTEXT_PREFIXES: [&str; 2] = [":.:", ":*:"];
 
 /// Returns the name under which a subject is stored.
-pub(crate) fn without_default_context(subject: &str) -> &str {
+pub fn without_default_context(subject: &str) -> &str {
     DEFAULT_CONTEXT_PREFIXES.iter().find_map(|prefix| subject.strip_prefix(prefix)).unwrap_or(subject)
 }
 
 /// The hard state.
 #[derive(Debug, Default)]
-pub(crate) struct SchemaRegistry {
+pub struct SchemaRegistry {
     image: Arc<RegistryImage>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     /// A client's change.
     Change { to: ReplyTo, change: Change },
     /// Keeps the ids in this earlier image valid after a test has reset the broker or restored a snapshot.
@@ -62,7 +63,7 @@ pub(crate) enum Input {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Change {
+pub enum Change {
     Register(Registration),
     DeleteVersion {
         subject: Subject,
@@ -98,7 +99,7 @@ pub(crate) enum Change {
 
 /// The result of a [`Change`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Registered {
         id: i32,
         version: i32,
@@ -116,7 +117,7 @@ pub(crate) enum Outcome {
     },
 }
 
-pub(crate) type Reply = Result<Outcome, RegistryError>;
+pub type Reply = Result<Outcome, RegistryError>;
 
 impl StateMachine for SchemaRegistry {
     type Input = Input;
@@ -160,7 +161,7 @@ impl StateMachine for SchemaRegistry {
 
 impl SchemaRegistry {
     /// The latest image, including every replayed record.
-    pub(crate) fn image(&self) -> &Arc<RegistryImage> {
+    pub fn image(&self) -> &Arc<RegistryImage> {
         &self.image
     }
 

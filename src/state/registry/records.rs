@@ -5,19 +5,19 @@ use std::sync::Arc;
 use md5::{Digest, Md5};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::config::CompatibilityLevel;
+use streamkeeper_base::memory::overflow_bytes;
+use streamkeeper_protocol::schema::SchemaType;
 use uuid::Uuid;
 
 use super::Subject;
-use crate::config::CompatibilityLevel;
-use crate::memory::overflow_bytes;
-use crate::schema::SchemaType;
 
 /// An estimate of the memory that a record and its index entries use in addition to its text.
 const RECORD_OVERHEAD_BYTES: usize = 256;
 
 /// A change to one key. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
+pub enum Record {
     SchemaIds { value: SchemaIdsValue },
     Schema { id: i32, value: Option<Arc<SchemaValue>> },
     SubjectVersion { subject: Subject, version: i32, value: Option<SubjectVersionValue> },
@@ -26,31 +26,31 @@ pub(crate) enum Record {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct SchemaIdsValue {
+pub struct SchemaIdsValue {
     /// The highest id that has been used. It never decreases, so a deleted schema's id is not assigned again.
-    pub(crate) last_id: i32,
+    pub last_id: i32,
 }
 
 /// A schema. Values with the same content share one id under all subjects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct SchemaValue {
-    pub(crate) schema_type: SchemaType,
-    pub(crate) text: String,
-    pub(crate) references: Vec<Reference>,
-    pub(crate) contract: Contract,
+pub struct SchemaValue {
+    pub schema_type: SchemaType,
+    pub text: String,
+    pub references: Vec<Reference>,
+    pub contract: Contract,
     /// The GUID in the registry that the schema was imported from. It is not part of the content.
-    pub(crate) imported_guid: Option<String>,
+    pub imported_guid: Option<String>,
     /// The subjects and versions that had the schema before a test reset. They are not part of the content.
-    pub(crate) former_versions: Vec<(Subject, i32)>,
+    pub former_versions: Vec<(Subject, i32)>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct SchemaValueV1 {
-    pub(crate) schema_type: SchemaType,
-    pub(crate) text: String,
-    pub(crate) references: Vec<Reference>,
+pub struct SchemaValueV1 {
+    pub schema_type: SchemaType,
+    pub text: String,
+    pub references: Vec<Reference>,
 }
 
 impl From<SchemaValueV1> for SchemaValue {
@@ -62,40 +62,40 @@ impl From<SchemaValueV1> for SchemaValue {
 /// The parts of a data contract beside its schema. Each is a JSON object in a canonical form, which is opaque here.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Contract {
-    pub(crate) metadata: Option<String>,
-    pub(crate) rule_set: Option<String>,
+pub struct Contract {
+    pub metadata: Option<String>,
+    pub rule_set: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Reference {
+pub struct Reference {
     /// The name under which the schema's text refers to the other schema.
-    pub(crate) name: String,
-    pub(crate) subject: Subject,
-    pub(crate) version: i32,
+    pub name: String,
+    pub subject: Subject,
+    pub version: i32,
     /// The id of that version. After a test reset, the same subject and version may name another schema.
-    pub(crate) id: i32,
+    pub id: i32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SubjectVersionValue {
-    pub(crate) id: i32,
+pub struct SubjectVersionValue {
+    pub id: i32,
     /// Whether the version is soft-deleted.
-    pub(crate) deleted: bool,
+    pub deleted: bool,
 }
 
 /// The config and mode of a subject, or the global ones. A subject inherits what it does not set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SubjectConfigValue {
-    pub(crate) settings: Settings,
-    pub(crate) mode: Option<Mode>,
+pub struct SubjectConfigValue {
+    pub settings: Settings,
+    pub mode: Option<Mode>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SubjectConfigValueV1 {
-    pub(crate) compatibility: Option<CompatibilityLevel>,
-    pub(crate) normalize: Option<bool>,
-    pub(crate) mode: Option<Mode>,
+pub struct SubjectConfigValueV1 {
+    pub compatibility: Option<CompatibilityLevel>,
+    pub normalize: Option<bool>,
+    pub mode: Option<Mode>,
 }
 
 impl From<SubjectConfigValueV1> for SubjectConfigValue {
@@ -107,29 +107,29 @@ impl From<SubjectConfigValueV1> for SubjectConfigValue {
 /// The fields of `/config`. `src/schema/README.md` describes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Settings {
-    pub(crate) compatibility: Option<CompatibilityLevel>,
-    pub(crate) compatibility_policy: Option<CompatibilityPolicy>,
-    pub(crate) compatibility_group: Option<String>,
-    pub(crate) normalize: Option<bool>,
-    pub(crate) validate_fields: Option<bool>,
-    pub(crate) validate_new_schemas: Option<bool>,
-    pub(crate) validate_rules: Option<bool>,
-    pub(crate) alias: Option<String>,
-    pub(crate) defaults: Contract,
-    pub(crate) overrides: Contract,
+pub struct Settings {
+    pub compatibility: Option<CompatibilityLevel>,
+    pub compatibility_policy: Option<CompatibilityPolicy>,
+    pub compatibility_group: Option<String>,
+    pub normalize: Option<bool>,
+    pub validate_fields: Option<bool>,
+    pub validate_new_schemas: Option<bool>,
+    pub validate_rules: Option<bool>,
+    pub alias: Option<String>,
+    pub defaults: Contract,
+    pub overrides: Contract,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(crate) enum CompatibilityPolicy {
+pub enum CompatibilityPolicy {
     Strict,
     Lenient,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(crate) enum Mode {
+pub enum Mode {
     #[default]
     Readwrite,
     Readonly,
@@ -140,21 +140,21 @@ pub(crate) enum Mode {
 }
 
 /// Parses the name of an enum variant, in any case.
-pub(crate) fn parse_name<T: DeserializeOwned>(name: &str) -> Option<T> {
+pub fn parse_name<T: DeserializeOwned>(name: &str) -> Option<T> {
     serde_json::from_value(name.to_ascii_uppercase().into()).ok()
 }
 
 impl SchemaValue {
     /// The GUID of the content. For a schema without a contract, Confluent's registry computes the same GUID.
-    pub(crate) fn content_guid(&self) -> Uuid {
+    pub fn content_guid(&self) -> Uuid {
         content_guid(&self.text, &self.references, &self.contract)
     }
 
-    pub(crate) fn parsed_imported_guid(&self) -> Option<Uuid> {
+    pub fn parsed_imported_guid(&self) -> Option<Uuid> {
         self.imported_guid.as_ref()?.parse().ok()
     }
 
-    pub(crate) fn has_content_of(&self, other: &Self) -> bool {
+    pub fn has_content_of(&self, other: &Self) -> bool {
         self.schema_type == other.schema_type
             && self.text == other.text
             && self.references == other.references
@@ -162,7 +162,7 @@ impl SchemaValue {
     }
 
     /// The size that counts toward `schema.registry.max.bytes`.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         let references = self.references.iter().map(|reference| reference.name.len() + entry_bytes(&reference.subject));
         let former_versions = self.former_versions.iter().map(|(subject, _)| entry_bytes(subject));
         RECORD_OVERHEAD_BYTES
@@ -172,7 +172,7 @@ impl SchemaValue {
     }
 }
 
-pub(crate) fn content_guid(text: &str, references: &[Reference], contract: &Contract) -> Uuid {
+pub fn content_guid(text: &str, references: &[Reference], contract: &Contract) -> Uuid {
     let mut digest = Md5::new_with_prefix(text);
     for reference in references {
         digest.update(&reference.name);
@@ -190,12 +190,12 @@ impl Contract {
         self.metadata.iter().chain(&self.rule_set)
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.parts().map(String::len).sum()
     }
 
     /// Takes the absent parts from `fallback`. An empty text removes the fallback's part.
-    pub(crate) fn or(&self, fallback: &Self) -> Self {
+    pub fn or(&self, fallback: &Self) -> Self {
         Self {
             metadata: text_or(self.metadata.as_ref(), fallback.metadata.as_ref()),
             rule_set: text_or(self.rule_set.as_ref(), fallback.rule_set.as_ref()),
@@ -205,7 +205,7 @@ impl Contract {
 
 impl Settings {
     /// Takes the values that are not set from `fallback`. An empty text removes the fallback's value.
-    pub(crate) fn or(&self, fallback: &Self) -> Self {
+    pub fn or(&self, fallback: &Self) -> Self {
         Self {
             compatibility: self.compatibility.or(fallback.compatibility),
             compatibility_policy: self.compatibility_policy.or(fallback.compatibility_policy),
@@ -220,12 +220,12 @@ impl Settings {
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
     /// The size of the texts.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         let names = self.compatibility_group.iter().chain(&self.alias).map(String::len);
         names.sum::<usize>() + self.defaults.bytes() + self.overrides.bytes()
     }

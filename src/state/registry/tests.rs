@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, SchemaType};
 
 use super::changes::{INHERITED_BYTES_MAX, VERSIONS_MAX};
 use super::*;
-use crate::schema::wire::SchemaKey;
-use crate::schema::{DEPENDENCIES_MAX, SchemaType};
 
 /// An image, and the last record of each key, as the KV store would have it.
 #[derive(Default)]
@@ -90,7 +90,7 @@ fn observe(image: &RegistryImage) -> String {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(100))]
+    #![proptest_config(streamkeeper_base::seeded!(100))]
 
     #[test]
     fn an_id_names_one_schema_and_references_never_dangle(

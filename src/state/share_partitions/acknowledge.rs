@@ -3,17 +3,18 @@
 
 use std::ops::Range;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{ErrorCode, GroupId, TimestampMs, TopicPartition};
+
 use super::locks::Lock;
 use super::room::Room;
 use super::window::{RecordState, SharePartitionValue, StateRange, count};
 use super::{Meters, Record, SessionId, SharePartitions, Soft, group_config};
-use crate::config::GroupConfig;
-use crate::state::{Allowance, Decision, Env, StoredSize};
-use crate::types::{ErrorCode, GroupId, TimestampMs, TopicPartition};
+use crate::{Allowance, Decision, Env, StoredSize};
 
 /// How a member acknowledges records, as in Kafka's `AcknowledgeType`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AcknowledgeType {
+pub enum AcknowledgeType {
     /// There is no record at this offset.
     Gap,
     Accept,
@@ -24,17 +25,17 @@ pub(crate) enum AcknowledgeType {
 }
 
 /// A range of offsets and how they are acknowledged.
-pub(crate) type Acknowledgement = (Range<i64>, AcknowledgeType);
+pub type Acknowledgement = (Range<i64>, AcknowledgeType);
 
 /// The reason why a partition's acknowledgements were rejected. None of those acknowledgements is applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AcknowledgeError {
-    pub(crate) code: ErrorCode,
-    pub(crate) reason: Option<&'static str>,
+pub struct AcknowledgeError {
+    pub code: ErrorCode,
+    pub reason: Option<&'static str>,
 }
 
 impl AcknowledgeError {
-    pub(crate) const fn new(code: ErrorCode, reason: &'static str) -> Self {
+    pub const fn new(code: ErrorCode, reason: &'static str) -> Self {
         Self { code, reason: Some(reason) }
     }
 }

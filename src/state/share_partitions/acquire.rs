@@ -5,14 +5,15 @@
 
 use std::ops::Range;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{Lsn, TopicPartition};
+
 use super::locks::{Lock, Locks};
 use super::room::Room;
 use super::sessions::ParkedFetch;
 use super::window::{NO_START_OFFSET, RecordState, SharePartitionValue, StateRange, count, overlap};
 use super::{Reply, SessionId, SharePartitions, Soft, group_config};
-use crate::config::GroupConfig;
-use crate::state::{Decision, Env, ReplyTo, StoredSize};
-use crate::types::{Lsn, TopicPartition};
+use crate::{Decision, Env, ReplyTo, StoredSize};
 
 /// Maximum number of records by which a fetch may exceed `share.partition.max.record.locks` in order to acquire a whole
 /// batch.
@@ -22,7 +23,7 @@ const UNTHROTTLED_DELIVERIES: i32 = 2;
 
 /// The records that a fetch could acquire from one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Available {
+pub enum Available {
     /// The share partition's start offset must be initialized first.
     NoStartOffset,
     /// The available offset ranges, in ascending order.
@@ -31,29 +32,29 @@ pub(crate) enum Available {
 
 /// The offsets of a record batch in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FetchedBatch {
-    pub(crate) offsets: Range<i64>,
+pub struct FetchedBatch {
+    pub offsets: Range<i64>,
     /// Whether the batch must not be delivered, because its transaction was aborted or compaction has removed all its
     /// records.
-    pub(crate) is_skipped: bool,
+    pub is_skipped: bool,
 }
 
 /// Limits on the records that one fetch acquires.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AcquireLimits {
-    pub(crate) max_records: i64,
+pub struct AcquireLimits {
+    pub max_records: i64,
     /// The approximate number of records in each acquired range.
-    pub(crate) batch_size: i64,
+    pub batch_size: i64,
     /// Whether `max_records` is enforced even in the middle of a batch (`share.acquire.mode=record_limit`).
-    pub(crate) is_strict: bool,
+    pub is_strict: bool,
 }
 
 /// A range of records acquired by a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AcquiredRecords {
-    pub(crate) offsets: Range<i64>,
+pub struct AcquiredRecords {
+    pub offsets: Range<i64>,
     /// The delivery count, including the current delivery.
-    pub(crate) delivery_count: i16,
+    pub delivery_count: i16,
 }
 
 /// A range of available records that no member has locked.

@@ -6,21 +6,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use streamkeeper_base::types::{GroupId, TopicId, TopicPartition};
+
 use super::window::{RecordState, count};
 use super::{Reply, SharePartitions, Soft};
-use crate::state::{Decision, ReplyTo};
-use crate::types::{GroupId, TopicId, TopicPartition};
+use crate::{Decision, ReplyTo};
 
 /// Maximum number of dead letters in one reply.
 const DEAD_LETTERS_MAX: usize = 1_000;
 
 /// Pending dead letters of one share partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DeadLetters {
-    pub(crate) group: GroupId,
-    pub(crate) partition: TopicPartition,
+pub struct DeadLetters {
+    pub group: GroupId,
+    pub partition: TopicPartition,
     /// The offset and state of each record, in offset order. Each state is `Rejected` or `Exhausted`.
-    pub(crate) records: Vec<(i64, RecordState)>,
+    pub records: Vec<(i64, RecordState)>,
 }
 
 /// Serves the groups round-robin, and within each group its partitions.
@@ -73,7 +74,7 @@ impl SharePartitions {
     /// Marks dead letters as done. `is_written` is `true` if the same journal entry writes them to the dead-letter
     /// topic, and `false` if they cannot be written. Returns `None` if any of them is no longer pending, which happens
     /// when the offsets were reset or the group was deleted.
-    pub(crate) fn complete_dead_letters(
+    pub fn complete_dead_letters(
         &self,
         soft: &mut Soft,
         letters: &DeadLetters,

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use streamkeeper_base::types::{MemberId, TimestampMs};
+
 use super::window::{count, overlap};
-use crate::types::{MemberId, TimestampMs};
 
 /// An acquisition lock on a range of records.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The state machine (see [`crate::state`]) for share partitions (KIP-932). For each share group and partition it
+//! The state machine (see [`crate`]) for share partitions (KIP-932). For each share group and partition it
 //! tracks the start offset, the record states, the delivery counts and the acquisition locks. Kafka's counterparts are
 //! `SharePartition` and the share coordinator.
 //!
@@ -26,22 +26,22 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 
-pub(crate) use acknowledge::{AcknowledgeError, AcknowledgeType, Acknowledgement};
-pub(crate) use acquire::{AcquireLimits, AcquiredRecords, Available, FetchedBatch};
-pub(crate) use dead_letters::DeadLetters;
-pub(crate) use sessions::{CLOSE_EPOCH, ConnectionId, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest};
+pub use acknowledge::{AcknowledgeError, AcknowledgeType, Acknowledgement};
+pub use acquire::{AcquireLimits, AcquiredRecords, Available, FetchedBatch};
+pub use dead_letters::DeadLetters;
+pub use sessions::{CLOSE_EPOCH, ConnectionId, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest};
 pub(crate) use soft::{Meters, Soft};
-#[cfg(test)]
-pub(crate) use window::Run;
-pub(crate) use window::{NO_START_OFFSET, RecordState, SharePartitionValue};
+pub(crate) use window::NO_START_OFFSET;
+pub use window::{RecordState, Run, SharePartitionValue};
 
-use crate::config::GroupConfig;
-use crate::state::{Decision, Env, ReplyTo, StateMachine, StoredSize};
-use crate::types::{ErrorCode, GroupId, Lsn, TimestampMs, TopicId, TopicPartition};
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, TimestampMs, TopicId, TopicPartition};
+
+use crate::{Decision, Env, ReplyTo, StateMachine, StoredSize};
 
 /// The hard state of all share partitions.
 #[derive(Debug, Default)]
-pub(crate) struct SharePartitions {
+pub struct SharePartitions {
     groups: BTreeMap<GroupId, BTreeMap<TopicPartition, StoredPartition>>,
     /// The groups that have state for each topic. Derived from `groups`.
     by_topic: BTreeSet<(TopicId, GroupId)>,
@@ -63,7 +63,7 @@ struct StoredPartition {
 
 /// One change to the hard state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
+pub enum Record {
     /// The new state of a share partition (record type 150).
     SharePartition { group: GroupId, partition: TopicPartition, value: SharePartitionValue },
     /// Removes all of a group's state for a topic.
@@ -72,14 +72,14 @@ pub(crate) enum Record {
 
 impl Record {
     /// Replaces a share partition's state with a start offset.
-    pub(crate) fn start(group: &GroupId, partition: TopicPartition, start_offset: i64) -> Self {
+    pub fn start(group: &GroupId, partition: TopicPartition, start_offset: i64) -> Self {
         Self::SharePartition { group: group.clone(), partition, value: SharePartitionValue::starting_at(start_offset) }
     }
 }
 
 /// Inputs to the share partition state machine.
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     /// Updates the session and applies the acknowledgements of a `ShareFetch` or `ShareAcknowledge`.
     Begin { to: ReplyTo, request: ShareRequest },
     /// Finds the available records. `logs` gives the readable offsets of each partition. If `may_wait` is set and
@@ -111,7 +111,7 @@ pub(crate) enum Input {
 
 /// Replies from the share partition state machine.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Reply {
+pub enum Reply {
     /// The reply to `Begin`.
     Begun(Result<SessionUpdate, ErrorCode>),
     /// The available records of each partition. Partitions with no available records are omitted.
@@ -237,14 +237,14 @@ impl StateMachine for SharePartitions {
 
 impl SharePartitions {
     /// The records that remove every group's state for a topic.
-    pub(crate) fn topic_removals(&self, topic: TopicId) -> impl Iterator<Item = Record> {
+    pub fn topic_removals(&self, topic: TopicId) -> impl Iterator<Item = Record> {
         let from_topic = self.by_topic.range((topic, GroupId::default())..);
         let of_topic = from_topic.take_while(move |(topic_id, _)| *topic_id == topic);
         of_topic.map(move |(_, group)| Record::TopicRemoved { group: group.clone(), topic })
     }
 
     /// The records that remove all of a group's state.
-    pub(crate) fn group_removals(&self, group: &GroupId) -> impl Iterator<Item = Record> {
+    pub fn group_removals(&self, group: &GroupId) -> impl Iterator<Item = Record> {
         let partitions = self.groups.get(group).into_iter().flat_map(BTreeMap::keys);
         let mut topics: Vec<TopicId> = partitions.map(|partition| partition.topic_id).collect();
         topics.dedup();
@@ -252,7 +252,7 @@ impl SharePartitions {
     }
 
     /// Each topic with each group that has state for it, in order and starting after `after`.
-    pub(crate) fn topics_and_groups(
+    pub fn topics_and_groups(
         &self,
         after: Option<&(TopicId, GroupId)>,
     ) -> impl Iterator<Item = &(TopicId, GroupId)> + use<'_> {

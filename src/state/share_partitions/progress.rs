@@ -2,22 +2,23 @@
 
 use std::ops::Range;
 
-use super::window::{NO_START_OFFSET, RecordState, SharePartitionValue, UNDELIVERED, count};
-use super::{SharePartitions, Soft, group_config};
-use crate::protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use crate::protocol::messages::describe_share_group_offsets_response::{
+use streamkeeper_base::types::{MetadataImage, ShareProgress, TopicId, TopicPartition};
+use streamkeeper_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use streamkeeper_protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponseGroup, DescribeShareGroupOffsetsResponsePartition,
     DescribeShareGroupOffsetsResponseTopic,
 };
-use crate::protocol::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
-use crate::protocol::{ResponseMeter, TooLarge, message, wire_uuid};
-use crate::state::Env;
-use crate::types::{MetadataImage, ShareProgress, TopicId, TopicPartition};
+use streamkeeper_protocol::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
+use streamkeeper_protocol::{ResponseMeter, TooLarge, message, wire_uuid};
+
+use super::window::{NO_START_OFFSET, RecordState, SharePartitionValue, UNDELIVERED, count};
+use super::{SharePartitions, Soft, group_config};
+use crate::Env;
 
 impl SharePartitions {
     /// The progress of each of a group's partitions, ordered by topic id and partition index. `log_range_of` returns
     /// the offset range of a partition's log.
-    pub(crate) fn progress(
+    pub fn progress(
         &self,
         soft: &Soft,
         env: &Env,
@@ -63,7 +64,7 @@ impl SharePartitions {
 
     /// Handles `DescribeShareGroupOffsets`. An unknown group, topic or partition is reported with no start offset and
     /// no error.
-    pub(crate) fn describe_offsets(
+    pub fn describe_offsets(
         &self,
         soft: &Soft,
         env: &Env,

@@ -4,10 +4,11 @@
 //! many records as it could acknowledge one by one. Without room, a share partition still gets a few records at a time.
 //! The group's share of `memory.state.bytes` covers those.
 
+use streamkeeper_base::types::{GroupId, TimestampMs};
+
 use super::locks::Locks;
 use super::{SharePartitions, Soft};
-use crate::state::Env;
-use crate::types::{GroupId, TimestampMs};
+use crate::Env;
 
 /// The memory of a run, with its copies on the way into the KV store.
 const RUN_BYTES: usize = 64;

@@ -4,16 +4,19 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use streamkeeper_base::types::access::{Operation, ResourceType};
+use streamkeeper_base::types::{
+    Authorizer, ErrorCode, GroupId, Lsn, MemberId, MetadataImage, TimestampMs, TopicPartition,
+};
+
 use super::acknowledge::{AcknowledgeError, Acknowledgement, Acknowledger};
 use super::{Reply, SharePartitions, Soft};
-use crate::state::{Decision, Env, ReplyTo};
-use crate::types::access::{Operation, ResourceType};
-use crate::types::{Authorizer, ErrorCode, GroupId, Lsn, MemberId, MetadataImage, TimestampMs, TopicPartition};
+use crate::{Decision, Env, ReplyTo};
 
 /// The epoch of a request that opens a session or replaces an existing one.
-pub(crate) const OPEN_EPOCH: i32 = 0;
+pub const OPEN_EPOCH: i32 = 0;
 /// The epoch of a request that closes its session.
-pub(crate) const CLOSE_EPOCH: i32 = -1;
+pub const CLOSE_EPOCH: i32 = -1;
 /// Maximum number of nonexistent partitions that a session keeps. Any further nonexistent partitions get an error once
 /// and are then dropped from the session.
 const UNKNOWN_PARTITIONS_MAX: usize = 1_000;
@@ -22,14 +25,14 @@ const PARTITION_BYTES: usize = 40;
 
 /// Identifies a share session.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SessionId {
-    pub(crate) group: GroupId,
-    pub(crate) member: MemberId,
+pub struct SessionId {
+    pub group: GroupId,
+    pub member: MemberId,
 }
 
 /// Uniquely identifies a client connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ConnectionId(pub(crate) u64);
+pub struct ConnectionId(pub u64);
 
 #[derive(Debug)]
 pub(super) struct Session {
@@ -83,30 +86,30 @@ pub(super) struct ParkedFetch {
 
 /// The fields common to `ShareFetch` and `ShareAcknowledge` requests.
 #[derive(Clone, Debug)]
-pub(crate) struct ShareRequest {
-    pub(crate) authorizer: Authorizer,
-    pub(crate) session: SessionId,
-    pub(crate) epoch: i32,
-    pub(crate) connection: ConnectionId,
+pub struct ShareRequest {
+    pub authorizer: Authorizer,
+    pub session: SessionId,
+    pub epoch: i32,
+    pub connection: ConnectionId,
     /// Whether the request fetches records.
-    pub(crate) is_fetch: bool,
-    pub(crate) added: Vec<TopicPartition>,
-    pub(crate) forgotten: Vec<TopicPartition>,
+    pub is_fetch: bool,
+    pub added: Vec<TopicPartition>,
+    pub forgotten: Vec<TopicPartition>,
     /// Each partition's acknowledgements in offset order, or an error if they are malformed.
-    pub(crate) acknowledgements: BTreeMap<TopicPartition, Result<Vec<Acknowledgement>, AcknowledgeError>>,
+    pub acknowledgements: BTreeMap<TopicPartition, Result<Vec<Acknowledgement>, AcknowledgeError>>,
 }
 
 /// The result of a [`ShareRequest`].
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct SessionUpdate {
+pub struct SessionUpdate {
     /// The session's partitions, each with an error if it cannot be fetched from.
-    pub(crate) partitions: Vec<(TopicPartition, Result<(), ErrorCode>)>,
+    pub partitions: Vec<(TopicPartition, Result<(), ErrorCode>)>,
     /// The number of earlier fetches in the session. Used to rotate which partition is read first, for fairness.
-    pub(crate) fetch_count: usize,
+    pub fetch_count: usize,
     /// The partitions that this request added to the session.
-    pub(crate) added: BTreeSet<TopicPartition>,
+    pub added: BTreeSet<TopicPartition>,
     /// The result of each partition's acknowledgements.
-    pub(crate) acknowledged: Vec<(TopicPartition, Result<(), AcknowledgeError>)>,
+    pub acknowledged: Vec<(TopicPartition, Result<(), AcknowledgeError>)>,
 }
 
 impl SharePartitions {

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{GroupId, TimestampMs, TopicPartition};
+
 use super::dead_letters;
 use super::locks::Locks;
 use super::sessions::{Session, SessionId, SessionOwners};
 use super::window::{SharePartitionValue, StateRange};
 use super::{Record, Reply, partitions_of};
-use crate::state::{Evictable, ReplyTo, Timers};
-use crate::types::{GroupId, TimestampMs, TopicPartition};
+use crate::{Evictable, ReplyTo, Timers};
 
 /// In-memory state that is lost on restart.
 #[derive(Debug, Default)]
-pub(crate) struct Soft {
+pub struct Soft {
     pub(super) sessions: BTreeMap<SessionId, Session>,
     pub(super) session_sizes: Evictable<SessionId>,
     pub(super) session_owners: SessionOwners,
@@ -35,29 +36,29 @@ pub(crate) struct Soft {
 /// Record counts over all share groups. `in_flight` is the number currently acquired, and the others are totals since
 /// startup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Meters {
-    pub(crate) in_flight: i64,
+pub struct Meters {
+    pub in_flight: i64,
     /// Acquired by a member, including redeliveries.
-    pub(crate) delivered: i64,
-    pub(crate) redelivered: i64,
-    pub(crate) accepted: i64,
+    pub delivered: i64,
+    pub redelivered: i64,
+    pub accepted: i64,
     /// Released by a member.
-    pub(crate) released: i64,
+    pub released: i64,
     /// Released because the lock expired or the session closed.
-    pub(crate) expired: i64,
+    pub expired: i64,
     /// Rejected, or at the delivery count limit.
-    pub(crate) archived: i64,
-    pub(crate) dead_lettered: i64,
+    pub archived: i64,
+    pub dead_lettered: i64,
     /// Archived, but could not be written to the group's dead-letter topic.
-    pub(crate) dead_letter_failed: i64,
+    pub dead_letter_failed: i64,
 }
 
 impl Soft {
-    pub(crate) fn meters(&self) -> &Meters {
+    pub fn meters(&self) -> &Meters {
         &self.meters
     }
 
-    pub(crate) fn session_count(&self) -> usize {
+    pub fn session_count(&self) -> usize {
         self.sessions.len()
     }
 
@@ -106,7 +107,7 @@ impl Soft {
     }
 
     /// Drops the locks of the share partitions whose state `record` replaces or removes.
-    pub(crate) fn drop_locks_of(&mut self, record: &Record) {
+    pub fn drop_locks_of(&mut self, record: &Record) {
         match record {
             Record::SharePartition { group, partition, .. } => self.drop_locks(group, *partition),
             Record::TopicRemoved { group, topic } => {

@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{CollectMap, MetadataImage, Rng, TopicImage};
+
 use super::AcknowledgeType::{Accept, Reject, Release, Renew};
 use super::*;
-use crate::config::Config;
-use crate::types::{CollectMap, MetadataImage, Rng, TopicImage};
 
 const P0: TopicPartition = TopicPartition { topic_id: TopicId::from_bytes([1; 16]), partition: 0 };
 const CALLER: ReplyTo = ReplyTo(1);
@@ -79,7 +80,7 @@ impl Queue {
 
     fn begin(&mut self, member: char, epoch: i32, acks: &[Acknowledgement]) -> Result<(), ErrorCode> {
         let request = ShareRequest {
-            authorizer: crate::types::Authorizer::default(),
+            authorizer: streamkeeper_base::types::Authorizer::default(),
             session: session_id(member),
             epoch,
             // The members with digits for names share a connection.
@@ -133,7 +134,7 @@ impl Queue {
         (self.soft, self.epochs) = Default::default();
     }
 
-    fn progress(&self) -> crate::types::ShareProgress {
+    fn progress(&self) -> streamkeeper_base::types::ShareProgress {
         self.hard.progress(&self.soft, &self.env, "g", |_| self.readable()).remove(0)
     }
 }

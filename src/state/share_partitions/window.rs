@@ -16,26 +16,26 @@ pub(crate) const NO_START_OFFSET: i64 = -1;
 /// does not add to its delivery count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct SharePartitionValue {
+pub struct SharePartitionValue {
     /// The share-partition start offset (SPSO). All records below it are done.
-    pub(crate) start_offset: i64,
+    pub start_offset: i64,
     /// The record states, contiguous from the start offset. Records after the last run have no completed delivery.
-    pub(crate) runs: Vec<Run>,
+    pub runs: Vec<Run>,
 }
 
 /// Consecutive records with the same state and delivery count, like a state batch in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Run {
+pub struct Run {
     /// The offset after the run's last record.
-    pub(crate) end_offset: i64,
-    pub(crate) state: RecordState,
+    pub end_offset: i64,
+    pub state: RecordState,
 }
 
 /// The delivery state of a record. The number is its delivery count, excluding any delivery in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum RecordState {
+pub enum RecordState {
     /// Available for delivery, or currently acquired. Acquisitions are tracked only by the locks in the soft state.
     Available(i16),
     /// Never delivered again: accepted, archived, skipped, or deleted by retention.

@@ -6,21 +6,24 @@
 
 use std::collections::BTreeSet;
 
-use super::records::{Producer, Record, State, TransactionalIdValue};
-use super::{PARTITION_BYTES, Soft, TimerKey, TransactionCoordinator};
-use crate::protocol::message;
-use crate::protocol::messages::add_partitions_to_txn_request::{
+use streamkeeper_base::types::topic_names::offsets_partition_of;
+use streamkeeper_base::types::{
+    ErrorCode, MetadataImage, ProducerEpoch, ProducerId, TopicId, TopicPartition, TransactionalId,
+};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
-use crate::protocol::messages::add_partitions_to_txn_response::{
+use streamkeeper_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
 };
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::topic_names::offsets_partition_of;
-use crate::types::{ErrorCode, MetadataImage, ProducerEpoch, ProducerId, TopicId, TopicPartition, TransactionalId};
+
+use super::records::{Producer, Record, State, TransactionalIdValue};
+use super::{PARTITION_BYTES, Soft, TimerKey, TransactionCoordinator};
+use crate::{Decision, Env, RequestContext};
 
 /// The placeholder id of `__consumer_offsets`.
 pub(super) const OFFSETS_TOPIC_ID: TopicId = TopicId::ZERO;
@@ -35,13 +38,13 @@ const FIRST_BATCHED_VERSION: i16 = 4;
 const FIRST_VERSION_WITH_PRODUCER_FENCED: i16 = 2;
 
 /// The `__consumer_offsets` partition in which Kafka would store a group's offsets.
-pub(crate) fn offsets_partition(group_id: &str) -> TopicPartition {
+pub fn offsets_partition(group_id: &str) -> TopicPartition {
     TopicPartition { topic_id: OFFSETS_TOPIC_ID, partition: offsets_partition_of(group_id, OFFSETS_PARTITIONS) }
 }
 
 /// How to handle a write to a partition that is not yet in the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IfNotAdded {
+pub enum IfNotAdded {
     /// Add the partition implicitly (transaction version 2).
     Add,
     /// Fail with this error, because the client should have added the partition first.
@@ -50,17 +53,17 @@ pub(crate) enum IfNotAdded {
 
 /// The transaction and producer that a transactional write belongs to.
 #[derive(Clone, Debug)]
-pub(crate) struct TxnWrite {
-    pub(crate) transactional_id: TransactionalId,
-    pub(crate) producer_id: ProducerId,
-    pub(crate) producer_epoch: ProducerEpoch,
-    pub(crate) if_not_added: IfNotAdded,
+pub struct TxnWrite {
+    pub transactional_id: TransactionalId,
+    pub producer_id: ProducerId,
+    pub producer_epoch: ProducerEpoch,
+    pub if_not_added: IfNotAdded,
 }
 
 impl TransactionCoordinator {
     /// Verifies that a producer may write to a partition in its transaction. Returns the records that add the
     /// partition, if it is not in the transaction yet.
-    pub(crate) fn verify_write(
+    pub fn verify_write(
         &self,
         soft: &mut Soft,
         env: &Env,

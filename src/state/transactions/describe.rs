@@ -2,18 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::TransactionCoordinator;
-use super::add_partitions::OFFSETS_TOPIC_ID;
-use super::records::{State, TransactionalIdValue};
-use crate::protocol::messages::describe_transactions_response::{TopicData, TransactionState};
-use crate::protocol::messages::{
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TransactionalId};
+use streamkeeper_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
+use streamkeeper_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
     list_transactions_response,
 };
-use crate::protocol::re2::{self, Matcher, Subject};
-use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, MetadataImage, TransactionalId};
+use streamkeeper_protocol::re2::{self, Matcher, Subject};
+use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message};
+
+use super::TransactionCoordinator;
+use super::add_partitions::OFFSETS_TOPIC_ID;
+use super::records::{State, TransactionalIdValue};
+use crate::{Decision, Env, RequestContext};
 
 /// Kafka's transaction state names, all valid as filters. The `Prepare*` and `Dead` states never occur here.
 const STATE_NAMES: &[&str] = &[
@@ -32,7 +33,7 @@ const STATE_NAMES: &[&str] = &[
 const PATTERN_WORK_BYTES_MAX: usize = 256 * 1024;
 
 impl State {
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::Ongoing => "Ongoing",

@@ -1,12 +1,13 @@
 //! Ends transactions: on `EndTxn`, on timeout, or when a new producer initializes the same transactional id.
 
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionalId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{EndTxnRequest, EndTxnResponse};
+
 use super::add_partitions::fenced_error;
 use super::records::{Producer, Record, State, TransactionalIdValue};
 use super::{Soft, TimerKey, TransactionCoordinator};
-use crate::protocol::message;
-use crate::protocol::messages::{EndTxnRequest, EndTxnResponse};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionalId};
+use crate::{Decision, Env, RequestContext};
 
 /// The first `EndTxn` version that bumps the producer epoch (KIP-890).
 const FIRST_VERSION_WITH_EPOCH_BUMP: i16 = 5;
@@ -14,12 +15,12 @@ const FIRST_VERSION_WITH_EPOCH_BUMP: i16 = 5;
 /// A transaction that is ending. Each of its partitions gets a transaction marker, and its pending offsets are
 /// committed or discarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CompletedTxn {
-    pub(crate) producer_id: ProducerId,
+pub struct CompletedTxn {
+    pub producer_id: ProducerId,
     /// The epoch written in the transaction markers.
-    pub(crate) producer_epoch: ProducerEpoch,
-    pub(crate) is_commit: bool,
-    pub(crate) partitions: Vec<TopicPartition>,
+    pub producer_epoch: ProducerEpoch,
+    pub is_commit: bool,
+    pub partitions: Vec<TopicPartition>,
 }
 
 /// How a transaction ends.

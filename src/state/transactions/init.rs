@@ -3,13 +3,14 @@
 use std::collections::btree_map::Range;
 use std::ops::Bound;
 
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TransactionalId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
+
 use super::end::Ending;
 use super::records::{Producer, Record, State, TransactionalIdValue};
 use super::{Soft, TimerKey, TransactionCoordinator, id_bytes};
-use crate::protocol::message;
-use crate::protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
-use crate::state::{Decision, Env, RequestContext, StoredSize};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TransactionalId};
+use crate::{Decision, Env, RequestContext, StoredSize};
 
 /// At this epoch a producer gets a new id instead of an epoch bump, as in Kafka.
 const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
@@ -146,7 +147,7 @@ impl TransactionCoordinator {
     }
 
     /// The end of the run of ids after `after` that need no fencing. The next step of fencing starts there.
-    pub(crate) fn last_fenced(&self, after: Option<&TransactionalId>) -> Option<&TransactionalId> {
+    pub fn last_fenced(&self, after: Option<&TransactionalId>) -> Option<&TransactionalId> {
         self.ids_after(after).take_while(|(_, txn)| !needs_fencing(txn)).last().map(|(id, _)| id)
     }
 

@@ -1,9 +1,10 @@
 //! The invariants of a transaction coordinator's decision. They hold whatever the stored state is.
 
+use streamkeeper_base::types::ProducerEpoch;
+
 use super::records::{State, TransactionalIdValue};
 use super::{CompletedTxn, Record, TransactionCoordinator};
-use crate::state::Decision;
-use crate::types::ProducerEpoch;
+use crate::Decision;
 
 impl TransactionCoordinator {
     /// Asserts that a decision is a valid next step for each transactional id that it changes.

@@ -1,4 +1,4 @@
-//! The transaction coordinator state machine (see [`crate::state`]). It allocates producer ids and tracks transactions.
+//! The transaction coordinator state machine (see [`crate`]). It allocates producer ids and tracks transactions.
 //!
 //! Kafka's counterpart is `TransactionCoordinator`. Because there is one node and one journal, a transaction ends in a
 //! single journal entry that holds its new state, the transaction markers of all partitions and its offsets. So Kafka's
@@ -19,21 +19,20 @@ mod timers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use add_partitions::{IfNotAdded, TxnWrite, offsets_partition};
+pub use add_partitions::{IfNotAdded, TxnWrite, offsets_partition};
 pub(crate) use end::CompletedTxn;
 use producer_ids::ProducerIds;
-#[cfg(test)]
-pub(crate) use records::Producer;
-pub(crate) use records::{ProducerIdsValue, Record, State, TransactionalIdValue};
-pub(crate) use timers::TimerKey;
+pub use records::{Producer, ProducerIdsValue, Record, State, TransactionalIdValue};
+pub use timers::TimerKey;
 
-use crate::memory::{StateKind, StateShare, overflow_bytes};
-use crate::protocol::messages::{
+use streamkeeper_base::memory::{StateKind, StateShare, overflow_bytes};
+use streamkeeper_base::types::{Lsn, ProducerId, TimestampMs, TopicPartition, TransactionalId};
+use streamkeeper_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, DescribeTransactionsRequest, EndTxnRequest,
     InitProducerIdRequest, ListTransactionsRequest,
 };
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine, Timers};
-use crate::types::{Lsn, ProducerId, TimestampMs, TopicPartition, TransactionalId};
+
+use crate::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine, Timers};
 
 /// The memory of one partition in an open transaction.
 const PARTITION_BYTES: usize = 64;
@@ -45,7 +44,7 @@ fn id_bytes(id: &str) -> usize {
 
 /// The transaction coordinator's hard state.
 #[derive(Debug, Default)]
-pub(crate) struct TransactionCoordinator {
+pub struct TransactionCoordinator {
     producer_ids: ProducerIds,
     transactions: BTreeMap<TransactionalId, records::TransactionalIdValue>,
     /// The partitions in each producer's open transaction.
@@ -59,7 +58,7 @@ pub(crate) struct TransactionCoordinator {
 
 /// In-memory state, rebuilt after a restart.
 #[derive(Debug, Default)]
-pub(crate) struct Soft {
+pub struct Soft {
     /// The next id to allocate. Ids within the reserved block need no record.
     next_producer_id: ProducerId,
     timers: Timers<TimerKey>,
@@ -69,7 +68,7 @@ pub(crate) struct Soft {
 
 /// Inputs to the transaction coordinator.
 #[derive(Debug)]
-pub(crate) enum Input {
+pub enum Input {
     InitProducerId(RequestContext<InitProducerIdRequest>),
     AddPartitionsToTxn(RequestContext<AddPartitionsToTxnRequest>),
     AddOffsetsToTxn(RequestContext<AddOffsetsToTxnRequest>),
@@ -90,14 +89,14 @@ pub(crate) enum Input {
 impl Soft {
     /// Cancels the timer of an open transaction, and returns the input for its expiration. Returns `None` if `id` has no
     /// open transaction.
-    pub(crate) fn expire_transaction(&mut self, id: &TransactionalId) -> Option<Input> {
+    pub fn expire_transaction(&mut self, id: &TransactionalId) -> Option<Input> {
         let key = TimerKey::TransactionTimeout(id.clone());
         let was_armed = self.timers.cancel(&key);
         was_armed.then_some(Input::Expired(key))
     }
 
     /// Cancels the timeouts of the transactions that `records` would have started, because their decision is rejected.
-    pub(crate) fn cancel_timeouts(&mut self, records: &[Record]) {
+    pub fn cancel_timeouts(&mut self, records: &[Record]) {
         for record in records {
             if let Record::TransactionalId { id, .. } = record {
                 self.timers.cancel(&TimerKey::TransactionTimeout(id.clone()));
@@ -106,24 +105,24 @@ impl Soft {
     }
 
     /// Ensures that all producer ids allocated from here on are at least `below`.
-    pub(crate) fn skip_producer_ids(&mut self, below: ProducerId) {
+    pub fn skip_producer_ids(&mut self, below: ProducerId) {
         self.next_producer_id = self.next_producer_id.max(below);
     }
 }
 
 impl TransactionCoordinator {
     /// The LSN of the latest change. Every response about a transaction depends on it.
-    pub(crate) fn lsn(&self) -> Lsn {
+    pub fn lsn(&self) -> Lsn {
         self.lsn
     }
 
     /// The transactions' share of the memory for state.
-    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+    pub fn memory(&self, env: &Env) -> StateShare {
         env.state_share(StateKind::Transactions, self.memory_bytes)
     }
 
     /// The transactional ids that have an open transaction.
-    pub(crate) fn open_transactions(&self) -> Vec<TransactionalId> {
+    pub fn open_transactions(&self) -> Vec<TransactionalId> {
         let open = self.transactions.iter().filter(|(_, txn)| txn.state == State::Ongoing);
         open.map(|(id, _)| id.clone()).collect()
     }

@@ -4,8 +4,9 @@
 //! the current time in microseconds, so that it reuses no id even if the data directory was rolled back or emptied. If two
 //! producers had the same id, the broker could discard the records of one as duplicates.
 
+use streamkeeper_base::types::{ErrorCode, Lsn, ProducerId, Rng, TimestampMs};
+
 use super::records::{ProducerIdsValue, Record};
-use crate::types::{ErrorCode, Lsn, ProducerId, Rng, TimestampMs};
 
 /// The number of ids per block, as in Kafka.
 const BLOCK_SIZE: i64 = 1000;

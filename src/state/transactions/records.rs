@@ -1,12 +1,11 @@
 //! Producer id and transaction records. The value structs are an on-disk format and must not change once released.
 
 use serde::{Deserialize, Serialize};
-
-use crate::types::{ProducerEpoch, ProducerId, TimestampMs, TopicPartition, TransactionalId};
+use streamkeeper_base::types::{ProducerEpoch, ProducerId, TimestampMs, TopicPartition, TransactionalId};
 
 /// A change to the transaction coordinator's hard state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
+pub enum Record {
     /// Reserves all producer ids below a bound. After a restart, allocation resumes at that bound.
     ProducerIds { value: ProducerIdsValue },
     /// The state of a transactional id, or its tombstone.
@@ -20,16 +19,16 @@ pub(crate) enum Record {
 /// The exclusive upper bound of the reserved producer ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct ProducerIdsValue {
-    pub(crate) reserved_below: ProducerId,
+pub struct ProducerIdsValue {
+    pub reserved_below: ProducerId,
 }
 
 /// A producer id and epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Producer {
-    pub(crate) id: ProducerId,
-    pub(crate) epoch: ProducerEpoch,
+pub struct Producer {
+    pub id: ProducerId,
+    pub epoch: ProducerEpoch,
 }
 
 impl Producer {
@@ -40,7 +39,7 @@ impl Producer {
 /// The state of a transactional id's current or last transaction. There are no `Prepare*` states, because a transaction
 /// ends in one journal entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum State {
+pub enum State {
     /// No transaction has started since `InitProducerId`.
     Empty,
     /// A transaction is open.
@@ -54,15 +53,15 @@ pub(crate) enum State {
 /// The stored state of a transactional id, like Kafka's `TransactionMetadata`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct TransactionalIdValue {
-    pub(crate) producer: Producer,
+pub struct TransactionalIdValue {
+    pub producer: Producer,
     /// The producer id and epoch before the last epoch bump, or `None` if a new producer instance has initialized
     /// since. Used to recognize a retry after a lost response.
-    pub(crate) previous: Option<Producer>,
-    pub(crate) timeout_ms: i32,
-    pub(crate) state: State,
+    pub previous: Option<Producer>,
+    pub timeout_ms: i32,
+    pub state: State,
     /// When the last transaction started, or -1 if none has started since `InitProducerId`.
-    pub(crate) started: TimestampMs,
+    pub started: TimestampMs,
     /// When this value was last updated.
-    pub(crate) updated: TimestampMs,
+    pub updated: TimestampMs,
 }

@@ -1,9 +1,10 @@
 //! Timers for transaction timeouts and transactional id expiration.
 
+use streamkeeper_base::types::TransactionalId;
+
 use super::records::{Record, State};
 use super::{Soft, TransactionCoordinator};
-use crate::state::{Decision, Env, StoredSize};
-use crate::types::TransactionalId;
+use crate::{Decision, Env, StoredSize};
 
 /// Maximum number of transactional ids that the expiration scan checks per step.
 const IDS_PER_STEP: usize = 1_000;
@@ -12,7 +13,7 @@ const STEP_INTERVAL_MS: i64 = 1;
 
 /// Identifies a timer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum TimerKey {
+pub enum TimerKey {
     /// The timeout of this transactional id's open transaction.
     TransactionTimeout(TransactionalId),
     /// The next step of the scan for expired transactional ids.

@@ -3,7 +3,7 @@
 //! Without this budget, client connections could use up all descriptors. The journal would then fail to open its next
 //! file, which stops the broker.
 
-use crate::platform::process::open_file_limit;
+use streamkeeper_base::platform::process::open_file_limit;
 
 /// Descriptors reserved for the journal, the KV store, the HTTP server and the runtime's threads.
 const RESERVED: u64 = 160;
@@ -16,25 +16,25 @@ const REGISTRY_CONNECTIONS_MAX: usize = 128;
 
 /// The number of file descriptors available for each purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct DescriptorBudget {
+pub struct DescriptorBudget {
     /// Open partition log files. A running checkpoint and queued writes may temporarily double this number.
-    pub(crate) log_files: usize,
+    pub log_files: usize,
     /// Client connections.
-    pub(crate) connections: usize,
+    pub connections: usize,
 }
 
 impl DescriptorBudget {
     /// The budget under the process's current limit.
-    pub(crate) fn of_process() -> Self {
+    pub fn of_process() -> Self {
         Self::for_limit(open_file_limit())
     }
 
     /// The number of Kafka connections. The schema registry, if there is one, takes up to half of all connections.
-    pub(crate) fn kafka_connections(self, has_registry: bool) -> usize {
+    pub fn kafka_connections(self, has_registry: bool) -> usize {
         if has_registry { self.connections - self.registry_connections() } else { self.connections }
     }
 
-    pub(crate) fn registry_connections(self) -> usize {
+    pub fn registry_connections(self) -> usize {
         REGISTRY_CONNECTIONS_MAX.min(self.connections / 2)
     }
 

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 /// A problem in one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Finding {
+pub struct Finding {
     /// Whether data is lost. If no data is lost, the broker repairs the problem automatically.
-    pub(crate) is_corruption: bool,
+    pub is_corruption: bool,
     path: PathBuf,
     /// The byte position in the file.
     position: Option<u64>,
@@ -19,7 +19,7 @@ pub(crate) struct Finding {
 
 impl Finding {
     /// Data that was durable can no longer be read.
-    pub(crate) fn corruption(path: &Path, position: Option<u64>, description: impl Into<String>, advice: &str) -> Self {
+    pub fn corruption(path: &Path, position: Option<u64>, description: impl Into<String>, advice: &str) -> Self {
         Self {
             is_corruption: true,
             path: path.to_owned(),

@@ -7,11 +7,11 @@ use std::fs::File;
 /// Closing the file is not enough to release the lock. If another thread spawns a process, the child shares the open
 /// file between `fork` and `exec`. Without an explicit unlock, the lock would stay held until the `exec`.
 #[derive(Debug)]
-pub(crate) struct FileLock(File);
+pub struct FileLock(File);
 
 impl FileLock {
     /// Takes ownership of a file that the caller has locked.
-    pub(crate) fn new(locked: File) -> Self {
+    pub fn new(locked: File) -> Self {
         Self(locked)
     }
 

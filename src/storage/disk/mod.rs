@@ -10,12 +10,12 @@
 mod descriptors;
 mod finding;
 mod lock;
-pub(crate) mod private;
+pub mod private;
 mod real;
 mod retrying;
 mod shell;
-#[cfg(test)]
-pub(crate) mod sim;
+#[cfg(any(test, feature = "test-support"))]
+pub mod sim;
 mod stream;
 mod volume;
 
@@ -23,28 +23,29 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-pub(crate) use descriptors::DescriptorBudget;
-pub(crate) use finding::Finding;
-pub(crate) use lock::FileLock;
-pub(crate) use real::RealDisk;
-pub(crate) use retrying::{RetryPolicy, RetryingDisk};
-pub(crate) use shell::shell_path;
-pub(crate) use stream::Stream;
-pub(crate) use volume::{Volume, bytes_under, check_free, reserve, volume};
+pub use descriptors::DescriptorBudget;
+pub use finding::Finding;
+pub use lock::FileLock;
+pub use real::RealDisk;
+pub use retrying::{RetryPolicy, RetryingDisk};
+pub use shell::shell_path;
+pub use stream::Stream;
+pub use volume::{Volume, bytes_under, volume};
+pub(crate) use volume::{check_free, reserve};
 
-use crate::platform::fs::{DEVICE_FAILED, is_out_of_descriptors, is_unreadable};
-use crate::types::TimestampMs;
+use streamkeeper_base::platform::fs::{DEVICE_FAILED, is_out_of_descriptors, is_unreadable};
+use streamkeeper_base::types::TimestampMs;
 
 /// [`DiskFile::begin_writeback`] is worth calling once this many bytes have been written.
-pub(crate) const WRITEBACK_BYTES: u64 = 256 * 1024;
+pub const WRITEBACK_BYTES: u64 = 256 * 1024;
 
 /// Whether a call failed because the disk is full or the user's disk quota is exceeded.
-pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
+pub fn is_out_of_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// Advice to append to the message of a disk error, or "" if there is none.
-pub(crate) fn hint(error: &io::Error) -> &'static str {
+pub fn hint(error: &io::Error) -> &'static str {
     match error.kind() {
         _ if is_out_of_space(error) => "; free up space or inodes on that disk",
         io::ErrorKind::PermissionDenied => "; change its owner or permissions",
@@ -61,7 +62,7 @@ pub(crate) fn hint(error: &io::Error) -> &'static str {
 
 /// How to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OpenMode {
+pub enum OpenMode {
     /// Opens an existing file read-only.
     Read,
     /// Opens an existing file for reading and writing.
@@ -72,17 +73,17 @@ pub(crate) enum OpenMode {
 
 /// An entry in a directory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct DirEntry {
+pub struct DirEntry {
     /// The name, without the directory.
-    pub(crate) name: String,
+    pub name: String,
     /// Whether it is a directory.
     pub(crate) is_dir: bool,
     /// The file's length in bytes; 0 for a directory.
-    pub(crate) len: u64,
+    pub len: u64,
 }
 
 /// File system operations.
-pub(crate) trait Disk: Send + Sync + 'static {
+pub trait Disk: Send + Sync + 'static {
     /// Opens a file. A new file is durable only after its directory is synced.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>>;
     /// Lists a directory, sorted by name. Entries may be created or removed concurrently.
@@ -113,7 +114,7 @@ pub(crate) trait Disk: Send + Sync + 'static {
 }
 
 /// An open file.
-pub(crate) trait DiskFile: Send + Sync {
+pub trait DiskFile: Send + Sync {
     /// Fills `buffer` from `position`.
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()>;
     /// Writes all of `bytes` at `position`, growing the file where needed.

@@ -6,27 +6,26 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use streamkeeper_base::platform::permissions::{private_dir, private_temp_dir};
+pub use streamkeeper_base::platform::permissions::{private_file as options, restrict};
 use tempfile::TempDir;
-
-use crate::platform::permissions::{private_dir, private_temp_dir};
-pub(crate) use crate::platform::permissions::{private_file as options, restrict};
 
 pub(crate) fn create_dir(path: &Path) -> io::Result<()> {
     private_dir().create(path)
 }
 
 /// Creates a private directory and any missing parents, which are private too.
-pub(crate) fn create_dir_all(path: &Path) -> io::Result<()> {
+pub fn create_dir_all(path: &Path) -> io::Result<()> {
     private_dir().recursive(true).create(path)
 }
 
-pub(crate) fn temp_dir(parent: &Path, prefix: &str) -> io::Result<TempDir> {
+pub fn temp_dir(parent: &Path, prefix: &str) -> io::Result<TempDir> {
     private_temp_dir().prefix(prefix).tempdir_in(parent)
 }
 
 /// Like `File::create`, but a newly created file is private.
-pub(crate) fn create_file(path: &Path) -> io::Result<File> {
-    crate::platform::fs::open(options().write(true).create(true).truncate(true), path)
+pub fn create_file(path: &Path) -> io::Result<File> {
+    streamkeeper_base::platform::fs::open(options().write(true).create(true).truncate(true), path)
 }
 
 /// [`restrict`] for each entry of a directory.

@@ -6,13 +6,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
+use streamkeeper_base::platform;
+use streamkeeper_base::types::TimestampMs;
+
 use super::{DirEntry, Disk, DiskFile, OpenMode, Volume, private, volume};
-use crate::platform;
-use crate::types::TimestampMs;
 
 /// The host's file system.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RealDisk {
+pub struct RealDisk {
     syncs: Syncs,
 }
 
@@ -27,17 +28,17 @@ enum Syncs {
 
 impl RealDisk {
     /// A disk on which synced data survives a power loss.
-    pub(crate) const fn new() -> Self {
+    pub const fn new() -> Self {
         Self { syncs: Syncs::Full }
     }
 
     /// A disk on which syncs are no-ops, for temporary data that is deleted at exit.
-    pub(crate) const fn without_sync() -> Self {
+    pub const fn without_sync() -> Self {
         Self { syncs: Syncs::Off }
     }
 
     /// A disk that may be a network mount with limited support for syncs, as the destination of a backup often is.
-    pub(crate) const fn with_supported_syncs() -> Self {
+    pub const fn with_supported_syncs() -> Self {
         Self { syncs: Syncs::Supported }
     }
 }

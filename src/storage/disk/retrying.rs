@@ -8,19 +8,20 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::TimestampMs;
+
 use super::{DirEntry, Disk, DiskFile, OpenMode, Volume};
-use crate::types::TimestampMs;
 
 /// Decides whether and when a call is retried.
-pub(crate) trait RetryPolicy: Send + Sync + 'static {
+pub trait RetryPolicy: Send + Sync + 'static {
     /// Runs `call` until it no longer fails for lack of space, or gives up and returns that error.
     fn run<T>(&self, call: impl FnMut() -> io::Result<T>) -> io::Result<T>;
 }
 
 /// Wraps a disk and the files opened through it.
-pub(crate) struct RetryingDisk<P> {
-    pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) policy: Arc<P>,
+pub struct RetryingDisk<P> {
+    pub disk: Arc<dyn Disk>,
+    pub policy: Arc<P>,
 }
 
 struct RetryingFile<P> {

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use crate::platform::Os;
-use crate::types::printable::shell_quoted;
+use streamkeeper_base::platform::Os;
+use streamkeeper_base::types::printable::shell_quoted;
 
 /// Quotes a path for a command that the user may run, if necessary.
-pub(crate) fn shell_path(path: &Path) -> String {
+pub fn shell_path(path: &Path) -> String {
     let text = path.to_string_lossy();
     if Os::CURRENT == Os::Windows {
         // Only double quotes work in both cmd.exe and PowerShell.

@@ -6,19 +6,19 @@ use std::sync::Arc;
 use super::DiskFile;
 
 /// Reads or writes a file sequentially. It is unbuffered, so wrap it in a `BufReader` or `BufWriter`.
-pub(crate) struct Stream {
+pub struct Stream {
     file: Arc<dyn DiskFile>,
     position: u64,
 }
 
 impl Stream {
     /// Starts at position 0.
-    pub(crate) fn new(file: Arc<dyn DiskFile>) -> Self {
+    pub fn new(file: Arc<dyn DiskFile>) -> Self {
         Self { file, position: 0 }
     }
 
     /// Makes the written data durable.
-    pub(crate) fn sync(&self) -> io::Result<()> {
+    pub fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
     }
 }

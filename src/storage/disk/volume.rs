@@ -3,19 +3,19 @@
 use std::path::Path;
 use std::{fs, io};
 
-use crate::platform;
+use streamkeeper_base::platform;
 
 /// The size of a file system in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Volume {
+pub struct Volume {
     /// The total capacity.
-    pub(crate) total_bytes: u64,
+    pub total_bytes: u64,
     /// The free space available to this process.
-    pub(crate) usable_bytes: u64,
+    pub usable_bytes: u64,
 }
 
 /// Queries the file system that contains `dir`.
-pub(crate) fn volume(dir: &Path) -> io::Result<Volume> {
+pub fn volume(dir: &Path) -> io::Result<Volume> {
     platform::fs::space(dir).map(|(total_bytes, usable_bytes)| Volume { total_bytes, usable_bytes })
 }
 
@@ -38,7 +38,7 @@ pub(crate) fn check_free(dir: &Path, bytes: u64) -> io::Result<()> {
 }
 
 /// The total size in bytes of all files under `dir`. Files may be created or removed concurrently.
-pub(crate) fn bytes_under(dir: &Path) -> io::Result<u64> {
+pub fn bytes_under(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0u64;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;

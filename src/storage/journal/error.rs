@@ -4,13 +4,14 @@ use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::storage::disk::hint;
-use crate::storage::disk::shell_path;
-use crate::types::Lsn;
+use streamkeeper_base::types::Lsn;
+
+use crate::disk::hint;
+use crate::disk::shell_path;
 
 /// An error from opening or writing the journal. The messages tell the operator what to do.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum JournalError {
+pub enum JournalError {
     /// A file operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
     Io { action: &'static str, path: PathBuf, source: io::Error },

@@ -11,10 +11,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use streamkeeper_base::types::Lsn;
+
 use super::frame::BLOCK_BYTES;
 use super::{JournalError, Options};
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::Lsn;
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 const LIVE_SUFFIX: &str = ".journal";
 const SPARE_SUFFIX: &str = ".spare";
@@ -84,20 +85,20 @@ struct Spare {
 
 /// Spare files to delete. Deleting large files is slow, so the caller should do it off the commit path.
 #[must_use = "the files stay on disk as spare files unless `remove` is called"]
-pub(crate) struct ExcessSpares {
+pub struct ExcessSpares {
     disk: Arc<dyn Disk>,
     paths: Vec<PathBuf>,
 }
 
 impl ExcessSpares {
     /// Deletes the files.
-    pub(crate) fn remove(self) -> Result<(), JournalError> {
+    pub fn remove(self) -> Result<(), JournalError> {
         self.paths.iter().try_for_each(|path| remove_spare(&*self.disk, path))
     }
 }
 
 /// Removes the spare files of the journal in `dir`. Safe to call from any thread, even while the journal is open.
-pub(crate) fn remove_spares(disk: &dyn Disk, dir: &Path) -> Result<(), JournalError> {
+pub fn remove_spares(disk: &dyn Disk, dir: &Path) -> Result<(), JournalError> {
     let entries = disk.list(dir).map_err(JournalError::io("list", dir))?;
     let mut spares = entries.iter().filter(|entry| sequence_of(&entry.name, SPARE_SUFFIX).is_some());
     spares.try_for_each(|entry| remove_spare(disk, &dir.join(&entry.name)))

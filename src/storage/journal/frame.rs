@@ -6,9 +6,9 @@
 //! `migrations/README.md` specifies the full format.
 
 use bytes::Bytes;
+use streamkeeper_base::types::{Lsn, Offset, TopicId, TopicPartition};
 
 use super::{Entry, Item, MultiPut, Reference};
-use crate::types::{Lsn, Offset, TopicId, TopicPartition};
 
 /// Frames are aligned to this size, so no block is shared by two frames.
 pub(super) const BLOCK_BYTES: usize = 4096;

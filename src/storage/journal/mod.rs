@@ -22,20 +22,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub(crate) use error::JournalError;
-pub(crate) use file::{ExcessSpares, remove_spares};
-pub(crate) use multi_put::MultiPut;
-pub(crate) use recovery::{MISSING_BATCH, Recovered, TornTail};
-pub(crate) use reference::{Reference, ReferenceError, ReferencedBatches};
+pub use error::JournalError;
+pub use file::{ExcessSpares, remove_spares};
+pub use multi_put::MultiPut;
+pub(crate) use recovery::Recovered;
+pub use recovery::{MISSING_BATCH, TornTail};
+pub use reference::{Reference, ReferenceError, ReferencedBatches};
 
 use file::{JournalDir, JournalFile};
 use frame::{Builder, Header};
 use recovery::Recovery;
 use reference::UnconfirmedEntries;
+use streamkeeper_base::types::{Lsn, TopicPartition};
 use sync_marker::SyncMarker;
 
-use crate::storage::disk::{Disk, Finding, OpenMode, WRITEBACK_BYTES};
-use crate::types::{Lsn, TopicPartition};
+use crate::disk::{Disk, Finding, OpenMode, WRITEBACK_BYTES};
 
 /// Maximum payload size of a frame. A larger group commit is split into several frames, because each frame is built in
 /// memory. Only a frame with a single entry can exceed this size.
@@ -43,7 +44,7 @@ const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// One operation in a journal entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Item {
+pub enum Item {
     /// Sets a key in the KV store.
     Put { key: Bytes, value: Bytes },
     /// Sets many keys with a common prefix.
@@ -60,21 +61,21 @@ pub(crate) enum Item {
 
 /// The changes made by one decision, which are applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub struct Entry {
     /// The log sequence number. Consecutive entries have consecutive LSNs.
-    pub(crate) lsn: Lsn,
+    pub lsn: Lsn,
     /// The operations, in order.
-    pub(crate) items: Vec<Item>,
+    pub items: Vec<Item>,
 }
 
 impl Entry {
     /// The entry's encoded size in a frame.
-    pub(crate) fn payload_bytes(&self) -> usize {
+    pub fn payload_bytes(&self) -> usize {
         frame::entry_bytes(self)
     }
 
     /// If the entry exceeds the journal's limit, moves the items that do not fit to an entry with the next LSN.
-    pub(crate) fn split_off_excess(&mut self) -> Option<Self> {
+    pub fn split_off_excess(&mut self) -> Option<Self> {
         let count = frame::fitting_count(&self.items);
         if count == self.items.len() {
             return None;
@@ -84,19 +85,19 @@ impl Entry {
 }
 
 /// The size on disk of a frame whose entries take `payload_bytes`.
-pub(crate) fn frame_bytes(payload_bytes: usize) -> u64 {
+pub fn frame_bytes(payload_bytes: usize) -> u64 {
     frame::frame_bytes(payload_bytes) as u64
 }
 
 /// The journal's location and file size.
 #[derive(Clone)]
-pub(crate) struct Options {
-    pub(crate) disk: Arc<dyn Disk>,
+pub struct Options {
+    pub disk: Arc<dyn Disk>,
     /// The journal directory.
-    pub(crate) dir: PathBuf,
+    pub dir: PathBuf,
     /// The size at which the journal rolls to a new file.
-    pub(crate) file_bytes: u64,
-    pub(crate) batches: Arc<dyn ReferencedBatches>,
+    pub file_bytes: u64,
+    pub batches: Arc<dyn ReferencedBatches>,
 }
 
 /// A journal whose frame headers have been read. Nothing on disk has been changed.
@@ -107,7 +108,7 @@ struct Scanned {
 }
 
 /// An open journal.
-pub(crate) struct Journal {
+pub struct Journal {
     dir: JournalDir,
     /// The files in use, oldest first. Writes go to the last one.
     files: VecDeque<JournalFile>,
@@ -133,7 +134,7 @@ impl Journal {
     ///
     /// A torn tail is truncated. If the journal is corrupt or `visit` rejects an entry, this returns an error and
     /// changes nothing on disk.
-    pub(crate) fn open(
+    pub fn open(
         options: &Options,
         checkpoint: Lsn,
         visit: &mut dyn FnMut(Entry) -> Result<(), JournalError>,
@@ -169,13 +170,13 @@ impl Journal {
     }
 
     /// Whether the journal has a file. It always has one after its first write.
-    pub(crate) fn exists(options: &Options) -> Result<bool, JournalError> {
+    pub fn exists(options: &Options) -> Result<bool, JournalError> {
         let (_, files) = JournalDir::open(options, OpenMode::Read)?;
         Ok(!files.is_empty())
     }
 
     /// Creates a journal with one empty file, for a new KV store that already contains all state.
-    pub(crate) fn create(options: &Options) -> Result<(), JournalError> {
+    pub fn create(options: &Options) -> Result<(), JournalError> {
         let (mut dir, _) = JournalDir::open(options, OpenMode::Read)?;
         dir.create_and_sync()?;
         dir.roll()?;
@@ -183,7 +184,7 @@ impl Journal {
     }
 
     /// Calls `visit` for each entry after `checkpoint`. Changes nothing on disk, so a torn tail is not truncated.
-    pub(crate) fn replay_read_only(
+    pub fn replay_read_only(
         options: &Options,
         checkpoint: Lsn,
         visit: &mut dyn FnMut(Entry) -> Result<(), JournalError>,
@@ -194,7 +195,7 @@ impl Journal {
 
     /// Reads every frame that has a valid header, including those that the checkpoint covers, and passes each
     /// unreadable one to `report`. Then replays the journal read-only and returns the result. Changes nothing on disk.
-    pub(crate) fn check(
+    pub fn check(
         options: &Options,
         checkpoint: Lsn,
         report: &mut dyn FnMut(Finding),
@@ -221,7 +222,7 @@ impl Journal {
 
     /// Limits disk usage: spare files are kept only while all files together take at most `bytes_max`, and frames are
     /// limited to half the file size. The caller must bound the files in use (see [`Journal::consumed_bytes`]).
-    pub(crate) fn limit_disk_bytes(&mut self, bytes_max: u64) {
+    pub fn limit_disk_bytes(&mut self, bytes_max: u64) {
         self.disk_bytes_max = bytes_max;
         self.frame_bytes_max = usize::try_from(self.dir.file_bytes() / 2).unwrap_or(usize::MAX).min(FRAME_BYTES_MAX);
         self.free_space_for(0);
@@ -229,29 +230,29 @@ impl Journal {
 
     /// Writes the entries of one group commit. They are durable only after [`Journal::sync`]. After an error, every
     /// later call fails.
-    pub(crate) fn write(&mut self, entries: &[Entry]) -> Result<(), JournalError> {
+    pub fn write(&mut self, entries: &[Entry]) -> Result<(), JournalError> {
         self.run_or_poison(|journal| journal.write_frames(entries))
     }
 
     /// Makes all written entries durable. After an error, every later call fails.
-    pub(crate) fn sync(&mut self) -> Result<(), JournalError> {
+    pub fn sync(&mut self) -> Result<(), JournalError> {
         self.run_or_poison(Self::sync_file)
     }
 
     /// Records that the batches of all unsynced references up to `through` are durable in their segments.
-    pub(crate) fn confirm_references(&mut self, through: Lsn) -> Result<(), JournalError> {
+    pub fn confirm_references(&mut self, through: Lsn) -> Result<(), JournalError> {
         self.unconfirmed.confirm(through);
         self.run_or_poison(Self::advance_marker)
     }
 
     /// The path of the sync marker, which may not exist yet.
-    pub(crate) fn sync_marker_path(&self) -> &Path {
+    pub fn sync_marker_path(&self) -> &Path {
         self.sync_marker.path()
     }
 
     /// Syncs the journal and its sync marker, so that recovery never checks the references written so far and their
     /// segments can be deleted. The caller must have synced those segments.
-    pub(crate) fn seal(&mut self) -> Result<(), JournalError> {
+    pub fn seal(&mut self) -> Result<(), JournalError> {
         self.sync()?;
         self.confirm_references(self.last_lsn)?;
         assert_eq!(self.durable_lsn(), self.last_lsn, "a seal covers every entry");
@@ -270,7 +271,7 @@ impl Journal {
     /// Syncs first, so that at least one durable entry always remains. After corruption, sled can silently revert to an
     /// earlier checkpoint. Recovery can detect such a revert only by the gap between that checkpoint and the journal's
     /// first entry.
-    pub(crate) fn recycle(&mut self, through: Lsn) -> Result<(), JournalError> {
+    pub fn recycle(&mut self, through: Lsn) -> Result<(), JournalError> {
         self.run_or_poison(|journal| {
             journal.sync_file()?;
             while let [first, later @ ..] = journal.files.make_contiguous()
@@ -285,33 +286,33 @@ impl Journal {
     }
 
     /// Returns the retired files that are unlikely to be reused. This call is cheap, but removing the files is slow.
-    pub(crate) fn take_excess_spares(&mut self) -> ExcessSpares {
+    pub fn take_excess_spares(&mut self) -> ExcessSpares {
         self.dir.take_excess(file::SPARES_KEPT)
     }
 
     /// Returns all unused files for removal. For use when no writes are expected soon.
-    pub(crate) fn take_all_spares(&mut self) -> ExcessSpares {
+    pub fn take_all_spares(&mut self) -> ExcessSpares {
         self.dir.take_excess(0)
     }
 
     /// Removes all unused files on the calling thread. Returns whether there were any.
-    pub(crate) fn release_spares(&mut self) -> bool {
+    pub fn release_spares(&mut self) -> bool {
         self.dir.shrink_unused_to(0)
     }
 
     /// The cumulative file space consumed: the size of the files found at open, plus all frames written since (with
     /// padding), plus the unused ends of full files. Never decreases.
-    pub(crate) fn consumed_bytes(&self) -> u64 {
+    pub fn consumed_bytes(&self) -> u64 {
         self.consumed_bytes
     }
 
     /// The total size of the frames in the files in use, which is the most that recovery has to read.
-    pub(crate) fn live_bytes(&self) -> u64 {
+    pub fn live_bytes(&self) -> u64 {
         self.files.iter().map(|file| file.used).sum()
     }
 
     /// Whether the journal has no entries, not even ones that a checkpoint covers.
-    pub(crate) fn is_blank(&self) -> bool {
+    pub fn is_blank(&self) -> bool {
         self.live_bytes() == 0
     }
 

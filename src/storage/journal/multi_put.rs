@@ -8,25 +8,19 @@ const VALUE_HEADER_BYTES: usize = 8;
 
 /// Values of one record type, whose keys differ only in their last four bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct MultiPut {
+pub struct MultiPut {
     /// The keys without their last four bytes.
-    pub(crate) prefix: Box<[u8]>,
-    pub(crate) record_type: u8,
+    pub prefix: Box<[u8]>,
+    pub record_type: u8,
     /// The version of the payloads' struct.
-    pub(crate) version: u16,
+    pub version: u16,
     /// The key suffix (4), length (4) and payload of each value.
     values: Vec<u8>,
 }
 
 impl MultiPut {
     /// Creates a multi-put without values, with capacity for `count` payloads of `payload_bytes` each.
-    pub(crate) fn with_capacity(
-        prefix: &[u8],
-        record_type: u8,
-        version: u16,
-        count: usize,
-        payload_bytes: usize,
-    ) -> Self {
+    pub fn with_capacity(prefix: &[u8], record_type: u8, version: u16, count: usize, payload_bytes: usize) -> Self {
         let values = Vec::with_capacity(count * (VALUE_HEADER_BYTES + payload_bytes));
         Self { prefix: prefix.into(), record_type, version, values }
     }
@@ -41,7 +35,7 @@ impl MultiPut {
     }
 
     /// Adds the value of the key that ends with `suffix`.
-    pub(crate) fn push(&mut self, suffix: [u8; 4], payload: &[u8]) {
+    pub fn push(&mut self, suffix: [u8; 4], payload: &[u8]) {
         let len = u32::try_from(payload.len()).expect("a value fits in one request");
         self.values.extend_from_slice(&suffix);
         self.values.extend_from_slice(&len.to_be_bytes());
@@ -49,12 +43,12 @@ impl MultiPut {
     }
 
     /// The key suffix and the payload of each value, in order.
-    pub(crate) fn values(&self) -> impl Iterator<Item = ([u8; 4], &[u8])> {
+    pub fn values(&self) -> impl Iterator<Item = ([u8; 4], &[u8])> {
         let mut rest = self.values.as_slice();
         std::iter::from_fn(move || take_value(&mut rest))
     }
 
-    pub(crate) fn encoded_values(&self) -> &[u8] {
+    pub fn encoded_values(&self) -> &[u8] {
         &self.values
     }
 }

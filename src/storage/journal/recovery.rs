@@ -11,49 +11,50 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use streamkeeper_base::types::Lsn;
+
 use super::file::FIRST_SEQUENCE;
 use super::frame::{self, BLOCK_BYTES, Entries, Header, HeaderProbe};
 use super::reference::unsynced_references;
 use super::{Entry, JournalError, JournalFile, ReferencedBatches};
-use crate::storage::disk::Finding;
-use crate::types::Lsn;
+use crate::disk::Finding;
 
 const ADVICE: &str =
     "restore the data directory from a backup, or start the server for instructions on discarding these changes";
 
-pub(crate) const MISSING_BATCH: &str = "a record batch that the journal refers to is missing or corrupt";
+pub const MISSING_BATCH: &str = "a record batch that the journal refers to is missing or corrupt";
 
 /// The size of each read while scanning a file for headers.
 const WINDOW_BYTES: usize = 256 * 1024;
 
 /// A summary of what recovery replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Recovered {
+pub struct Recovered {
     /// The LSN of the first entry after the checkpoint, if any.
     pub(crate) first: Option<Lsn>,
     /// The LSN of the last entry, or the checkpoint if no entry follows it.
-    pub(crate) last: Lsn,
+    pub last: Lsn,
     /// The number of entries after the checkpoint.
-    pub(crate) entries: u64,
+    pub entries: u64,
     /// The total size of the frames that contain those entries.
     pub(crate) bytes: u64,
     /// The torn tail that recovery discarded, if any.
-    pub(crate) torn_tail: Option<TornTail>,
+    pub torn_tail: Option<TornTail>,
 }
 
 /// The incomplete end of the journal, left by group commits that were never synced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TornTail {
+pub struct TornTail {
     /// The file in which the torn tail starts.
-    pub(crate) file: PathBuf,
+    pub file: PathBuf,
     /// The byte position at which it starts.
-    pub(crate) offset: u64,
+    pub offset: u64,
     /// The LSN of the first discarded entry.
-    pub(crate) lsn: Lsn,
+    pub lsn: Lsn,
     /// The number of discarded frames.
-    pub(crate) frames: usize,
+    pub frames: usize,
     /// What was found at the start of the torn tail.
-    pub(crate) problem: &'static str,
+    pub problem: &'static str,
 }
 
 /// A frame's header and location.

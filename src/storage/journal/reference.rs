@@ -8,28 +8,29 @@
 
 use std::error::Error;
 
+use streamkeeper_base::types::{Lsn, Offset, TopicPartition};
+use streamkeeper_protocol::batch::BatchHeader;
+
 use super::{Entry, Item};
-use crate::protocol::batch::BatchHeader;
-use crate::types::{Lsn, Offset, TopicPartition};
 
 /// The location and the header of a record batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reference {
-    pub(crate) partition: TopicPartition,
+pub struct Reference {
+    pub partition: TopicPartition,
     /// The base offset of the batch's segment.
-    pub(crate) segment: Offset,
+    pub segment: Offset,
     /// The batch's position in the segment file.
-    pub(crate) position: u32,
+    pub position: u32,
     /// The batch's header, which has its offsets, length, checksum and producer.
-    pub(crate) header: [u8; BatchHeader::LEN],
+    pub header: [u8; BatchHeader::LEN],
     /// Whether the log was durable up to the end of the batch before the reference was written.
-    pub(crate) is_synced: bool,
+    pub is_synced: bool,
 }
 
-pub(crate) type ReferenceError = Box<dyn Error + Send + Sync>;
+pub type ReferenceError = Box<dyn Error + Send + Sync>;
 
 /// Recovery's access to the batches of unsynced references.
-pub(crate) trait ReferencedBatches: Send + Sync {
+pub trait ReferencedBatches: Send + Sync {
     /// Whether the batch is complete and has the reference's header.
     fn is_intact(&self, reference: &Reference) -> Result<bool, ReferenceError>;
     /// Syncs every batch that `is_intact` has accepted.

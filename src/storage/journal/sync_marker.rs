@@ -11,9 +11,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use streamkeeper_base::types::Lsn;
+
 use super::JournalError;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::Lsn;
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 /// The marker's file name in the journal directory.
 pub(super) const NAME: &str = "synced";

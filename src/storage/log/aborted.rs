@@ -4,25 +4,25 @@
 
 use std::collections::VecDeque;
 
-use crate::protocol::batch::BatchHeader;
-use crate::types::{Offset, ProducerId};
+use streamkeeper_base::types::{Offset, ProducerId};
+use streamkeeper_protocol::batch::BatchHeader;
 
 /// An aborted transaction. Its records lie between `first_offset` and `last_offset`, interleaved with those of other
 /// producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AbortedTxn {
-    pub(crate) producer_id: ProducerId,
+pub struct AbortedTxn {
+    pub producer_id: ProducerId,
     /// The offset of the transaction's first record.
-    pub(crate) first_offset: Offset,
+    pub first_offset: Offset,
     /// The offset of the abort marker.
-    pub(crate) last_offset: Offset,
+    pub last_offset: Offset,
     /// The last stable offset right after the abort. Every transaction that ends later starts at or above it.
-    pub(crate) last_stable_offset: Offset,
+    pub last_stable_offset: Offset,
 }
 
 impl AbortedTxn {
     /// Whether `batch` holds records of this transaction. The abort marker does not count.
-    pub(crate) fn contains(&self, batch: &BatchHeader) -> bool {
+    pub fn contains(&self, batch: &BatchHeader) -> bool {
         batch.attributes.is_transactional()
             && batch.producer_id == self.producer_id
             && (self.first_offset..self.last_offset).contains(&batch.base_offset)

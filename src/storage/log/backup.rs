@@ -8,25 +8,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use streamkeeper_base::types::{Offset, TopicPartition};
 
 use super::checkpoint::PendingDelete;
 use super::error::LogError;
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::writer::LogWriter;
 use super::{Logs, Shared};
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::{Offset, TopicPartition};
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 /// Identifies the file of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SegmentFile {
+pub struct SegmentFile {
     partition: TopicPartition,
     name: SegmentName,
 }
 
 impl SegmentFile {
     /// Parses the result of [`SegmentFile::relative_path`].
-    pub(crate) fn parse(path: &str) -> Option<Self> {
+    pub fn parse(path: &str) -> Option<Self> {
         let (dir, file) = path.split_once('/')?;
         let (name, kind) = SegmentName::parse(file)?;
         if kind != FileKind::Log {
@@ -36,28 +36,28 @@ impl SegmentFile {
     }
 
     /// The path below the root directory of the logs.
-    pub(crate) fn relative_path(self) -> String {
+    pub fn relative_path(self) -> String {
         format!("{}/{}", dir_name(self.partition), self.name.file_name(FileKind::Log))
     }
 
-    pub(crate) fn partition(self) -> TopicPartition {
+    pub fn partition(self) -> TopicPartition {
         self.partition
     }
 
-    pub(crate) fn base_offset(self) -> Offset {
+    pub fn base_offset(self) -> Offset {
         self.name.base_offset
     }
 }
 
 /// The directory of a partition in the root directory `logs_dir`.
-pub(crate) fn partition_dir(logs_dir: &Path, partition: TopicPartition) -> PathBuf {
+pub fn partition_dir(logs_dir: &Path, partition: TopicPartition) -> PathBuf {
     logs_dir.join(dir_name(partition))
 }
 
 impl LogWriter {
     /// Every non-empty segment and its size. The newest batches may not be in their files until the next checkpoint has
     /// run.
-    pub(crate) fn segment_files(&self) -> Vec<(SegmentFile, u64)> {
+    pub fn segment_files(&self) -> Vec<(SegmentFile, u64)> {
         let mut files = Vec::new();
         for (&partition, entry) in &self.partitions {
             let segments = entry.log.segment_infos().into_iter().filter(|info| info.bytes > 0);
@@ -113,7 +113,7 @@ impl DeferredDeletes {
 }
 
 /// Until this is dropped, checkpoints keep the files of expired segments and deleted topics.
-pub(crate) struct DeletionHold(Arc<Shared>);
+pub struct DeletionHold(Arc<Shared>);
 
 impl Drop for DeletionHold {
     fn drop(&mut self) {
@@ -123,14 +123,14 @@ impl Drop for DeletionHold {
 
 impl Logs {
     /// Defers deletions. Call [`Logs::run_deferred_deletes`] after dropping the hold.
-    pub(crate) fn hold_deletions(&self) -> DeletionHold {
+    pub fn hold_deletions(&self) -> DeletionHold {
         self.shared.deferred_deletes.0.lock().holds += 1;
         DeletionHold(Arc::clone(&self.shared))
     }
 
     /// Performs the deferred deletions, unless there is another hold. Blocks on disk I/O. After an error, the next
     /// startup performs the remaining deletions.
-    pub(crate) fn run_deferred_deletes(&self) -> Result<(), LogError> {
+    pub fn run_deferred_deletes(&self) -> Result<(), LogError> {
         let mut deferred = self.shared.deferred_deletes.0.lock();
         if deferred.holds > 0 {
             return Ok(());
@@ -141,17 +141,17 @@ impl Logs {
     }
 
     /// Whether a deletion has failed because a file was in use.
-    pub(crate) fn has_busy_deletes(&self) -> bool {
+    pub fn has_busy_deletes(&self) -> bool {
         !self.shared.deferred_deletes.0.lock().busy.is_empty()
     }
 
     /// Repeats the deletions that failed because a file was in use, as each checkpoint does. Blocks on disk I/O.
-    pub(crate) fn retry_busy_deletes(&self) {
+    pub fn retry_busy_deletes(&self) {
         self.shared.deferred_deletes.retry_busy(&*self.shared.disk);
     }
 
     /// Opens a segment file, even if its topic has been deleted since the file was listed.
-    pub(crate) fn open_segment_file(&self, file: SegmentFile) -> io::Result<Arc<dyn DiskFile>> {
+    pub fn open_segment_file(&self, file: SegmentFile) -> io::Result<Arc<dyn DiskFile>> {
         let open = |dir: String| {
             let path = file.name.path(&self.shared.dir.join(dir), FileKind::Log);
             self.shared.disk.open(&path, OpenMode::Read)

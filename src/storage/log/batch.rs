@@ -4,10 +4,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_protocol::batch::{BatchError, BatchHeader};
+
 use super::error::LogError;
-use crate::protocol::batch::{BatchError, BatchHeader};
-use crate::storage::disk::DiskFile;
-use crate::types::{Offset, TimestampMs};
+use crate::disk::DiskFile;
 
 pub(super) const HEADER_BYTES: usize = BatchHeader::LEN;
 

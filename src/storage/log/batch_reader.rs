@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_protocol::batch::BatchHeader;
+
 use super::batch::{BatchSpan, HEADER_BYTES, TRUSTED_BYTES_MAX, crc_in_file_is_valid, crc_is_valid};
 use super::error::{LogError, try_alloc_buffer};
 use super::segment_info::SegmentInfo;
-use crate::protocol::batch::BatchHeader;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::{Offset, TimestampMs};
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 /// The read size, unless a single batch is larger.
 const CHUNK_BYTES: usize = 256 * 1024;

@@ -1,22 +1,22 @@
 //! The readable range of a partition's log.
 
-use crate::types::Offset;
+use streamkeeper_base::types::Offset;
 
 /// The offsets that bound the readable part of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Bounds {
+pub struct Bounds {
     /// The log start offset.
-    pub(crate) log_start: Offset,
+    pub log_start: Offset,
     /// The offset after the last readable record.
-    pub(crate) high_watermark: Offset,
+    pub high_watermark: Offset,
     /// The first offset of the oldest open transaction, or the high watermark if there is none.
-    pub(crate) last_stable_offset: Offset,
+    pub last_stable_offset: Offset,
 }
 
 impl Bounds {
     /// The offset up to which a client may read: the last stable offset for `read_committed`, otherwise the high
     /// watermark.
-    pub(crate) const fn readable_end(self, is_read_committed: bool) -> Offset {
+    pub const fn readable_end(self, is_read_committed: bool) -> Offset {
         if is_read_committed { self.last_stable_offset } else { self.high_watermark }
     }
 }

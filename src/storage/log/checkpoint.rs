@@ -5,21 +5,22 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use streamkeeper_base::types::Offset;
+
 use super::Shared;
 use super::error::LogError;
 use super::manifest::{self, Slot};
 use super::names::DELETE_SUFFIX;
 use super::partition::PartitionLog;
 use super::writer_files::DirtyFile;
-use crate::storage::disk::Disk;
-use crate::types::Offset;
+use crate::disk::Disk;
 
 /// The syncs and deletions needed to make the logs durable as of the moment this value was created.
 ///
 /// Only one may exist at a time. If [`Checkpoint::run`] fails, the page cache can no longer be trusted and the process
 /// must exit.
 #[must_use = "nothing is durable until the checkpoint is run"]
-pub(crate) struct Checkpoint {
+pub struct Checkpoint {
     pub(super) shared: Arc<Shared>,
     pub(super) disk: Arc<dyn Disk>,
     pub(super) files: Vec<DirtyFile>,
@@ -96,7 +97,7 @@ impl PendingDelete {
 impl Checkpoint {
     /// Performs the pending deletions, syncs the files and then their directories, and writes the manifest. After this
     /// returns, the checkpoint batch may be written to the KV store.
-    pub(crate) fn run(&self) -> Result<(), LogError> {
+    pub fn run(&self) -> Result<(), LogError> {
         let disk = &*self.disk;
         // Delete first, because the other steps may need the disk space. The journal records that caused these
         // deletions are already durable.
@@ -140,7 +141,7 @@ impl Checkpoint {
     }
 
     /// Call once the checkpoint batch is durable in the KV store. The offsets that it covers may then be compacted.
-    pub(crate) fn complete(self) {
+    pub fn complete(self) {
         for (log, range) in self.ranges {
             log.note_checkpointed_end(range.end);
             log.note_checkpointed_start(range.start);

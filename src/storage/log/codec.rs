@@ -1,8 +1,9 @@
 //! Encoding helpers for index and manifest files. All numbers are big-endian and fixed-width, and all input is
 //! validated.
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::segment_info::{LargestTimestamp, SegmentInfo};
-use crate::types::{Offset, TimestampMs};
 
 /// The encoded size of a [`SegmentInfo`].
 pub(super) const SEGMENT_INFO_BYTES: usize = 48;

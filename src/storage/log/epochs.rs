@@ -6,9 +6,8 @@
 //! batch's checksum does not cover the epoch.
 
 use bytes::{Bytes, BytesMut};
-
-use crate::protocol::batch::{BatchHeader, set_leader_epoch};
-use crate::types::Offset;
+use streamkeeper_base::types::Offset;
+use streamkeeper_protocol::batch::{BatchHeader, set_leader_epoch};
 
 /// The epochs that have records, each with its start offset, in order. Offsets before the first entry belong to epoch
 /// 0.
@@ -80,8 +79,9 @@ impl LeaderEpochs {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_protocol::batch::{BatchBuilder, NewRecord, split};
+
     use super::*;
-    use crate::protocol::batch::{BatchBuilder, NewRecord, split};
 
     fn epochs() -> LeaderEpochs {
         let mut epochs = LeaderEpochs::default();

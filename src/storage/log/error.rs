@@ -3,14 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use streamkeeper_base::types::{ErrorCode, Offset, TopicPartition};
+use streamkeeper_protocol::batch::BatchError;
+
 use super::bounds::Bounds;
-use crate::protocol::batch::BatchError;
-use crate::storage::disk::hint;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::disk::hint;
 
 /// A failure to open, read or write a log.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LogError {
+pub enum LogError {
     /// A file system operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
     Io { action: &'static str, path: PathBuf, source: io::Error },
@@ -85,7 +86,7 @@ pub(super) fn try_alloc_buffer(len: usize, path: &Path) -> Result<Vec<u8>, LogEr
 
 /// The reason a read failed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ReadError {
+pub enum ReadError {
     /// The offset is below the log start offset or above the high watermark.
     #[error("offset is outside {0:?}")]
     OffsetOutOfRange(Bounds),
@@ -99,7 +100,7 @@ pub(crate) enum ReadError {
 
 impl ReadError {
     /// The error code to return to the client.
-    pub(crate) fn code(&self) -> ErrorCode {
+    pub fn code(&self) -> ErrorCode {
         match self {
             Self::OffsetOutOfRange(_) => ErrorCode::OffsetOutOfRange,
             Self::Deleted => ErrorCode::UnknownTopicOrPartition,

@@ -4,17 +4,17 @@
 //! wait forever if a response contains only empty batches. A fetch therefore skips ahead to the first remaining record.
 
 use bytes::{Bytes, BytesMut};
+use streamkeeper_base::types::Offset;
+use streamkeeper_protocol::batch::BatchHeader;
 
 use super::error::ReadError;
 use super::partition::PartitionLog;
 use super::read_limit::{ReadBatches, ReadLimit};
-use crate::protocol::batch::BatchHeader;
-use crate::types::Offset;
 
 impl PartitionLog {
     /// Like [`PartitionLog::read`], but omits empty batches and fills in leader epochs. If only empty batches remain
     /// before the end, they are returned so that the client's position can reach the end.
-    pub(crate) fn fetch(&self, offset: Offset, limit: ReadLimit, upper: Offset) -> Result<ReadBatches, ReadError> {
+    pub fn fetch(&self, offset: Offset, limit: ReadLimit, upper: Offset) -> Result<ReadBatches, ReadError> {
         // The last read that returned only empty batches. The next read continues after it.
         let mut skipped = ReadBatches::empty(offset);
         loop {
@@ -39,7 +39,7 @@ impl PartitionLog {
 
     /// Fetches from the tail cache without blocking. Returns `None` if the batches would have to be read from a file.
     /// There are no empty batches to omit, because the cache holds batches as they were appended.
-    pub(crate) fn fetch_from_memory(
+    pub fn fetch_from_memory(
         &self,
         offset: Offset,
         limit: ReadLimit,

@@ -2,22 +2,23 @@
 
 use std::sync::mpsc::{Receiver, sync_channel};
 
+use streamkeeper_base::types::TopicPartition;
+
 use super::error::LogError;
 use super::write_buffer::BackgroundWrite;
 use super::writer::{Flush, LogWriter};
-use crate::storage::disk::OpenMode;
-use crate::types::TopicPartition;
+use crate::disk::OpenMode;
 
 impl LogWriter {
     /// Returns a queue of writes that a background thread must run. Each queued write keeps a file open.
-    pub(crate) fn background_writes(&mut self) -> Receiver<BackgroundWrite> {
+    pub fn background_writes(&mut self) -> Receiver<BackgroundWrite> {
         let (sender, receiver) = sync_channel(self.files.open_max().div_ceil(3));
         self.background = Some(sender);
         receiver
     }
 
     /// Writes all buffered batches to their files.
-    pub(crate) fn write_buffers(&mut self) -> Result<(), LogError> {
+    pub fn write_buffers(&mut self) -> Result<(), LogError> {
         // The background thread tends to start with the first partition, so start with the last to avoid waiting.
         while let Some(&partition) = self.buffered.last() {
             self.flush(partition, Flush::Now)?;

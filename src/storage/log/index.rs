@@ -8,11 +8,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::batch::{BatchSpan, HeaderWalk, WALK_WINDOW_BYTES, WalkError};
 use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::segment_info::SegmentInfo;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::{Offset, TimestampMs};
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 const MAGIC: [u8; 8] = *b"SKINDEX\x01";
 const ENTRY_BYTES: usize = 16;

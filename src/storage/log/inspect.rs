@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Lsn, Offset, TopicPartition};
+
 use super::batch::{HeaderWalk, WALK_WINDOW_BYTES, WalkError};
 use super::batch_reader::BatchReader;
 use super::error::LogError;
@@ -11,9 +13,8 @@ use super::index;
 use super::manifest::{Manifest, Slot};
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::recovery::{CheckedLogs, DirStatus, RecoveredOffsets, SegmentFiles};
-use crate::storage::disk::shell_path;
-use crate::storage::disk::{Disk, Finding, OpenMode};
-use crate::types::{Lsn, Offset, TopicPartition};
+use crate::disk::shell_path;
+use crate::disk::{Disk, Finding, OpenMode};
 
 /// A callback that receives each batch of a partition, followed by `None` at the end of the partition.
 pub(crate) type VisitBatch<'a, E> = &'a mut dyn FnMut(TopicPartition, Option<&[u8]>) -> Result<(), E>;
@@ -22,7 +23,7 @@ pub(crate) type VisitBatch<'a, E> = &'a mut dyn FnMut(TopicPartition, Option<&[u
 ///
 /// The arguments are those of [`CheckedLogs::check`]. Batches that the journal holds after the checkpoint are not
 /// included.
-pub(crate) fn read_logs<E: From<LogError>>(
+pub fn read_logs<E: From<LogError>>(
     disk: &dyn Disk,
     dir: &Path,
     checkpoint: Lsn,
@@ -44,16 +45,16 @@ pub(crate) fn read_logs<E: From<LogError>>(
 }
 
 /// The expected state of the logs, according to the KV store and the journal. See [`CheckedLogs::check`].
-pub(crate) struct ExpectedLogs<'a> {
-    pub(crate) recovered: BTreeMap<TopicPartition, RecoveredOffsets>,
-    pub(crate) dir_status: &'a dyn Fn(TopicPartition) -> DirStatus,
+pub struct ExpectedLogs<'a> {
+    pub recovered: BTreeMap<TopicPartition, RecoveredOffsets>,
+    pub dir_status: &'a dyn Fn(TopicPartition) -> DirStatus,
 }
 
 /// Verifies the manifests, and the batches and index of every segment that the logs need.
 ///
 /// `expected` is `None` if the KV store or the journal is corrupt. All existing segments are then checked, but missing
 /// data at the start or end of a log cannot be detected.
-pub(crate) fn check_logs(
+pub fn check_logs(
     disk: &Arc<dyn Disk>,
     dir: &Path,
     expected: Option<ExpectedLogs<'_>>,

@@ -9,24 +9,25 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use streamkeeper_base::types::Offset;
+use streamkeeper_protocol::batch::BatchHeader;
+
 use super::batch::{
     BatchPosition, BatchSpan, HEADER_BYTES, HeaderWalk, WALK_WINDOW_BYTES, WalkError, crc_in_file_is_valid,
     crc_is_valid,
 };
 use super::error::{LogError, try_alloc_buffer};
 use super::index;
-use crate::protocol::batch::BatchHeader;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::Offset;
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 /// Twice the default limit on the size of a batch. A run of batches this long is assumed to be real, because it is too
 /// long to be the contents of a record.
 const LARGE_BYTES: u64 = 2 << 20;
 
 /// A batch with the offsets that it covers.
-pub(crate) type IntactBatch = (Range<Offset>, Vec<u8>);
+pub type IntactBatch = (Range<Offset>, Vec<u8>);
 
-pub(crate) struct IntactBatches {
+pub struct IntactBatches {
     path: PathBuf,
     file: Arc<dyn DiskFile>,
     bytes: u64,
@@ -45,12 +46,7 @@ impl IntactBatches {
     }
 
     /// Like [`IntactBatches::open`], for a file that is open.
-    pub(crate) fn of(
-        file: Arc<dyn DiskFile>,
-        path: PathBuf,
-        bytes: u64,
-        offsets: Range<Offset>,
-    ) -> Result<Self, LogError> {
+    pub fn of(file: Arc<dyn DiskFile>, path: PathBuf, bytes: u64, offsets: Range<Offset>) -> Result<Self, LogError> {
         let bytes = file.len().map_err(LogError::io("read", &path))?.min(bytes);
         let next = BatchPosition { position: 0, offset: offsets.start };
         Ok(Self { path, file, bytes, next, offsets, indexed: Vec::new() })
@@ -67,7 +63,7 @@ impl IntactBatches {
     }
 
     /// Returns the next readable batch. Any offsets between the previous batch and this one are lost.
-    pub(crate) fn next(&mut self) -> Result<Option<IntactBatch>, LogError> {
+    pub fn next(&mut self) -> Result<Option<IntactBatch>, LogError> {
         let mut start = self.next;
         while start.offset < self.offsets.end {
             if let Some((position, (offsets, batch))) = self.follow(start)? {

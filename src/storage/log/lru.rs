@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-
-use crate::memory::{Pool, Reservation};
+use streamkeeper_base::memory::{Pool, Reservation};
 
 /// Maps segment ids to values. The total weight stays within a limit, except that the newest entry is always kept.
 pub(super) struct Lru<V> {

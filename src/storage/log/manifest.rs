@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use streamkeeper_base::platform::fs::is_unreadable;
+use streamkeeper_base::types::{Lsn, TopicId, TopicPartition};
 use tracing::warn;
 
 use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::segment_info::SegmentInfo;
-use crate::platform::fs::is_unreadable;
-use crate::storage::disk::{Disk, OpenMode};
-use crate::types::{Lsn, TopicId, TopicPartition};
+use crate::disk::{Disk, OpenMode};
 
 const MAGIC: [u8; 8] = *b"SKSEGMS\x01";
 const NAMES: [&str; 2] = ["segments.0", "segments.1"];
@@ -152,9 +152,10 @@ pub(super) fn store(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<bo
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::{Offset, TimestampMs};
+
     use super::*;
-    use crate::storage::log::segment_info::LargestTimestamp;
-    use crate::types::{Offset, TimestampMs};
+    use crate::log::segment_info::LargestTimestamp;
 
     fn example() -> Manifest {
         let info = SegmentInfo {

@@ -62,34 +62,35 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
-pub(crate) use aborted::AbortedTxn;
-pub(crate) use backup::{SegmentFile, partition_dir};
-pub(crate) use bounds::Bounds;
-pub(crate) use checkpoint::Checkpoint;
-pub(crate) use compact::{
+pub use aborted::AbortedTxn;
+pub use backup::{SegmentFile, partition_dir};
+pub use bounds::Bounds;
+pub use checkpoint::Checkpoint;
+pub use compact::{
     Announce, CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, Progress, SalvageSummary, salvage,
 };
-pub(crate) use error::{LogError, ReadError};
-pub(crate) use inspect::{ExpectedLogs, check_logs, read_logs};
-pub(crate) use intact::{IntactBatch, IntactBatches};
-pub(crate) use names::partition_of;
-pub(crate) use partition::PartitionLog;
-pub(crate) use read_limit::{ReadBatches, ReadLimit};
-pub(crate) use recovery::{CheckedLogs, DirStatus, RecoveredOffsets};
-pub(crate) use retention::Retention;
-pub(crate) use roll::SegmentSettings;
-pub(crate) use share::{ShareBatch, ShareBatches, ShareRead};
-pub(crate) use sync::LogSync;
-pub(crate) use trim::{TrimError, TrimStep};
-pub(crate) use unsynced::UnsyncedBatches;
-pub(crate) use watch::Watch;
-pub(crate) use watcher::Watcher;
-pub(crate) use write_buffer::BackgroundWrite;
-pub(crate) use writer::{BatchLocation, LogWriter};
+pub use error::{LogError, ReadError};
+pub use inspect::{ExpectedLogs, check_logs, read_logs};
+pub use intact::{IntactBatch, IntactBatches};
+pub use names::partition_of;
+pub use partition::PartitionLog;
+pub use read_limit::{ReadBatches, ReadLimit};
+pub use recovery::{CheckedLogs, DirStatus, RecoveredOffsets};
+pub use retention::Retention;
+pub use roll::SegmentSettings;
+pub use share::{ShareBatch, ShareBatches, ShareRead};
+pub use sync::LogSync;
+pub use trim::{TrimError, TrimStep};
+pub use unsynced::UnsyncedBatches;
+pub use watch::Watch;
+pub use watcher::Watcher;
+pub use write_buffer::BackgroundWrite;
+pub use writer::{BatchLocation, LogWriter};
 
-use crate::memory::{Budget, Purpose, items_max};
-use crate::storage::disk::{Disk, DiskFile};
-use crate::types::{Offset, TopicPartition};
+use streamkeeper_base::memory::{Budget, Purpose, items_max};
+use streamkeeper_base::types::{Offset, TopicPartition};
+
+use crate::disk::{Disk, DiskFile};
 use backup::DeferredDeletes;
 use index::IndexEntry;
 use lru::Lru;
@@ -97,32 +98,32 @@ use read_buffers::ReadBuffers;
 
 /// The location of the logs and their resource limits.
 #[derive(Clone)]
-pub(crate) struct LogOptions {
-    pub(crate) disk: Arc<dyn Disk>,
+pub struct LogOptions {
+    pub disk: Arc<dyn Disk>,
     /// The root directory, which contains one directory per partition.
-    pub(crate) dir: PathBuf,
+    pub dir: PathBuf,
     /// Maximum number of open files, for the writer and the readers combined. A running checkpoint and the queued
     /// background writes may keep up to this many additional files open.
-    pub(crate) open_files_max: usize,
+    pub open_files_max: usize,
     /// Size of the tail cache, which keeps the newest batches of all partitions in memory so that caught-up consumers
     /// cause no file I/O.
-    pub(crate) tail_bytes_max: usize,
+    pub tail_bytes_max: usize,
     /// Size of the cache for the indexes of closed segments.
-    pub(crate) index_bytes_max: usize,
+    pub index_bytes_max: usize,
     /// The number of segments above which small ones are no longer rolled by age.
-    pub(crate) segments_max: usize,
+    pub segments_max: usize,
     /// The budget that the tail cache and the index cache are charged to.
-    pub(crate) memory: Budget,
+    pub memory: Budget,
 }
 
 impl LogOptions {
     /// Creates options with the default limits.
-    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
         Self::with_budget(Budget::default(), disk, dir)
     }
 
     /// Creates options with the default limits, lowered if the caches would not fit their memory pool.
-    pub(crate) fn with_budget(memory: Budget, disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
+    pub fn with_budget(memory: Budget, disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
         const MIB: usize = 1024 * 1024;
         let fifth = (memory.pool(Purpose::LogCache).capacity() / 5).min(8 * MIB);
         // A segment takes about 1 KiB, and all may take a sixteenth of the memory limit.
@@ -140,7 +141,7 @@ impl LogOptions {
 }
 
 /// The readers' view of all partition logs.
-pub(crate) struct Logs {
+pub struct Logs {
     shared: Arc<Shared>,
     partitions: RwLock<BTreeMap<TopicPartition, Arc<PartitionLog>>>,
 }
@@ -202,24 +203,24 @@ impl Shared {
 
 impl Logs {
     /// Creates an empty set of logs that has no writer and therefore never creates a file.
-    pub(crate) fn none() -> Self {
-        let options = LogOptions::new(Arc::new(crate::storage::disk::RealDisk::new()), PathBuf::new());
+    pub fn none() -> Self {
+        let options = LogOptions::new(Arc::new(crate::disk::RealDisk::new()), PathBuf::new());
         Self { shared: Arc::new(Shared::new(&options, 0)), partitions: RwLock::default() }
     }
 
     /// The root directory, which contains one directory per partition.
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         &self.shared.dir
     }
 
     /// Returns a partition's log, or `None` if the partition has never been written to or passed to `get_or_empty`.
-    pub(crate) fn get(&self, partition: TopicPartition) -> Option<Arc<PartitionLog>> {
+    pub fn get(&self, partition: TopicPartition) -> Option<Arc<PartitionLog>> {
         self.partitions.read().get(&partition).cloned()
     }
 
     /// Returns the log of a partition that exists in the cluster metadata. If it has none yet, creates an empty one for
     /// readers to wait on.
-    pub(crate) fn get_or_empty(&self, partition: TopicPartition) -> Arc<PartitionLog> {
+    pub fn get_or_empty(&self, partition: TopicPartition) -> Arc<PartitionLog> {
         if let Some(log) = self.get(partition) {
             return log;
         }
@@ -229,7 +230,7 @@ impl Logs {
     }
 
     /// Frees the read buffers that no read has used since the previous call.
-    pub(crate) fn free_unused_read_buffers(&self) {
+    pub fn free_unused_read_buffers(&self) {
         self.shared.read_buffers.free_unused();
     }
 
@@ -237,7 +238,7 @@ impl Logs {
     ///
     /// Everything below `high_watermark` must be durable and appended to its segment. Aborted transactions that end
     /// below `last_stable_offset` must already have been passed to `note_aborted`.
-    pub(crate) fn publish(&self, partition: TopicPartition, high_watermark: Offset, last_stable_offset: Offset) {
+    pub fn publish(&self, partition: TopicPartition, high_watermark: Offset, last_stable_offset: Offset) {
         if let Some(log) = self.get(partition) {
             log.publish(high_watermark, last_stable_offset);
         }
@@ -245,14 +246,14 @@ impl Logs {
 
     /// Notes that the log end offset in the KV store is `end`. Recovery may have found later batches, which must not
     /// be compacted yet: if an operator discards the journal, the log is truncated to `end`.
-    pub(crate) fn note_checkpointed_end(&self, partition: TopicPartition, end: Offset) {
+    pub fn note_checkpointed_end(&self, partition: TopicPartition, end: Offset) {
         if let Some(log) = self.get(partition) {
             log.note_checkpointed_end(end);
         }
     }
 
     /// Makes an aborted transaction visible to readers. The abort must be durable.
-    pub(crate) fn note_aborted(&self, partition: TopicPartition, aborted: AbortedTxn) {
+    pub fn note_aborted(&self, partition: TopicPartition, aborted: AbortedTxn) {
         if let Some(log) = self.get(partition) {
             log.note_aborted(aborted);
         }
@@ -260,7 +261,7 @@ impl Logs {
 
     /// Removes the aborted transaction whose marker is at offset `marker`, once it has no records left. The removal
     /// must be durable.
-    pub(crate) fn forget_aborted(&self, partition: TopicPartition, marker: Offset) {
+    pub fn forget_aborted(&self, partition: TopicPartition, marker: Offset) {
         if let Some(log) = self.get(partition) {
             log.forget_aborted(marker);
         }
@@ -268,7 +269,7 @@ impl Logs {
 
     /// Records the start offset of a leader epoch. The offset must be durable, and must be recorded before any batch of
     /// the epoch is published.
-    pub(crate) fn note_leader_epoch(&self, partition: TopicPartition, epoch: i32, start: Offset) {
+    pub fn note_leader_epoch(&self, partition: TopicPartition, epoch: i32, start: Offset) {
         if let Some(log) = self.get(partition) {
             log.note_leader_epoch(epoch, start);
         }
@@ -276,7 +277,7 @@ impl Logs {
 
     /// Advances the log start offset to `offset`, which must be durable. The writer deletes the segments below it
     /// later.
-    pub(crate) fn raise_log_start(&self, partition: TopicPartition, offset: Offset) {
+    pub fn raise_log_start(&self, partition: TopicPartition, offset: Offset) {
         if let Some(log) = self.get(partition) {
             log.raise_log_start(offset);
         }

@@ -7,7 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::types::{Offset, TopicId, TopicPartition};
+use streamkeeper_base::types::{Offset, TopicId, TopicPartition};
 
 /// The suffix given to the partition directories of a deleted topic, which marks them for removal.
 pub(super) const DELETE_SUFFIX: &str = "-delete";
@@ -128,14 +128,15 @@ pub(super) fn parse_dir_name(name: &str) -> Option<TopicPartition> {
 }
 
 /// The partition that a file or directory belongs to.
-pub(crate) fn partition_of(path: &Path) -> Option<TopicPartition> {
+pub fn partition_of(path: &Path) -> Option<TopicPartition> {
     path.ancestors().find_map(|path| parse_dir_name(path.file_name()?.to_str()?))
 }
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::TopicId;
+
     use super::*;
-    use crate::types::TopicId;
 
     #[test]
     fn partition_dir_name_round_trips() {

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
+use streamkeeper_base::memory::Budget;
+use streamkeeper_base::types::{ErrorCode, Offset, TopicPartition};
 use tokio::sync::watch;
 
 use super::Shared;
@@ -19,11 +21,9 @@ use super::segment::{Segment, SegmentLocation};
 use super::segment_info::SegmentInfo;
 use super::tail::Tail;
 use super::watcher::Watches;
-use crate::memory::Budget;
-use crate::types::{ErrorCode, Offset, TopicPartition};
 
 /// A partition's log. The writer appends to it, compaction rewrites its closed segments, and any thread may read it.
-pub(crate) struct PartitionLog {
+pub struct PartitionLog {
     partition: TopicPartition,
     shared: Arc<Shared>,
     dir: PathBuf,
@@ -110,42 +110,42 @@ impl PartitionLog {
         }
     }
 
-    pub(crate) const fn partition(&self) -> TopicPartition {
+    pub const fn partition(&self) -> TopicPartition {
         self.partition
     }
 
     /// The current bounds.
-    pub(crate) fn bounds(&self) -> Bounds {
+    pub fn bounds(&self) -> Bounds {
         *self.bounds.borrow()
     }
 
     /// Returns the aborted transactions that overlap `from..to`, sorted by first offset. `to` must not exceed a last
     /// stable offset that the caller has already observed.
-    pub(crate) fn aborted_txns(&self, from: Offset, to: Offset) -> Vec<AbortedTxn> {
+    pub fn aborted_txns(&self, from: Offset, to: Offset) -> Vec<AbortedTxn> {
         self.aborted.read().overlapping(from, to)
     }
 
     /// Returns the leader epoch of the record at `offset`, or the `current` epoch if `offset` is at or above the high
     /// watermark.
-    pub(crate) fn leader_epoch_at(&self, offset: Offset, current: i32) -> i32 {
+    pub fn leader_epoch_at(&self, offset: Offset, current: i32) -> i32 {
         if offset >= self.bounds().high_watermark { current } else { self.epochs.read().at(offset) }
     }
 
     /// Returns the latest epoch at or below `epoch` that has records, and its end offset. Returns `None` if `epoch` is
     /// negative or above the `current` epoch.
-    pub(crate) fn end_of_leader_epoch(&self, epoch: i32, current: i32) -> Option<(i32, Offset)> {
+    pub fn end_of_leader_epoch(&self, epoch: i32, current: i32) -> Option<(i32, Offset)> {
         self.epochs.read().end_of(epoch, current, self.bounds().high_watermark)
     }
 
     /// Logs a read failure, once per file and position no matter how often clients retry.
-    pub(crate) fn report(&self, error: &LogError) {
+    pub fn report(&self, error: &LogError) {
         if self.shared.is_first_failure(error) {
             tracing::error!(%error, "a partition log could not be read");
         }
     }
 
     /// Returns the client's error code for a failed read, and logs the failure if it is a storage error.
-    pub(crate) fn error_code_for(&self, error: &ReadError) -> ErrorCode {
+    pub fn error_code_for(&self, error: &ReadError) -> ErrorCode {
         if let ReadError::Log(cause) = error {
             self.report(cause);
         }
@@ -160,17 +160,17 @@ impl PartitionLog {
     }
 
     /// The info of all segments, oldest first. Used by retention and `DescribeLogDirs`.
-    pub(crate) fn segment_infos(&self) -> Vec<SegmentInfo> {
+    pub fn segment_infos(&self) -> Vec<SegmentInfo> {
         self.segments.read().iter().map(|segment| segment.info()).collect()
     }
 
     /// The size of all segments' batches in bytes.
-    pub(crate) fn size_bytes(&self) -> u64 {
+    pub fn size_bytes(&self) -> u64 {
         self.segments.read().iter().map(|segment| segment.info().bytes).sum()
     }
 
     /// The memory budget for decompressing this log's batches.
-    pub(crate) fn memory(&self) -> &Budget {
+    pub fn memory(&self) -> &Budget {
         &self.shared.memory
     }
 
@@ -261,7 +261,7 @@ impl PartitionLog {
         Replacement { log: self, _replacing: self.replacing.lock() }
     }
 
-    pub(crate) fn is_deleted(&self) -> bool {
+    pub fn is_deleted(&self) -> bool {
         self.is_deleted.load(Ordering::Acquire)
     }
 

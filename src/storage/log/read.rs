@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_base::types::Offset;
 
 use super::batch::{BatchSpan, HEADER_BYTES, HeaderWalk, TRUSTED_BYTES_MAX, crc_in_file_is_valid, crc_is_valid};
 use super::error::{LogError, ReadError, try_alloc_buffer};
 use super::partition::PartitionLog;
 use super::read_limit::{READ_BYTES_MAX, ReadBatches, ReadLimit};
 use super::segment::Segment;
-use crate::storage::disk::DiskFile;
-use crate::types::Offset;
+use crate::disk::DiskFile;
 
 /// The typical distance from an index entry to the target batch.
 const SKIP_WINDOW_BYTES: usize = 4096 + HEADER_BYTES;
@@ -24,7 +24,7 @@ impl PartitionLog {
     /// and the high watermark are returned.
     ///
     /// Blocks on disk I/O if the batches are not in memory.
-    pub(crate) fn read(&self, offset: Offset, limit: ReadLimit, upper: Offset) -> Result<ReadBatches, ReadError> {
+    pub fn read(&self, offset: Offset, limit: ReadLimit, upper: Offset) -> Result<ReadBatches, ReadError> {
         self.read_with(offset, limit, upper, &|_| ())
     }
 
@@ -64,7 +64,7 @@ impl PartitionLog {
     }
 
     /// Reads from the tail cache without blocking. Returns `None` if the batches would have to be read from a file.
-    pub(crate) fn read_from_memory(
+    pub fn read_from_memory(
         &self,
         offset: Offset,
         limit: ReadLimit,

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use streamkeeper_base::memory::Pool;
 
 use super::error::{LogError, try_alloc_buffer};
-use crate::memory::Pool;
 
 /// Smaller buffers are cheap to allocate.
 const POOLED_BYTES_MIN: usize = 128 * 1024;

@@ -1,23 +1,22 @@
 //! The size limit and the result of a read, which are the same for the tail cache and for segment files.
 
 use bytes::Bytes;
-
-use crate::types::Offset;
+use streamkeeper_base::types::Offset;
 
 /// The maximum size of a read, whatever the requested limit, unless a single batch is larger.
 pub(super) const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The size limit of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReadLimit {
+pub struct ReadLimit {
     /// The maximum total size of the batches.
-    pub(crate) max_bytes: usize,
+    pub max_bytes: usize,
     /// Return the first batch even if it exceeds the limit, so that a consumer can always make progress (Kafka's
     /// `minOneMessage`).
-    pub(crate) at_least_one: bool,
+    pub at_least_one: bool,
     /// After at least one complete batch, fill the rest of the limit with the start of the next batch, as Kafka does.
     /// The partial batch is not verified, because clients ignore it.
-    pub(crate) allow_partial: bool,
+    pub allow_partial: bool,
 }
 
 impl ReadLimit {
@@ -36,14 +35,14 @@ impl ReadLimit {
 
 /// The result of a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ReadBatches {
+pub struct ReadBatches {
     /// The batches as stored. The last one may be partial if [`ReadLimit::allow_partial`] is set.
-    pub(crate) bytes: Bytes,
+    pub bytes: Bytes,
     /// The offset after the last complete batch, where the next read starts. Equals the requested offset if there is no
     /// complete batch.
-    pub(crate) next_offset: Offset,
+    pub next_offset: Offset,
     /// The size of the first batch, if nothing was read because that batch exceeds the limit.
-    pub(crate) required_bytes: Option<usize>,
+    pub required_bytes: Option<usize>,
 }
 
 impl ReadBatches {

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use streamkeeper_base::types::{Lsn, Offset, TopicPartition};
 use tracing::{info, warn};
 
 use super::bounds::Bounds;
@@ -27,20 +28,19 @@ use super::tail_budget::TailBudget;
 use super::writer::{ActiveSegment, LogWriter, ManifestState, SyncState, WriterPartition};
 use super::writer_files::WriterFiles;
 use super::{LogOptions, Logs, Shared};
-use crate::storage::disk::{DirEntry, Disk, OpenMode};
-use crate::types::{Lsn, Offset, TopicPartition};
+use crate::disk::{DirEntry, Disk, OpenMode};
 
 /// A partition's offsets, as recovered from the KV store and the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecoveredOffsets {
-    pub(crate) partition: TopicPartition,
+pub struct RecoveredOffsets {
+    pub partition: TopicPartition,
     /// Records below this offset are in the segments, and later ones are in the journal. It is the log end offset at
     /// the checkpoint, unless the journal refers to later batches or shows that they were compacted.
-    pub(crate) durable_end: Offset,
+    pub durable_end: Offset,
     /// The log start offset at the end of the journal. It may exceed `durable_end`.
-    pub(crate) log_start: Offset,
+    pub log_start: Offset,
     /// The log end offset at the end of the journal.
-    pub(crate) journal_end: Offset,
+    pub journal_end: Offset,
 }
 
 impl RecoveredOffsets {
@@ -52,7 +52,7 @@ impl RecoveredOffsets {
 
 /// The status of a partition directory according to the cluster metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DirStatus {
+pub enum DirStatus {
     /// The partition exists.
     Live,
     /// The partition existed at the checkpoint or was created after it, and the journal contains its deletion.
@@ -101,7 +101,7 @@ pub(super) struct SegmentFiles {
 
 impl LogWriter {
     /// Checks all logs and opens them.
-    pub(crate) fn open(
+    pub fn open(
         options: &LogOptions,
         checkpoint: Lsn,
         recovered: impl Iterator<Item = RecoveredOffsets>,
@@ -112,7 +112,7 @@ impl LogWriter {
 }
 
 /// The partition logs, once recovery has found no corruption in them.
-pub(crate) struct CheckedLogs {
+pub struct CheckedLogs {
     plan: RecoveryPlan,
     manifest_state: ManifestState,
 }
@@ -123,7 +123,7 @@ impl CheckedLogs {
     /// `checkpoint` is the LSN of the KV store's checkpoint. The log start offsets in `recovered` are
     /// as of the end of the journal, because the segments below them may already be deleted. `dir_status` reports each
     /// partition's status in the cluster metadata as of the end of the journal.
-    pub(crate) fn check(
+    pub fn check(
         disk: &dyn Disk,
         dir: &Path,
         checkpoint: Lsn,
@@ -138,7 +138,7 @@ impl CheckedLogs {
 
     /// Truncates each log to its durable log end offset. Before anything is read, the caller must replay the appends
     /// that the journal holds after the checkpoint.
-    pub(crate) fn open(self, options: &LogOptions) -> Result<(LogWriter, Arc<Logs>), LogError> {
+    pub fn open(self, options: &LogOptions) -> Result<(LogWriter, Arc<Logs>), LogError> {
         self.plan.apply(options, self.manifest_state)
     }
 

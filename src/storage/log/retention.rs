@@ -3,16 +3,17 @@
 //! Nothing is deleted here. The resulting offset becomes the log start offset once it is durable in the journal. The
 //! writer then deletes the segments below it, as it does whenever the log start offset advances.
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::SegmentInfo;
-use crate::types::{Offset, TimestampMs};
 
 /// Kafka's `retention.ms` and `retention.bytes`. `None` means unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Retention {
-    pub(crate) ms: Option<i64>,
-    pub(crate) bytes: Option<u64>,
+pub struct Retention {
+    pub ms: Option<i64>,
+    pub bytes: Option<u64>,
 }
 
 impl PartitionLog {
@@ -20,7 +21,7 @@ impl PartitionLog {
     ///
     /// The result can be the log end offset. In that case the active segment has expired too, and the next append
     /// creates a new one.
-    pub(crate) fn expired_below(&self, retention: Retention, now: TimestampMs) -> Option<Offset> {
+    pub fn expired_below(&self, retention: Retention, now: TimestampMs) -> Option<Offset> {
         let bounds = self.bounds();
         let handles = self.segments();
         let mut segments: Vec<SegmentInfo> = handles.iter().map(|segment| segment.info()).collect();

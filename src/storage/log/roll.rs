@@ -6,10 +6,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::SegmentInfo;
-use crate::types::{Offset, TimestampMs};
 
 /// Minimum size of a segment that is rolled to free disk space.
 const ROLL_BYTES_MIN: u64 = 16 * 1024;
@@ -20,13 +21,13 @@ const SEGMENTS_PER_LOG_MIN: usize = 4;
 
 /// A topic's segment settings: Kafka's `segment.bytes`, `segment.ms` and `index.interval.bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SegmentSettings {
+pub struct SegmentSettings {
     /// A segment is rolled before it would exceed this size.
-    pub(crate) segment_bytes: u32,
+    pub segment_bytes: u32,
     /// A segment is rolled when a new batch's timestamp is more than this far past that of its first batch.
-    pub(crate) segment_ms: i64,
+    pub segment_ms: i64,
     /// The number of bytes between index entries.
-    pub(crate) index_interval_bytes: u32,
+    pub index_interval_bytes: u32,
 }
 
 impl PartitionLog {
@@ -43,12 +44,7 @@ impl PartitionLog {
     /// The age is measured from the segment's creation until `now`. If record timestamps were used, producing records
     /// with old timestamps would roll a segment at every check. The creation time is unknown after a restart, so a
     /// recovered segment's age is measured from its first batch's timestamp until the wall-clock time `wall`.
-    pub(crate) fn overdue_segment(
-        &self,
-        settings: &SegmentSettings,
-        now: TimestampMs,
-        wall: TimestampMs,
-    ) -> Option<Offset> {
+    pub fn overdue_segment(&self, settings: &SegmentSettings, now: TimestampMs, wall: TimestampMs) -> Option<Offset> {
         let segment = self.active_segment()?;
         let info = segment.info();
         let age_ms = match segment.created() {
@@ -66,7 +62,7 @@ impl PartitionLog {
     /// The segment must have at least `ROLL_BYTES_MIN` bytes. While appends are rejected, that is the only condition.
     /// Otherwise the segment must also be at least an eighth of the log, and dirty closed segments at most a tenth.
     /// These fractions bound the number of segments and how often clean data is rewritten.
-    pub(crate) fn segment_to_compact(&self, are_appends_rejected: bool) -> Option<Offset> {
+    pub fn segment_to_compact(&self, are_appends_rejected: bool) -> Option<Offset> {
         let active = self.active_segment()?.info();
         if active.bytes < ROLL_BYTES_MIN {
             return None;
@@ -84,7 +80,7 @@ impl PartitionLog {
     }
 
     /// The active segment, whatever its age and size, unless it is empty.
-    pub(crate) fn nonempty_active_segment(&self) -> Option<Offset> {
+    pub fn nonempty_active_segment(&self) -> Option<Offset> {
         Some(self.active_segment()?.info().base_offset)
     }
 

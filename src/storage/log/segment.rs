@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
+use streamkeeper_base::types::{Offset, TimestampMs};
 use tracing::{debug, warn};
 
 use super::Shared;
@@ -19,8 +20,7 @@ use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd};
 use super::names::{FileKind, SegmentName};
 use super::segment_info::SegmentInfo;
 use super::write_buffer::{BufferedFile, WriteBuffer};
-use crate::storage::disk::{DiskFile, OpenMode};
-use crate::types::{Offset, TimestampMs};
+use crate::disk::{DiskFile, OpenMode};
 
 /// The minimum cache weight of an index, which also bounds the number of cached indexes.
 const INDEX_WEIGHT_MIN: usize = 4096;

@@ -1,8 +1,9 @@
 //! Summary information about a segment, which retention, rolling and lookups use without reading the segment's file.
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::batch::BatchSpan;
 use super::names::{CompactedName, SegmentName};
-use crate::types::{Offset, TimestampMs};
 
 /// The largest timestamp of a segment and the first batch that has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,9 +15,9 @@ pub(crate) struct LargestTimestamp {
 
 /// The offset range, size and timestamps of one segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SegmentInfo {
+pub struct SegmentInfo {
     /// The first offset, which also names the segment's files.
-    pub(crate) base_offset: Offset,
+    pub base_offset: Offset,
     /// The exclusive end offset, which is the base offset of the next segment.
     pub(crate) next_offset: Offset,
     /// The total size of the batches.

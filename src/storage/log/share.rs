@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use streamkeeper_base::types::Offset;
+use streamkeeper_protocol::batch;
 
 use super::error::ReadError;
 use super::partition::PartitionLog;
 use super::read_limit::ReadLimit;
-use crate::protocol::batch;
-use crate::types::Offset;
 
 /// The size of the requested records is unknown, so the first read is this small and each later read is larger.
 const FIRST_READ_BYTES: usize = 16 * 1024;
@@ -18,33 +18,33 @@ const SKIP_AHEAD_OFFSETS: i64 = 500;
 
 /// A batch for a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ShareBatch {
-    pub(crate) offsets: Range<i64>,
+pub struct ShareBatch {
+    pub offsets: Range<i64>,
     /// The batch as sent to the client. `None` if the batch is empty, if it is aborted and the isolation level is
     /// `read_committed`, or if it is a marker beyond the requested offsets.
-    pub(crate) bytes: Option<Bytes>,
-    pub(crate) is_control: bool,
+    pub bytes: Option<Bytes>,
+    pub is_control: bool,
 }
 
 /// The result of a share group read.
 #[derive(Debug, Default)]
-pub(crate) struct ShareBatches {
-    pub(crate) batches: Vec<ShareBatch>,
+pub struct ShareBatches {
+    pub batches: Vec<ShareBatch>,
     /// The part of the size limit that is used. Omitted batches count too, because they share the same buffers.
-    pub(crate) used_bytes: usize,
+    pub used_bytes: usize,
     /// The size of the next batch, if it was not read because it exceeds the rest of the limit.
-    pub(crate) required_bytes: Option<usize>,
+    pub required_bytes: Option<usize>,
 }
 
 /// Options for a share group read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ShareRead {
-    pub(crate) max_bytes: usize,
+pub struct ShareRead {
+    pub max_bytes: usize,
     /// Whether to omit aborted batches. Share consumers receive no list of aborted transactions, so the broker does the
     /// filtering.
-    pub(crate) is_read_committed: bool,
+    pub is_read_committed: bool,
     /// Whether the read may block on disk I/O.
-    pub(crate) may_block: bool,
+    pub may_block: bool,
 }
 
 impl PartitionLog {
@@ -53,7 +53,7 @@ impl PartitionLog {
     ///
     /// If none of them has records to deliver, the read also skips such batches after `ranges`. Otherwise a fetch of one
     /// record would need a read for each aborted batch and marker.
-    pub(crate) fn read_for_share_group(
+    pub fn read_for_share_group(
         &self,
         ranges: &[Range<i64>],
         options: ShareRead,

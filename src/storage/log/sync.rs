@@ -7,17 +7,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use streamkeeper_base::types::TopicPartition;
+
 use super::checkpoint::parent_of;
 use super::error::LogError;
 use super::partition::PartitionLog;
 use super::writer::{LogWriter, SyncState};
 use super::writer_files::DirtyFile;
-use crate::storage::disk::Disk;
-use crate::types::TopicPartition;
+use crate::disk::Disk;
 
 /// Writes and syncs that may run on any thread, while the log writer keeps appending.
 #[must_use = "nothing is durable until the sync is run"]
-pub(crate) struct LogSync {
+pub struct LogSync {
     disk: Arc<dyn Disk>,
     target: Target,
 }
@@ -39,7 +40,7 @@ impl LogWriter {
     ///
     /// This does not rely on the dirty flags that checkpoints use, because a running checkpoint has cleared them but may
     /// not have synced the files yet.
-    pub(crate) fn begin_syncs(&mut self, partitions: &BTreeSet<TopicPartition>) -> Vec<LogSync> {
+    pub fn begin_syncs(&mut self, partitions: &BTreeSet<TopicPartition>) -> Vec<LogSync> {
         let mut targets = Vec::new();
         let mut needs_root_sync = false;
         for partition in partitions {
@@ -66,7 +67,7 @@ impl LogWriter {
 
     /// Runs the syncs of [`LogWriter::begin_syncs`] and waits for them. Temporary threads help, so that the syncs can
     /// share the device's cache flushes.
-    pub(crate) fn sync_partitions(&mut self, partitions: &BTreeSet<TopicPartition>) -> Result<(), LogError> {
+    pub fn sync_partitions(&mut self, partitions: &BTreeSet<TopicPartition>) -> Result<(), LogError> {
         let syncs = self.begin_syncs(partitions);
         let next = AtomicUsize::new(0);
         let work = || run_shared(&syncs, &next);
@@ -98,7 +99,7 @@ fn run_shared(syncs: &[LogSync], next: &AtomicUsize) -> Result<(), LogError> {
 }
 
 impl LogSync {
-    pub(crate) fn run(&self) -> Result<(), LogError> {
+    pub fn run(&self) -> Result<(), LogError> {
         let disk = &*self.disk;
         match &self.target {
             Target::Partition { log, segments, needs_dir_sync } => {

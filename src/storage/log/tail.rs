@@ -6,10 +6,10 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use streamkeeper_base::types::Offset;
 
 use super::batch::BatchSpan;
 use super::read_limit::{ReadBatches, ReadLimit};
-use crate::types::Offset;
 
 /// The cached batches of one partition.
 #[derive(Default)]

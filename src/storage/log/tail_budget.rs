@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_base::memory::{Purpose, Reservation};
+use streamkeeper_base::types::Offset;
 
 use super::LogOptions;
 use super::batch::BatchSpan;
 use super::partition::PartitionLog;
 use super::tail::Tail;
-use crate::memory::{Purpose, Reservation};
-use crate::types::Offset;
 
 /// The approximate memory overhead of one cached batch.
 const BATCH_OVERHEAD_BYTES: usize = 160;

@@ -7,20 +7,21 @@
 //! The result is always a readable record: below the upper bound, and at or above the log start offset. (Kafka may
 //! return an offset below the log start offset after `DeleteRecords`.)
 
+use streamkeeper_base::memory::Budget;
+use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_protocol::batch::{BatchError, BatchHeader, RecordStream};
+
 use super::batch::{BatchPosition, BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
 use super::error::{LogError, ReadError};
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::LargestTimestamp;
-use crate::memory::Budget;
-use crate::protocol::batch::{BatchError, BatchHeader, RecordStream};
-use crate::types::{Offset, TimestampMs};
 
 /// A record found by its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TimestampOffset {
-    pub(crate) offset: Offset,
-    pub(crate) timestamp: TimestampMs,
+pub struct TimestampOffset {
+    pub offset: Offset,
+    pub timestamp: TimestampMs,
 }
 
 /// The offsets that a lookup may return: `start` inclusive, `end` exclusive.
@@ -32,7 +33,7 @@ struct OffsetRange {
 
 impl PartitionLog {
     /// The first record with a timestamp of at least `timestamp`, below `upper` and the high watermark.
-    pub(crate) fn offset_for_timestamp(
+    pub fn offset_for_timestamp(
         &self,
         timestamp: TimestampMs,
         upper: Offset,
@@ -56,7 +57,7 @@ impl PartitionLog {
     }
 
     /// The first record that has the largest timestamp, among those below `upper` and the high watermark.
-    pub(crate) fn max_timestamp(&self, upper: Offset) -> Result<Option<TimestampOffset>, ReadError> {
+    pub fn max_timestamp(&self, upper: Offset) -> Result<Option<TimestampOffset>, ReadError> {
         self.search_readable(upper, |range| {
             let mut best: Option<TimestampOffset> = None;
             for segment in self.segments_from(range.start) {

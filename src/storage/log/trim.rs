@@ -11,6 +11,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Offset, TimestampMs};
+
 use super::batch::{BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
 use super::batch_reader::BatchReader;
 use super::error::LogError;
@@ -20,8 +22,7 @@ use super::partition::PartitionLog;
 use super::retention::Retention;
 use super::segment::{Segment, write_index_file};
 use super::segment_info::SegmentInfo;
-use crate::storage::disk::OpenMode;
-use crate::types::{Offset, TimestampMs};
+use crate::disk::OpenMode;
 
 /// Minimum number of freed bytes that justifies a copy.
 const FREED_BYTES_MIN: u64 = 16 * 1024;
@@ -32,7 +33,7 @@ const FILE_NUMBER: u32 = u32::MAX;
 
 /// The next step towards a trimmed segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TrimStep {
+pub enum TrimStep {
     /// Advance the log start offset to this offset.
     RaiseLogStart(Offset),
     /// Roll the active segment, which has this base offset.
@@ -43,7 +44,7 @@ pub(crate) enum TrimStep {
 
 /// Why a segment was not trimmed. The log is unchanged.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum TrimError {
+pub enum TrimError {
     #[error(transparent)]
     Log(#[from] LogError),
     #[error("interrupted")]
@@ -53,7 +54,7 @@ pub(crate) enum TrimError {
 impl PartitionLog {
     /// Returns the next step, or `None` if there is nothing to do yet. Trimming must free at least `FREED_BYTES_MIN`,
     /// and at least `1 / copy_factor` of the bytes that it copies. May read from the disk.
-    pub(crate) fn trim_step(
+    pub fn trim_step(
         &self,
         retention: Retention,
         now: TimestampMs,
@@ -99,7 +100,7 @@ impl PartitionLog {
     ///
     /// `proceed` is called with the size of each chunk written, and with 0 before each read. It interrupts the copy by
     /// returning `false`.
-    pub(crate) fn trim(&self, proceed: &dyn Fn(usize) -> bool) -> Result<(), TrimError> {
+    pub fn trim(&self, proceed: &dyn Fn(usize) -> bool) -> Result<(), TrimError> {
         let start = self.checkpointed_start();
         let Some(original) = self.trimmable_segment(start) else { return Ok(()) };
         let is_stable = original.is_closed() && original.info().next_offset <= self.checkpointed_end();

@@ -8,19 +8,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use streamkeeper_base::types::TopicPartition;
 
 use super::batch::{BatchSpan, HEADER_BYTES, crc_in_file_is_valid};
 use super::checkpoint::parent_of;
 use super::error::LogError;
 use super::names::{FileKind, SegmentName, dir_name};
 use super::writer::BatchLocation;
-use crate::storage::disk::{Disk, OpenMode};
-use crate::types::TopicPartition;
+use crate::disk::{Disk, OpenMode};
 
 const REWRITE_CHUNK_BYTES: usize = 1024 * 1024;
 
 /// The unsynced batches that recovery has found to be intact.
-pub(crate) struct UnsyncedBatches {
+pub struct UnsyncedBatches {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     /// The range that the batches cover in each segment file.
@@ -29,7 +29,7 @@ pub(crate) struct UnsyncedBatches {
 
 impl UnsyncedBatches {
     /// `dir` is the root directory of the logs.
-    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
         Self { disk, dir, intact: Mutex::default() }
     }
 

@@ -7,13 +7,13 @@ use super::partition::PartitionLog;
 use super::watcher::Watcher;
 
 /// A watch for the next change of a log. Dropping it ends the watch, but its token may already have been reported.
-pub(crate) struct Watch {
+pub struct Watch {
     log: Arc<PartitionLog>,
     id: u64,
 }
 
 impl Watch {
-    pub(crate) fn log(&self) -> &Arc<PartitionLog> {
+    pub fn log(&self) -> &Arc<PartitionLog> {
         &self.log
     }
 }
@@ -26,7 +26,7 @@ impl Drop for Watch {
 
 impl PartitionLog {
     /// Reports `token` to `watcher` once, when the bounds differ from `seen` or the topic is deleted. That may be now.
-    pub(crate) fn watch(self: &Arc<Self>, seen: Bounds, watcher: &Watcher, token: usize) -> Watch {
+    pub fn watch(self: &Arc<Self>, seen: Bounds, watcher: &Watcher, token: usize) -> Watch {
         let id = self.location().shared.new_id();
         self.watches.insert(id, watcher.clone(), token);
         // Compare only after registering. A change is then either seen here or reported by the writer.

@@ -7,11 +7,11 @@ use tokio::sync::watch;
 
 /// Collects the tokens of the logs that have changed. Clones share the tokens.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Watcher(watch::Sender<BTreeSet<usize>>);
+pub struct Watcher(watch::Sender<BTreeSet<usize>>);
 
 impl Watcher {
     /// Removes and returns the collected tokens.
-    pub(crate) fn take(&self) -> BTreeSet<usize> {
+    pub fn take(&self) -> BTreeSet<usize> {
         let mut taken = BTreeSet::new();
         self.0.send_if_modified(|tokens| {
             taken = std::mem::take(tokens);
@@ -22,12 +22,12 @@ impl Watcher {
     }
 
     /// The number of collected tokens.
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.0.borrow().len()
     }
 
     /// Returns a receiver that is notified when a token is added.
-    pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeSet<usize>> {
+    pub fn subscribe(&self) -> watch::Receiver<BTreeSet<usize>> {
         self.0.subscribe()
     }
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use streamkeeper_base::types::TimestampMs;
 
-use crate::storage::disk::{DiskFile, WRITEBACK_BYTES};
-use crate::types::TimestampMs;
+use crate::disk::{DiskFile, WRITEBACK_BYTES};
 
 /// The batches at the end of an active segment that are not in its file yet.
 #[derive(Default)]
@@ -49,14 +49,14 @@ pub(super) struct Unwritten {
 }
 
 /// A write for the background thread.
-pub(crate) struct BackgroundWrite {
+pub struct BackgroundWrite {
     pub(super) batches: Unwritten,
     pub(super) file: Arc<dyn DiskFile>,
 }
 
 impl BackgroundWrite {
     /// Writes the batches. After a failure they stay buffered, and the next write gets the error.
-    pub(crate) fn run(self) {
+    pub fn run(self) {
         if let Err(error) = self.batches.write(&*self.file) {
             self.batches.buffer.buffered.lock().error = Some(error);
         }

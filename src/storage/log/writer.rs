@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::SyncSender;
 
 use bytes::Bytes;
+use streamkeeper_base::types::{Lsn, Offset, TimestampMs, TopicId, TopicPartition};
 
 use super::batch::BatchSpan;
 use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
@@ -21,8 +22,7 @@ use super::tail_budget::{TailBudget, weight_of};
 use super::write_buffer::BackgroundWrite;
 use super::writer_files::WriterFiles;
 use super::{Logs, Shared};
-use crate::storage::disk::{Disk, OpenMode, is_out_of_space};
-use crate::types::{Lsn, Offset, TimestampMs, TopicId, TopicPartition};
+use crate::disk::{Disk, OpenMode, is_out_of_space};
 
 /// The upper limit on `segment.bytes`, because file positions must fit in 32 bits. Kafka's setting has the same limit.
 const SEGMENT_BYTES_MAX: u32 = i32::MAX as u32;
@@ -31,7 +31,7 @@ const SEGMENT_BYTES_MAX: u32 = i32::MAX as u32;
 const SMALL_ROLLS_MAX: usize = 1_000;
 
 /// The single writer of all partition logs.
-pub(crate) struct LogWriter {
+pub struct LogWriter {
     pub(super) shared: Arc<Shared>,
     pub(super) logs: Arc<Logs>,
     pub(super) partitions: BTreeMap<TopicPartition, WriterPartition>,
@@ -57,11 +57,11 @@ pub(crate) struct LogWriter {
 
 /// Where a batch is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BatchLocation {
+pub struct BatchLocation {
     /// The base offset of the segment.
-    pub(crate) segment: Offset,
+    pub segment: Offset,
     /// The position in the segment file.
-    pub(crate) position: u32,
+    pub position: u32,
 }
 
 /// The file that the next manifest is written to, and the latest generation.
@@ -110,7 +110,7 @@ pub(super) struct ActiveSegment {
 impl LogWriter {
     /// Makes appends and checkpoints write through `disk`, another view of the same files. Readers and compaction keep
     /// using the original disk.
-    pub(crate) fn set_write_disk(&mut self, disk: Arc<dyn Disk>) {
+    pub fn set_write_disk(&mut self, disk: Arc<dyn Disk>) {
         self.files.set_disk(disk);
     }
 
@@ -123,7 +123,7 @@ impl LogWriter {
     /// Closes a partition's active segment, if it still begins at `base_offset` and is not empty. The next append
     /// creates a new segment, so this never creates an empty one. The roll is not persisted: a restart before the next
     /// append reopens the segment.
-    pub(crate) fn roll(&mut self, partition: TopicPartition, base_offset: Offset) -> Result<(), LogError> {
+    pub fn roll(&mut self, partition: TopicPartition, base_offset: Offset) -> Result<(), LogError> {
         let Some(info) = self.active_segment(partition).map(Segment::info) else { return Ok(()) };
         if info.base_offset == base_offset && info.bytes > 0 {
             self.close_active(partition)?;
@@ -133,7 +133,7 @@ impl LogWriter {
 
     /// Appends a batch to a partition's log. The batch is not yet durable or visible to readers, and may stay in
     /// the segment's write buffer.
-    pub(crate) fn append(
+    pub fn append(
         &mut self,
         partition: TopicPartition,
         base_offset: Offset,
@@ -150,7 +150,7 @@ impl LogWriter {
     ///
     /// Background writes start only if all buffers together exceed their memory limit. [`LogWriter::append`] also
     /// starts a write when a single buffer is large.
-    pub(crate) fn append_to_buffer(
+    pub fn append_to_buffer(
         &mut self,
         partition: TopicPartition,
         base_offset: Offset,
@@ -189,17 +189,17 @@ impl LogWriter {
     }
 
     /// The partitions that have a log.
-    pub(crate) fn partitions(&self) -> BTreeSet<TopicPartition> {
+    pub fn partitions(&self) -> BTreeSet<TopicPartition> {
         self.partitions.keys().copied().collect()
     }
 
     /// Whether the next checkpoint deletes files.
-    pub(crate) fn has_pending_deletes(&self) -> bool {
+    pub fn has_pending_deletes(&self) -> bool {
         !self.pending_deletes.is_empty() || !self.deleted_dirs.is_empty()
     }
 
     /// Makes an empty log start at `offset`.
-    pub(crate) fn begin_at(&mut self, partition: TopicPartition, offset: Offset) -> Result<(), LogError> {
+    pub fn begin_at(&mut self, partition: TopicPartition, offset: Offset) -> Result<(), LogError> {
         let log = Arc::clone(&self.entry(partition).log);
         self.shared.disk.create_dir_all(log.dir()).map_err(LogError::io("create", log.dir()))?;
         self.is_root_dirty = true;
@@ -211,14 +211,14 @@ impl LogWriter {
     }
 
     /// Calls [`Logs::publish`] with the last stable offset equal to the high watermark.
-    #[cfg(test)]
-    pub(crate) fn publish(&mut self, partition: TopicPartition, high_watermark: Offset) {
+    #[cfg(any(test, feature = "test-support"))]
+    pub fn publish(&mut self, partition: TopicPartition, high_watermark: Offset) {
         self.logs.publish(partition, high_watermark, high_watermark);
     }
 
     /// Advances the log start offset to `offset`, which must be durable in the journal, and drops the segments below
     /// it. The next checkpoint deletes their files.
-    pub(crate) fn raise_log_start(&mut self, partition: TopicPartition, offset: Offset) {
+    pub fn raise_log_start(&mut self, partition: TopicPartition, offset: Offset) {
         let Some(entry) = self.partitions.get(&partition) else { return };
         entry.log.raise_log_start(offset);
         self.drop_below_start(partition);
@@ -226,7 +226,7 @@ impl LogWriter {
 
     /// Removes a topic whose deletion is durable. The next checkpoint deletes its directories.
     /// Readers that have a file open can keep reading it.
-    pub(crate) fn delete_topic(&mut self, topic_id: TopicId) {
+    pub fn delete_topic(&mut self, topic_id: TopicId) {
         // Unlike `self.partitions`, the readers' map includes the empty logs that readers have created.
         for (_, log) in self.logs.partitions.write().extract_if(partitions_of(topic_id), |_, _| true) {
             log.mark_deleted();
@@ -245,7 +245,7 @@ impl LogWriter {
     }
 
     /// The partition's log end offset, at which the next batch must begin.
-    pub(crate) fn next_offset(&self, partition: TopicPartition) -> Offset {
+    pub fn next_offset(&self, partition: TopicPartition) -> Offset {
         self.partitions.get(&partition).map_or(Offset(0), |entry| entry.next_offset)
     }
 
@@ -254,7 +254,7 @@ impl LogWriter {
     /// `lsn` is the LSN of the KV store's checkpoint. If the logs hold all appends up to that LSN and no later ones,
     /// the next recovery reads no batches. [`Checkpoint::run`] may be called on another thread while this one keeps
     /// appending. Only one checkpoint may be in progress at a time.
-    pub(crate) fn begin_checkpoint(&mut self, lsn: Lsn) -> Checkpoint {
+    pub fn begin_checkpoint(&mut self, lsn: Lsn) -> Checkpoint {
         self.small_rolls = 0;
         // The checkpoint writes the buffered batches itself, after its deletions have freed disk space.
         let mut files = self.files.take_dirty();

@@ -14,7 +14,7 @@ use super::error::LogError;
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::write_buffer::Unwritten;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 /// The writer's files by id: the open ones, and closed ones that still have to be synced.
 pub(super) struct WriterFiles {

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::Path;
 
+use streamkeeper_base::platform;
+
 use super::{StoreError, loss_marker, origin, retention_hold};
-use crate::platform;
 
 /// The file that exists while a replacement is in progress.
 pub(super) const MARKER: &str = "REPLACING";

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::stored::keys::Kind;
+use streamkeeper_base::types::{ClusterId, CollectMap, GroupId, Lsn, Rng, TopicName};
 
-use super::keys::Kind;
-use super::{Change, DataDir, Key, KvStore, MemStore, ScratchStore, SledStore, StoreError};
-use crate::types::{ClusterId, CollectMap, GroupId, Lsn, Rng, TopicName};
+use super::{Change, DataDir, KvStore, MemStore, ScratchStore, SledStore, StoreError};
 
 type Content = BTreeMap<Bytes, Bytes>;
 

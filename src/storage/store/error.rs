@@ -4,16 +4,17 @@ use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::envelope::EnvelopeError;
-use crate::storage::disk::hint;
-use crate::storage::disk::shell_path;
+use streamkeeper_base::stored::envelope::EnvelopeError;
+
+use crate::disk::hint;
+use crate::disk::shell_path;
 
 /// A backup has no `FORMAT` file, but restoring it writes one with the same cluster id.
 const FORMAT_ADVICE: &str = "restore a backup into a new directory and copy only its FORMAT file";
 
 /// An error opening or using the data directory or the KV store. A rejected open leaves the data unchanged.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum StoreError {
+pub enum StoreError {
     /// A file system operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
     Io { action: &'static str, path: PathBuf, source: io::Error },
@@ -130,7 +131,7 @@ fn data_dir(store_dir: &Path) -> &Path {
 
 impl StoreError {
     /// Returns a `map_err` closure that adds the action and the path to an I/O error.
-    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io { action, path: path.to_owned(), source }
     }
 }

@@ -9,27 +9,27 @@ use bytes::Bytes;
 use crc32c::Crc32cWriter;
 use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
 use parking_lot::Mutex;
+use streamkeeper_base::types::Lsn;
 
 use super::{KvStore, StoreError};
-use crate::types::Lsn;
 
 /// Maximum length of a key or a value. No journal entry is larger.
 const FIELD_BYTES_MAX: u32 = 128 << 20;
 
 /// All entries of a KV store, in a temporary file without a name.
 #[derive(Debug)]
-pub(crate) struct ExportedStore {
+pub struct ExportedStore {
     /// The LSN of the store's checkpoint.
-    pub(crate) lsn: Lsn,
-    pub(crate) bytes: u64,
+    pub lsn: Lsn,
+    pub bytes: u64,
     /// The checksum of the bytes before they were written.
-    pub(crate) crc32c: u32,
+    pub crc32c: u32,
     file: Mutex<File>,
 }
 
 impl ExportedStore {
     /// Exports `store` to a file in `dir`.
-    pub(crate) fn create(store: &mut dyn KvStore, dir: &Path) -> Result<Self, StoreError> {
+    pub fn create(store: &mut dyn KvStore, dir: &Path) -> Result<Self, StoreError> {
         let failed = |error| StoreError::io("export the KV store to", dir)(error);
         let mut file = tempfile::tempfile_in(dir).map_err(failed)?;
         let mut out = EntryWriter::new(Crc32cWriter::new(&file));
@@ -39,7 +39,7 @@ impl ExportedStore {
         Ok(Self { lsn, bytes, crc32c, file: Mutex::new(file) })
     }
 
-    pub(crate) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
+    pub fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
         let mut file = self.file.lock();
         file.seek(SeekFrom::Start(position))?;
         file.read_exact(buffer)
@@ -69,7 +69,7 @@ impl<W: Write> EntryWriter<W> {
 }
 
 /// Returns the keys and values in a stream of entries, such as the contents of an [`ExportedStore`].
-pub(crate) fn exported_entries(input: impl Read) -> impl Iterator<Item = io::Result<(Bytes, Bytes)>> {
+pub fn exported_entries(input: impl Read) -> impl Iterator<Item = io::Result<(Bytes, Bytes)>> {
     let mut input = FrameDecoder::new(input);
     std::iter::from_fn(move || match input.fill_buf() {
         Ok([]) => None,
@@ -96,7 +96,7 @@ fn read_field(input: &mut impl Read) -> io::Result<Bytes> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::store::{Change, MemStore};
+    use crate::store::{Change, MemStore};
 
     #[test]
     fn entries_round_trip() {

@@ -4,10 +4,11 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use streamkeeper_base::platform;
+use streamkeeper_base::types::TimestampMs;
+
 use super::StoreError;
-use crate::platform;
-use crate::storage::disk::{Disk, OpenMode};
-use crate::types::TimestampMs;
+use crate::disk::{Disk, OpenMode};
 
 /// Replaces a file atomically, through a temporary file with the extension `new`. The directory is not synced.
 pub(super) fn replace_file(disk: &dyn Disk, path: &Path, contents: &[u8]) -> io::Result<()> {

@@ -3,31 +3,32 @@
 use std::io;
 use std::path::Path;
 
+use streamkeeper_base::types::TimestampMs;
+
 use super::files::{read_time, replace_file};
-use crate::storage::disk::{Disk, private};
-use crate::types::TimestampMs;
+use crate::disk::{Disk, private};
 
 pub(super) const TIME_FILE: &str = "LAST_BACKUP";
 /// Exists from the start of a backup until one completes, so that a crash counts as a failure.
 const INCOMPLETE_FILE: &str = "BACKUP_INCOMPLETE";
 
 /// The time at which the last complete backup began. `None` if there has been none, or if the file is unreadable.
-pub(crate) fn read(data_dir: &Path) -> Option<TimestampMs> {
+pub fn read(data_dir: &Path) -> Option<TimestampMs> {
     read_time(&data_dir.join(TIME_FILE))
 }
 
 /// Whether a backup has started since the last complete one.
-pub(crate) fn is_incomplete(data_dir: &Path) -> bool {
+pub fn is_incomplete(data_dir: &Path) -> bool {
     data_dir.join(INCOMPLETE_FILE).exists()
 }
 
-pub(crate) fn write_incomplete(data_dir: &Path) -> io::Result<()> {
+pub fn write_incomplete(data_dir: &Path) -> io::Result<()> {
     private::options().append(true).create(true).open(data_dir.join(INCOMPLETE_FILE))?;
     Ok(())
 }
 
 /// Records a complete backup. Only one thread may call this at a time.
-pub(crate) fn write(disk: &dyn Disk, data_dir: &Path, began: TimestampMs) -> io::Result<()> {
+pub fn write(disk: &dyn Disk, data_dir: &Path, began: TimestampMs) -> io::Result<()> {
     let time_file = data_dir.join(TIME_FILE);
     let written = replace_file(disk, &time_file, format!("{}\n", began.0).as_bytes());
     // One of the files must remain even on a full disk. Otherwise a restart would turn the backup alerts off.
@@ -40,7 +41,7 @@ pub(crate) fn write(disk: &dyn Disk, data_dir: &Path, began: TimestampMs) -> io:
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::disk::RealDisk;
+    use crate::disk::RealDisk;
 
     #[test]
     fn first_backup_stays_incomplete_if_its_time_cannot_be_written() {

@@ -11,16 +11,17 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use streamkeeper_base::types::Lsn;
+
 use super::StoreError;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::types::Lsn;
+use crate::disk::{Disk, DiskFile, OpenMode};
 
 pub(super) const FILE_NAME: &str = "LOSS_MARKER";
 const LSN_BYTES: usize = 8;
 
 /// What the marker shows about the end of the previous run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LastRun {
+pub enum LastRun {
     /// There is no marker, because every acknowledged change was synced.
     Synced,
     /// The process died, and the operating system kept its writes.
@@ -32,7 +33,7 @@ pub(crate) enum LastRun {
 }
 
 /// An open marker file.
-pub(crate) struct LossMarker {
+pub struct LossMarker {
     disk: Arc<dyn Disk>,
     data_dir: PathBuf,
     file: Arc<dyn DiskFile>,
@@ -40,10 +41,10 @@ pub(crate) struct LossMarker {
 
 impl LossMarker {
     /// An LSN that no journal reaches. A marker with it means [`LastRun::RolledBack`], like an empty one.
-    pub(crate) const ROLLBACK_LSN: Lsn = Lsn(u64::MAX);
+    pub const ROLLBACK_LSN: Lsn = Lsn(u64::MAX);
 
     /// Reads the marker of a data directory whose journal was recovered up to `recovered`.
-    pub(crate) fn last_run(disk: &dyn Disk, data_dir: &Path, recovered: Lsn) -> Result<LastRun, StoreError> {
+    pub fn last_run(disk: &dyn Disk, data_dir: &Path, recovered: Lsn) -> Result<LastRun, StoreError> {
         let path = data_dir.join(FILE_NAME);
         let file = match disk.open(&path, OpenMode::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(LastRun::Synced),
@@ -66,7 +67,7 @@ impl LossMarker {
     }
 
     /// Creates or overwrites the marker, durably.
-    pub(crate) fn create(disk: &Arc<dyn Disk>, data_dir: &Path, acknowledged: Lsn) -> Result<Self, StoreError> {
+    pub fn create(disk: &Arc<dyn Disk>, data_dir: &Path, acknowledged: Lsn) -> Result<Self, StoreError> {
         let path = data_dir.join(FILE_NAME);
         let cache_id = disk.cache_id(data_dir).unwrap_or_default();
         let contents = [&acknowledged.0.to_be_bytes(), cache_id.as_bytes()].concat();
@@ -75,13 +76,13 @@ impl LossMarker {
     }
 
     /// Call before the changes up to `lsn` are acknowledged.
-    pub(crate) fn advance(&self, lsn: Lsn) -> Result<(), StoreError> {
+    pub fn advance(&self, lsn: Lsn) -> Result<(), StoreError> {
         let written = self.file.write_all_at(&lsn.0.to_be_bytes(), 0);
         written.map_err(|error| StoreError::io("write", &self.data_dir.join(FILE_NAME))(error))
     }
 
     /// Removes the marker, durably. Every acknowledged change must be synced.
-    pub(crate) fn remove(self) -> Result<(), StoreError> {
+    pub fn remove(self) -> Result<(), StoreError> {
         let Self { disk, data_dir, file } = self;
         drop(file);
         let path = data_dir.join(FILE_NAME);
@@ -111,8 +112,8 @@ fn read_start(file: &dyn DiskFile, bytes_max: usize) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::disk::RealDisk;
-    use crate::storage::disk::sim::SimDisk;
+    use crate::disk::RealDisk;
+    use crate::disk::sim::SimDisk;
 
     #[test]
     fn only_a_complete_journal_in_the_same_cache_proves_that_nothing_was_lost() {

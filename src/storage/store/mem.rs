@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::types::Lsn;
 
-use super::{Change, Key, KvStore, StoreError, Visit};
-use crate::types::Lsn;
+use super::{Change, KvStore, StoreError, Visit};
 
 /// An in-memory store. Clones share their contents, as successive processes share a data directory.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MemStore(Arc<Mutex<State>>);
+pub struct MemStore(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -20,14 +21,14 @@ struct State {
     lsn: Lsn,
     is_poisoned: bool,
     /// The number of checkpoints until the injected failure (1 is the next), and its outcome.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "test-support"))]
     failure: Option<(u64, Failure)>,
 }
 
 /// The outcome of an injected checkpoint failure. The caller of `checkpoint` cannot tell the two apart.
-#[cfg(test)]
+#[cfg(any(test, feature = "test-support"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// None of the changes were applied.
     NotApplied,
     /// All of the changes were applied.
@@ -40,15 +41,15 @@ impl MemStore {
     }
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "test-support"))]
 impl MemStore {
     /// Makes the `nth` checkpoint from now (1 is the next) fail, and every call after it until [`MemStore::restart`].
-    pub(crate) fn fail(&self, nth: u64, failure: Failure) {
+    pub fn fail(&self, nth: u64, failure: Failure) {
         self.state().failure = Some((nth, failure));
     }
 
     /// Simulates a process restart: keeps the contents and clears any failure.
-    pub(crate) fn restart(&self) -> Self {
+    pub fn restart(&self) -> Self {
         let mut state = self.state();
         state.is_poisoned = false;
         state.failure = None;
@@ -56,7 +57,7 @@ impl MemStore {
     }
 
     /// Returns an independent copy of the contents.
-    pub(crate) fn copy(&self) -> Self {
+    pub fn copy(&self) -> Self {
         let state = self.state();
         let copy = State { entries: state.entries.clone(), lsn: state.lsn, ..State::default() };
         Self(Arc::new(Mutex::new(copy)))
@@ -124,7 +125,7 @@ impl KvStore for MemStore {
         if self.state().is_poisoned {
             return Err(poisoned());
         }
-        #[cfg(test)]
+        #[cfg(any(test, feature = "test-support"))]
         if let Some(failure) = self.take_due_failure() {
             if failure == Failure::Applied {
                 self.state().apply(lsn, changes);

@@ -6,16 +6,16 @@ use super::StoreError;
 
 /// The format version that this build writes. Increment it for any change to the bytes specified in
 /// `migrations/README.md`.
-pub(crate) const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 5;
 /// The oldest format that this build can migrate, which is that of the first release.
-pub(crate) const OLDEST_FORMAT: u32 = 1;
+pub const OLDEST_FORMAT: u32 = 1;
 /// The lowest `FORMAT` that a build must have to open a directory written by this build.
 pub(crate) const OLDEST_READER: u32 = 5;
 /// The lowest `FORMAT` that a build must have to read this build's keys and values, such as those in a backup.
-pub(crate) const OLDEST_RECORD_READER: u32 = 4;
+pub const OLDEST_RECORD_READER: u32 = 4;
 /// The lowest `FORMAT` that a build must have to read the keys and values that a gateway stores. A gateway stores no
 /// records of the schema registry.
-pub(crate) const OLDEST_GATEWAY_READER: u32 = 2;
+pub const OLDEST_GATEWAY_READER: u32 = 2;
 
 /// A migration from one format version to the next. Its functions get the path of the locked data directory.
 pub(super) struct Migration {
@@ -42,23 +42,23 @@ pub(super) const MIGRATIONS: &[Migration] = &[
 ];
 
 /// Whether this build can open a directory with this `oldest_reader`.
-pub(crate) fn is_readable(oldest_reader: u32) -> bool {
+pub fn is_readable(oldest_reader: u32) -> bool {
     oldest_reader <= FORMAT
 }
 
 /// A test hook called after each write of a migration, so that tests can check what a crash at that point would leave.
 pub(super) fn after_write() {
-    #[cfg(test)]
+    #[cfg(any(test, feature = "test-support"))]
     ON_WRITE.with_borrow_mut(|on_write| on_write());
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "test-support"))]
 thread_local! {
     static ON_WRITE: std::cell::RefCell<Box<dyn FnMut()>> = std::cell::RefCell::new(Box::new(|| ()));
 }
 
 /// Sets the callback that runs after each migration write on this thread.
-#[cfg(test)]
-pub(crate) fn on_write(on_write: impl FnMut() + 'static) {
+#[cfg(any(test, feature = "test-support"))]
+pub fn on_write(on_write: impl FnMut() + 'static) {
     ON_WRITE.set(Box::new(on_write));
 }

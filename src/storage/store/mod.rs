@@ -1,49 +1,47 @@
 //! The KV store, which holds the latest value of each key as of the last checkpoint, and the data directory that
 //! contains it.
 //!
-//! [`keys`] and [`envelope`] define the encoding of keys and values. [`SledStore`] is the durable implementation, and
+//! [`streamkeeper_base::stored`] defines the encoding of keys and values. [`SledStore`] is the durable implementation, and
 //! [`ScratchStore`] serves ephemeral brokers. `migrations/README.md` specifies the format.
 
 mod clear;
 #[cfg(test)]
 mod conformance;
-pub(crate) mod envelope;
 mod error;
 mod export;
 mod files;
 mod format;
-pub(crate) mod keys;
-pub(crate) mod last_backup;
+pub mod last_backup;
 mod loss_marker;
-#[cfg(test)]
-pub(crate) mod mem;
-pub(crate) mod migrate;
-pub(crate) mod origin;
-#[cfg(test)]
-pub(crate) mod power_loss;
+#[cfg(any(test, feature = "test-support"))]
+pub mod mem;
+pub mod migrate;
+pub mod origin;
+#[cfg(any(test, feature = "test-support"))]
+pub mod power_loss;
 mod replace;
-pub(crate) mod retention_hold;
+pub mod retention_hold;
 mod scratch;
 mod sled;
-pub(crate) mod versions;
 
 use bytes::Bytes;
 
-pub(crate) use self::error::StoreError;
-pub(crate) use self::export::{ExportedStore, exported_entries};
-pub(crate) use self::format::{DataDir, entry_names};
-pub(crate) use self::keys::Key;
-pub(crate) use self::loss_marker::{LastRun, LossMarker};
-#[cfg(test)]
-pub(crate) use self::mem::MemStore;
-pub(crate) use self::scratch::ScratchStore;
-pub(crate) use self::sled::{SledStore, StoreBuilder};
+pub use self::error::StoreError;
+pub use self::export::{ExportedStore, exported_entries};
+pub use self::format::{DataDir, entry_names};
+pub use self::loss_marker::{LastRun, LossMarker};
+#[cfg(any(test, feature = "test-support"))]
+pub use self::mem::MemStore;
+pub use self::scratch::ScratchStore;
+#[cfg(any(test, feature = "test-support"))]
+pub use self::sled::merge_unordered_edits;
+pub use self::sled::{SledStore, StoreBuilder};
 
-use crate::types::Lsn;
+use streamkeeper_base::types::Lsn;
 
 /// One write in a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub enum Change {
     /// Sets the key's value.
     Put { key: Bytes, value: Bytes },
     /// Deletes the key.
@@ -53,11 +51,11 @@ pub(crate) enum Change {
 }
 
 /// A callback that receives each key and value during a load.
-pub(crate) type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError>;
+pub type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError>;
 
 /// A key-value store that is updated by atomic checkpoints. Keys and values are byte strings of any length.
 /// [`Key::Checkpoint`] is reserved for the store's own use.
-pub(crate) trait KvStore: Send {
+pub trait KvStore: Send {
     /// The LSN of the last checkpoint, or 0 if there has been none.
     fn checkpoint_lsn(&mut self) -> Result<Lsn, StoreError>;
 

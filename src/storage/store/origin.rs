@@ -8,17 +8,18 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use streamkeeper_base::platform;
+
 use super::StoreError;
 use super::files::replace_file_with;
-use crate::platform;
-use crate::storage::disk::Disk;
+use crate::disk::Disk;
 
-pub(crate) const FILE_NAME: &str = "ORIGIN";
+pub const FILE_NAME: &str = "ORIGIN";
 
 /// Whether the data directory, or its journal, has been copied or replaced since the last startup.
 ///
 /// An operator who discards a corrupt journal's entries also removes its `sync_marker`, which counts as a replacement.
-pub(crate) fn is_copy(data_dir: &Path, sync_marker: &Path) -> Result<bool, StoreError> {
+pub fn is_copy(data_dir: &Path, sync_marker: &Path) -> Result<bool, StoreError> {
     let path = data_dir.join(FILE_NAME);
     let stored = match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
@@ -31,7 +32,7 @@ pub(crate) fn is_copy(data_dir: &Path, sync_marker: &Path) -> Result<bool, Store
 }
 
 /// Marks the data directory as the original, durably. The journal must have been synced.
-pub(crate) fn renew(disk: &dyn Disk, data_dir: &Path, sync_marker: &Path) -> Result<(), StoreError> {
+pub fn renew(disk: &dyn Disk, data_dir: &Path, sync_marker: &Path) -> Result<(), StoreError> {
     let path = data_dir.join(FILE_NAME);
     let write = || {
         // A sync marker that a power loss removes would look like a rollback.

@@ -1,21 +1,23 @@
 //! Simulates power loss on a directory of real files. Used to test sled, which cannot run on the simulated disk.
 
+#![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "only tests use this module")]
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::platform;
-use crate::types::{CollectMap, Rng, seeds};
+use streamkeeper_base::platform;
+use streamkeeper_base::types::{CollectMap, Rng, seeds};
 
 const DISK_PAGE_BYTES: usize = 4096;
 
 /// The contents of a directory's files, by relative path.
-pub(crate) type Files = BTreeMap<PathBuf, Vec<u8>>;
+pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 
 /// The number of disk images that a test checks: `STREAMKEEPER_POWER_IMAGES` if set, otherwise a sample of
 /// `default_count`.
-pub(crate) fn image_count(default_count: u64) -> u64 {
+pub fn image_count(default_count: u64) -> u64 {
     let value = std::env::var("STREAMKEEPER_POWER_IMAGES").ok();
     value.map_or(seeds::sample_size(default_count), |value| {
         value.parse().expect("STREAMKEEPER_POWER_IMAGES is a number")
@@ -23,7 +25,7 @@ pub(crate) fn image_count(default_count: u64) -> u64 {
 }
 
 /// Reads all files under `dir`, recursively.
-pub(crate) fn read(dir: &Path) -> Files {
+pub fn read(dir: &Path) -> Files {
     let mut files = Files::new();
     let mut pending_dirs = vec![dir.to_owned()];
     while let Some(next) = pending_dirs.pop() {
@@ -40,7 +42,7 @@ pub(crate) fn read(dir: &Path) -> Files {
 }
 
 /// Writes `files` under `dir`.
-pub(crate) fn write(dir: &Path, files: &Files) {
+pub fn write(dir: &Path, files: &Files) {
     for (path, bytes) in files {
         let path = dir.join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -55,7 +57,7 @@ thread_local! {
 
 /// Runs `call`, and takes a snapshot of `dir` before it, at each fsync of the KV store, and after it. A power loss can mix
 /// only two adjacent snapshots.
-pub(crate) fn record<T>(dir: &Path, call: impl FnOnce() -> T) -> (T, Vec<Files>) {
+pub fn record<T>(dir: &Path, call: impl FnOnce() -> T) -> (T, Vec<Files>) {
     RECORDING.set(Some((dir.to_owned(), vec![read(dir)])));
     let result = call();
     note_fsync();
@@ -105,7 +107,7 @@ fn mix(synced: &[u8], later: &[u8], survival_percent: u64, rng: &mut Rng) -> Vec
 }
 
 /// Returns an image of the KV store's directory after a power loss between the snapshots `synced` and `later`.
-pub(crate) fn simulate_for_store(synced: &Files, later: &Files, survival_percent: u64, rng: &mut Rng) -> Files {
+pub fn simulate_for_store(synced: &Files, later: &Files, survival_percent: u64, rng: &mut Rng) -> Files {
     let before = active_copy(synced);
     let after = active_copy(later);
     let (active, files) = if before == after {

@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use bytes::Bytes;
+use streamkeeper_base::platform;
 
 use super::clear::{DATA_SUBDIRS, MARKER, remove_data};
 use super::files::sync_dir;
 use super::format::{DataDir, FORMAT_FILE, LOCK_FILE};
 use super::sled::sync_all;
 use super::{KvStore, SledStore, StoreBuilder, StoreError};
-use crate::platform;
-use crate::storage::disk::private;
+use crate::disk::private;
 
 /// Files that hold no data and are not copied: spare journal files, and snapshots that sled leaves if it is killed
 /// while opening.
@@ -28,7 +28,7 @@ const COPY_ATTEMPTS_MAX: usize = 100;
 impl DataDir {
     /// Turns the empty directory `to` into a data directory with the cluster id of `from`, and copies the data if
     /// `with_data` is set. Nothing is fsynced. The caller must stop all writes to `from`, except trimming.
-    pub(crate) fn copy(from: &Path, to: &Path, with_data: bool) -> Result<(), StoreError> {
+    pub fn copy(from: &Path, to: &Path, with_data: bool) -> Result<(), StoreError> {
         // `LOCK` is not copied, because Windows does not allow reading a locked file.
         private::create_file(&to.join(LOCK_FILE)).map_err(StoreError::io("create", &to.join(LOCK_FILE)))?;
         let format = from.join(FORMAT_FILE);
@@ -37,7 +37,7 @@ impl DataDir {
     }
 
     /// Copies the data directory `from`, including its data, while its KV store is open. See [`DataDir::copy`].
-    pub(crate) fn copy_open(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
+    pub fn copy_open(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
         if platform::fs::HAS_MANDATORY_LOCKS && SledStore::exists_in(from) {
             Self::copy_by_entry(from, store, to)
         } else {
@@ -58,7 +58,7 @@ impl DataDir {
 
     /// Replaces the data in `path` with a copy of `data`, or removes the data if `data` is `None`. The directory must
     /// not be open, and keeps its cluster id. Unless `should_sync` is set, a power loss may undo the replacement.
-    pub(crate) fn replace(path: &Path, data: Option<&Path>, should_sync: bool) -> Result<(), StoreError> {
+    pub fn replace(path: &Path, data: Option<&Path>, should_sync: bool) -> Result<(), StoreError> {
         let sync = |dir| if should_sync { sync_dir(dir) } else { Ok(()) };
         let dir = Self::open_existing(path)?;
         let marker = path.join(MARKER);
@@ -131,8 +131,9 @@ fn paths_in(dir: &Path) -> Result<BTreeSet<PathBuf>, StoreError> {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::{ClusterId, Lsn};
+
     use super::*;
-    use crate::types::{ClusterId, Lsn};
 
     fn names(dir: &Path) -> Vec<String> {
         let names = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned());

@@ -6,22 +6,23 @@
 use std::io;
 use std::path::Path;
 
-use super::files::{read_time, replace_file};
-use crate::storage::disk::Disk;
-use crate::types::TimestampMs;
+use streamkeeper_base::types::TimestampMs;
 
-pub(crate) const FILE_NAME: &str = "RETENTION_HOLD";
-pub(crate) const HOURS: i64 = 24;
-pub(crate) const DURATION_MS: i64 = HOURS * 3_600_000;
+use super::files::{read_time, replace_file};
+use crate::disk::Disk;
+
+pub const FILE_NAME: &str = "RETENTION_HOLD";
+pub const HOURS: i64 = 24;
+pub const DURATION_MS: i64 = HOURS * 3_600_000;
 
 /// Creates the hold, durably.
-pub(crate) fn create(disk: &dyn Disk, data_dir: &Path) -> io::Result<()> {
+pub fn create(disk: &dyn Disk, data_dir: &Path) -> io::Result<()> {
     replace_file(disk, &data_dir.join(FILE_NAME), b"")?;
     disk.sync_dir(data_dir)
 }
 
 /// Starts or continues the hold at a startup. Returns the time at which it ends, or `None` if there is no hold.
-pub(crate) fn resume(disk: &dyn Disk, data_dir: &Path, now: TimestampMs) -> Option<TimestampMs> {
+pub fn resume(disk: &dyn Disk, data_dir: &Path, now: TimestampMs) -> Option<TimestampMs> {
     let path = data_dir.join(FILE_NAME);
     if !path.exists() {
         return None;
@@ -46,7 +47,7 @@ pub(crate) fn resume(disk: &dyn Disk, data_dir: &Path, now: TimestampMs) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::disk::RealDisk;
+    use crate::disk::RealDisk;
 
     #[test]
     fn hold_runs_from_the_first_startup_and_is_not_extended_by_a_restart() {

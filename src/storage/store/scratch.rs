@@ -9,18 +9,19 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use streamkeeper_base::platform;
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::types::Lsn;
 
 use super::export::{EntryWriter, exported_entries};
-use super::{Change, DataDir, Key, KvStore, StoreError, Visit};
-use crate::platform;
-use crate::storage::disk::{check_free, private};
-use crate::types::Lsn;
+use super::{Change, DataDir, KvStore, StoreError, Visit};
+use crate::disk::{check_free, private};
 
 /// The file in the store's directory. It holds the LSN of the last checkpoint, followed by the entries.
 const FILE_NAME: &str = "scratch";
 
 /// A KV store for data that is deleted at exit.
-pub(crate) struct ScratchStore {
+pub struct ScratchStore {
     dir: PathBuf,
 }
 
@@ -34,7 +35,7 @@ struct Edits<'a> {
 }
 
 impl ScratchStore {
-    pub(crate) fn open(data: &DataDir) -> Result<Self, StoreError> {
+    pub fn open(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         private::create_dir_all(&dir).map_err(StoreError::io("create", &dir))?;
         Ok(Self { dir })

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::access::{IpRange, PatternType, ResourceType, WILDCARD};
+use streamkeeper_base::types::topic_names;
+use streamkeeper_client::admin::ResourcePattern;
+
 use super::Acls;
-use crate::client::admin::ResourcePattern;
-use crate::types::access::{IpRange, PatternType, ResourceType, WILDCARD};
-use crate::types::topic_names;
 
 /// Describes each part of `acls` that matches nothing, and how to correct it.
 pub(super) fn find(acls: &Acls) -> BTreeSet<String> {

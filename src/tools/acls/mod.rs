@@ -8,6 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Read, Write};
 use std::process::ExitCode;
 
+use streamkeeper_base::stdout;
+use streamkeeper_base::types::access::{CLUSTER_NAME, WILDCARD};
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_client::admin::{AclEntry, AclFilter, ResourcePattern};
+
 use self::usage::Action;
 use super::ToolError;
 use super::admin_command::prints_table;
@@ -17,10 +22,6 @@ use super::output::Output;
 use super::rules::reject_if;
 use super::style::Style;
 use super::suggestions::unknown_action;
-use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
-use crate::stdout;
-use crate::types::access::{CLUSTER_NAME, WILDCARD};
-use crate::types::printable::printable;
 
 type Session = command::Session<()>;
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
+use streamkeeper_base::types::access::{Operation, PatternType, Permission, ResourceType};
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_client::admin::{AclEntry, AclFilter, ResourcePattern};
+
 use super::Acls;
-use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
-use crate::tools::admin_command::fitted_table;
-use crate::tools::table::{Cell, Table};
-use crate::types::access::{Operation, PatternType, Permission, ResourceType};
-use crate::types::printable::printable;
+use crate::admin_command::fitted_table;
+use crate::table::{Cell, Table};
 
 /// Spells an enum variant like Kafka's constant, such as `DESCRIBE_CONFIGS`.
 pub(super) fn constant(variant: Option<impl Debug>) -> String {

@@ -2,21 +2,22 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::access::Operation::{
+    self, All, Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs,
+    DescribeTokens, IdempotentWrite, Read, TwoPhaseCommit, Write,
+};
+use streamkeeper_base::types::access::{CLUSTER_NAME, PatternType, Permission, ResourceType, WILDCARD};
+use streamkeeper_client::admin::{AclEntry, AclFilter, ResourcePattern};
+
 use super::text::{constant, pattern_type};
 use super::{Acls, mistakes};
-use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
-use crate::tools::ToolError;
-use crate::tools::admin_command::require_address;
-use crate::tools::command::Invocation;
-use crate::tools::options::Options;
-use crate::tools::output::Output;
-use crate::tools::rules::{self, reject_if};
-use crate::tools::style::Style;
-use crate::types::access::Operation::{
-    All, Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs, DescribeTokens,
-    IdempotentWrite, Read, TwoPhaseCommit, Write,
-};
-use crate::types::access::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use crate::ToolError;
+use crate::admin_command::require_address;
+use crate::command::Invocation;
+use crate::options::Options;
+use crate::output::Output;
+use crate::rules::{self, reject_if};
+use crate::style::Style;
 
 const RESOURCE_OPTIONS: [(&str, ResourceType); 5] = [
     ("topic", ResourceType::Topic),

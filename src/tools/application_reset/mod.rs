@@ -15,14 +15,15 @@ use serde_json::json;
 use self::offsets::OffsetPlan;
 use self::usage::ResetRequest;
 pub(super) use self::usage::TARGETS;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
+
 use super::command::{Invocation, Runner, Session, no_positional, single_positional};
 use super::error::Failure;
 use super::exceptions::{ILLEGAL_STATE, TOPIC_AUTHORIZATION};
 use super::output::Output;
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
-use crate::client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
-use crate::runtime::Clock;
 
 /// Runs the command.
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {

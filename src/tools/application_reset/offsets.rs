@@ -3,19 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
+use streamkeeper_client::admin::{Isolation, TopicDescription, TopicPartition};
+use streamkeeper_client::records::earliest_and_latest_offsets;
 
 use super::usage::ResetRequest;
-use crate::client::admin::{Isolation, TopicDescription, TopicPartition};
-use crate::client::records::earliest_and_latest_offsets;
-use crate::tools::ToolError;
-use crate::tools::advice::Missing;
-use crate::tools::command::Session;
-use crate::tools::csv::GroupOffsets;
-use crate::tools::error::Failure;
-use crate::tools::reset::set_offsets;
-use crate::tools::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, only_older_records, plan};
-use crate::tools::reset_scope::OffsetsByPartition;
-use crate::tools::style::Style;
+use crate::ToolError;
+use crate::advice::Missing;
+use crate::command::Session;
+use crate::csv::GroupOffsets;
+use crate::error::Failure;
+use crate::reset::set_offsets;
+use crate::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, only_older_records, plan};
+use crate::reset_scope::OffsetsByPartition;
+use crate::style::Style;
 
 /// The new offsets, and the lines that Kafka's tool prints for them.
 pub(super) struct OffsetPlan {

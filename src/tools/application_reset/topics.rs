@@ -3,14 +3,15 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_client::admin::{GroupDetails, TopicDescription};
+
 use super::usage::ResetRequest;
-use crate::client::admin::{GroupDetails, TopicDescription};
-use crate::tools::ToolError;
-use crate::tools::command::Session;
-use crate::tools::error::Failure;
-use crate::tools::exceptions::ILLEGAL_ARGUMENT;
-use crate::tools::internal_topics::{Application, Ownership, is_named_internal};
-use crate::tools::reset_scope::input_topics;
+use crate::ToolError;
+use crate::command::Session;
+use crate::error::Failure;
+use crate::exceptions::ILLEGAL_ARGUMENT;
+use crate::internal_topics::{Application, Ownership, is_named_internal};
+use crate::reset_scope::input_topics;
 
 /// Returns the topics to delete.
 pub(super) async fn select(

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::admin::{Isolation, TopicPartition};
-use crate::config::OffsetReset;
-use crate::tools::ToolError;
-use crate::tools::csv::{Row, read_offsets};
-use crate::tools::options::Options;
-use crate::tools::output::Output;
-use crate::tools::reset::read_file;
-use crate::tools::reset_plan::ResetTarget;
-use crate::tools::style::Style;
-use crate::types::TimestampMs;
+use streamkeeper_base::config::OffsetReset;
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_client::admin::{Isolation, TopicPartition};
+
+use crate::ToolError;
+use crate::csv::{Row, read_offsets};
+use crate::options::Options;
+use crate::output::Output;
+use crate::reset::read_file;
+use crate::reset_plan::ResetTarget;
+use crate::style::Style;
 
 /// The mutually exclusive targets, in the order in which conflicts are reported.
-pub(in crate::tools) const TARGETS: &[&str] =
+pub(crate) const TARGETS: &[&str] =
     &["to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"];
 /// Unlike Kafka's other tools, this one has a default address.
 const KAFKA_DEFAULT_BOOTSTRAP: &str = "localhost:9092";

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) use self::support::ClientKind;
-use self::support::Support;
-use super::ToolError;
-use crate::types::CollectMap;
-
-use crate::client::Security;
-use crate::config::{
+use streamkeeper_base::config::{
     JAAS_FILE, PROPERTIES_BYTES_MAX, SecurityProtocol, Setting, jaas_file, parse_properties, properties_text,
     read_bounded,
 };
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_client::Security;
+
+use self::support::Support;
+use super::ToolError;
 
 /// librdkafka's names for properties that the Java client also has.
 const ALIASES: [(&str, &str); 4] = [

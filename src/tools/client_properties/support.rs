@@ -2,7 +2,7 @@
 
 /// The Kafka client that a tool corresponds to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::tools) enum ClientKind {
+pub(crate) enum ClientKind {
     Admin,
     Consumer,
     Producer,

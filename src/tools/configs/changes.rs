@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::access::EntityName;
+use streamkeeper_base::types::{CollectMap, ScramMechanism};
+use streamkeeper_client::admin::{ConfigResourceType, NewCredential};
+
 use super::entity::{IPS, Kind, Target};
-use crate::client::admin::{ConfigResourceType, NewCredential};
-use crate::tools::ToolError;
-use crate::tools::options::Options;
-use crate::tools::output::Output;
-use crate::tools::rules::reject_if;
-use crate::tools::style::Style;
-use crate::types::access::EntityName;
-use crate::types::{CollectMap, ScramMechanism};
+use crate::ToolError;
+use crate::options::Options;
+use crate::output::Output;
+use crate::rules::reject_if;
+use crate::style::Style;
 
 const CLIENT_QUOTAS: [&str; 4] =
     ["producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"];

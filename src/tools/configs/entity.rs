@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
-use crate::client::admin::ConfigResourceType;
-use crate::tools::ToolError;
-use crate::tools::options::Options;
-use crate::tools::rules::reject_if;
-use crate::tools::style::Style;
-use crate::types::access::EntityName;
-use crate::types::topic_names;
+use streamkeeper_base::types::access::EntityName;
+use streamkeeper_base::types::topic_names;
+use streamkeeper_client::admin::ConfigResourceType;
+
+use crate::ToolError;
+use crate::options::Options;
+use crate::rules::reject_if;
+use crate::style::Style;
 
 /// The API that holds the configs of an entity type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,6 +7,8 @@ mod resources;
 
 use std::process::ExitCode;
 
+use streamkeeper_base::types::access::EntityName;
+
 use self::changes::Changes;
 use self::entity::{EntityType, Kind, Target};
 use super::ToolError;
@@ -16,7 +18,6 @@ use super::options::Options;
 use super::output::Output;
 use super::rules::reject_if;
 use super::style::Style;
-use crate::types::access::EntityName;
 
 type Session = command::Session<()>;
 

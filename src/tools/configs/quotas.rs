@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::access::EntityName;
+use streamkeeper_client::admin::ClientQuotaEntity;
+
 use super::Session;
 use super::entity::{Target, USERS};
-use crate::client::admin::ClientQuotaEntity;
-use crate::tools::ToolError;
-use crate::tools::admin_command::{fitted_table, prints_table};
-use crate::tools::table::{Cell, Table};
-use crate::types::access::EntityName;
+use crate::ToolError;
+use crate::admin_command::{fitted_table, prints_table};
+use crate::table::{Cell, Table};
 
 /// The entity types in the order that they are printed, with their names in Kafka's messages.
 const LABELS: [(&str, &str); 3] = [("user", "user-principal"), ("client-id", "client-id"), ("ip", "ip")];

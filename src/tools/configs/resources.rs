@@ -2,18 +2,21 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_client::admin::{AdminError, ConfigResourceType, ListGroupsOptions};
+use streamkeeper_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsSynonym,
+};
+
 use super::Session;
 use super::entity::{EntityType, Target};
-use crate::client::admin::{AdminError, ConfigResourceType, ListGroupsOptions};
-use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
-use crate::tools::ToolError;
-use crate::tools::admin_command::{fitted_table, prints_table};
-use crate::tools::advice::Missing;
-use crate::tools::config_names::check_name;
-use crate::tools::error::Failure;
-use crate::tools::style::Style;
-use crate::tools::table::Cell;
-use crate::types::ErrorCode;
+use crate::ToolError;
+use crate::admin_command::{fitted_table, prints_table};
+use crate::advice::Missing;
+use crate::config_names::check_name;
+use crate::error::Failure;
+use crate::style::Style;
+use crate::table::Cell;
 
 /// The names of the config sources, indexed by wire value.
 const SOURCES: [&str; 9] = [

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::records::FetchedRecord;
-use crate::client::registry::{RegistryClient, RegistryConfig, RegistryError};
-use crate::schema::wire::{self, SchemaKey};
-use crate::tools::json_record::Decoded;
-use crate::tools::registry::{Part, Parts};
+use streamkeeper_client::records::FetchedRecord;
+use streamkeeper_protocol::schema::wire::{self, SchemaKey};
+
+use crate::json_record::Decoded;
+use crate::registry::{Part, Parts};
+use crate::schema_registry::{RegistryClient, RegistryConfig, RegistryError};
 
 /// Which keys or values are decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,11 +2,12 @@
 
 use std::io::{self, IsTerminal};
 
+use streamkeeper_client::records::FetchedRecord;
+
 use super::decode::{Decoder, FormatError};
 use super::usage::{ConsumePlan, RecordFormat};
-use crate::client::records::FetchedRecord;
-use crate::tools::output::Omissions;
-use crate::tools::{ToolError, json_record, output};
+use crate::output::Omissions;
+use crate::{ToolError, json_record, output};
 
 const OMITTED_FIELDS: &str =
     "the output omits Protobuf fields that their schema lacks; for an exact copy, do not pass a schema registry";

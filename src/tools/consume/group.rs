@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::types::{CollectMap, TimestampMs, TopicId};
+use streamkeeper_client::admin::{Admin, AdminError, TopicPartition, all};
+use streamkeeper_client::records::{HeartbeatOutcome, Member, RecordReader, replaced_topics};
+
 use super::usage::ConsumePlan;
 use super::{admin_error, start};
-use crate::client::admin::{Admin, AdminError, TopicPartition, all};
-use crate::client::records::{HeartbeatOutcome, Member, RecordReader, replaced_topics};
-use crate::runtime::Clock;
-use crate::tools::{ToolError, output};
-use crate::types::{CollectMap, TimestampMs, TopicId};
+use crate::{ToolError, output};
 
 const REPEAT_WARNING: &str = "WARN The group has taken back partitions. Some printed records may be read again.";
 

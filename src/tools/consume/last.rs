@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use streamkeeper_client::admin::{Admin, TopicPartition};
+use streamkeeper_client::records::{FetchedRecord, RecordReader, Visit};
+
 use super::format::{Formatted, RecordFormatter};
 use super::usage::ConsumePlan;
 use super::{read_error, start, transactions};
-use crate::client::admin::{Admin, TopicPartition};
-use crate::client::records::{FetchedRecord, RecordReader, Visit};
-use crate::tools::ToolError;
+use crate::ToolError;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The factor by which the range of offsets to read grows on each attempt. Offsets can have gaps, so the last N offsets

@@ -18,6 +18,12 @@ use tokio::time::Instant;
 use self::group::GroupConsumer;
 use self::print::{Printer, StopReason};
 pub(super) use self::usage::console_group;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::signals::Signals;
+use streamkeeper_base::types::{Rng, TopicId, random_seed};
+use streamkeeper_client::admin::{Admin, AdminError};
+use streamkeeper_client::records::{Member, ReadError, RecordReader, Subscription};
+
 use self::usage::{ConsumePlan, StartPosition};
 use super::ToolError;
 use super::advice::Missing;
@@ -27,11 +33,6 @@ use super::error::Failure;
 use super::options::Options;
 use super::output::Output;
 use super::style::Style;
-use crate::client::admin::{Admin, AdminError};
-use crate::client::records::{Member, ReadError, RecordReader, Subscription};
-use crate::runtime::{Clock, random_seed};
-use crate::signals::Signals;
-use crate::types::{Rng, TopicId};
 
 /// The maximum time that a fetch waits for records.
 const FETCH_WAIT: Duration = Duration::from_millis(500);

@@ -2,13 +2,13 @@
 
 use std::io::{self, IsTerminal};
 
+use streamkeeper_base::stdout::{self, Pipe};
+use streamkeeper_base::types::printable::{printable_json, printable_lines};
+use streamkeeper_client::records::{FetchedRecord, Visit};
 use tokio::task::JoinHandle;
 
 use super::format::{Formatted, RecordFormatter};
 use super::usage::ConsumePlan;
-use crate::client::records::{FetchedRecord, Visit};
-use crate::stdout::{self, Pipe};
-use crate::types::printable::{printable_json, printable_lines};
 
 /// The buffer size that triggers a flush.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -44,7 +44,7 @@ impl Printer {
     pub(super) fn new(plan: &ConsumePlan) -> Self {
         // Kafka's console consumer leaves the permissions to the shell.
         if !plan.is_console {
-            crate::platform::permissions::restrict_stdout();
+            streamkeeper_base::platform::permissions::restrict_stdout();
         }
         Self {
             formatter: RecordFormatter::new(plan),

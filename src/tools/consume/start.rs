@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_client::admin::{Admin, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all};
+use streamkeeper_client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
+
 use super::usage::{ConsumePlan, StartPosition};
 use super::{admin_error, transactions};
-use crate::client::admin::{Admin, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all};
-use crate::client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
-use crate::tools::scope::whole_name_regex;
-use crate::tools::{ToolError, output};
-use crate::types::CollectMap;
+use crate::scope::whole_name_regex;
+use crate::{ToolError, output};
 
 /// Returns the partitions to read when not in a group.
 pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<TopicPartition>, ToolError> {

@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
-use crate::client::records::FetchedRecord;
-use crate::protocol::batch::TimestampType;
-use crate::tools::json_record::Decoded;
-use crate::tools::registry::{Part, Parts, language_of_class};
+use streamkeeper_client::records::FetchedRecord;
+use streamkeeper_protocol::batch::TimestampType;
+
+use crate::json_record::Decoded;
+use crate::registry::{Part, Parts, language_of_class};
 
 /// The record fields to print, with their separators and deserializers.
 #[derive(Clone, Debug, PartialEq, Eq)]

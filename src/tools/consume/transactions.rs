@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use streamkeeper_client::admin::{Admin, FetchPosition, Isolation, TopicPartition, all};
+use streamkeeper_client::records::{BATCH_BYTES_MAX, RecordReader, earliest_and_latest_offsets};
+use streamkeeper_protocol::batch::{BatchError, BatchHeader, RecordIter, records, split, transaction_marker_key};
 use tokio::time::Instant;
 
 use super::admin_error;
 use super::usage::ConsumePlan;
-use crate::client::admin::{Admin, FetchPosition, Isolation, TopicPartition, all};
-use crate::client::records::{BATCH_BYTES_MAX, RecordReader, earliest_and_latest_offsets};
-use crate::protocol::batch::{BatchError, BatchHeader, RecordIter, records, split, transaction_marker_key};
-use crate::tools::{ToolError, output};
+use crate::{ToolError, output};
 
 /// How long a transaction may stay open without being reported. A running application nearly always has one.
 const TRANSACTION_WAIT: Duration = Duration::from_secs(2);

@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use streamkeeper_base::config::OffsetReset;
+use streamkeeper_base::types::{TimestampMs, units};
+use streamkeeper_client::admin::Isolation;
+use streamkeeper_client::records::Subscription;
+
 use super::decode::{DecodePlan, Decoding};
 use super::text::{Deserializer, TextFormatter};
-use crate::client::admin::Isolation;
-use crate::client::records::Subscription;
-use crate::client::registry::RegistryConfig;
-use crate::config::OffsetReset;
-use crate::tools::client_properties::ClientProperties;
-use crate::tools::error::usage_error;
-use crate::tools::options::Options;
-use crate::tools::output::Omissions;
-use crate::tools::registry::{self, Part, Parts};
-use crate::tools::rules::reject_if;
-use crate::tools::time::{parse_datetime, parse_duration};
-use crate::tools::{ToolError, output};
-use crate::types::{TimestampMs, units};
+use crate::client_properties::ClientProperties;
+use crate::error::usage_error;
+use crate::options::Options;
+use crate::output::Omissions;
+use crate::registry::{self, Part, Parts};
+use crate::rules::reject_if;
+use crate::schema_registry::RegistryConfig;
+use crate::time::{parse_datetime, parse_duration};
+use crate::{ToolError, output};
 
 /// Maximum value of `--last`. It is limited because the records are held in memory.
 const LAST_MAX: usize = 1_000_000;
@@ -297,7 +298,7 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
 }
 
 /// Returns the console consumer's group id. Fails if `--group` and the `group.id` properties disagree.
-pub(in crate::tools) fn console_group(options: &Options) -> Result<Option<&str>, ToolError> {
+pub(crate) fn console_group(options: &Options) -> Result<Option<&str>, ToolError> {
     let properties = options.client()?.all("group.id").filter(|id| !id.is_empty());
     let mut groups = options.value("group").into_iter().chain(properties);
     let Some(group) = groups.next() else { return Ok(None) };

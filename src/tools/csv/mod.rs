@@ -13,13 +13,14 @@ mod sheet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use streamkeeper_client::admin::TopicPartition;
+
 use self::formula::has_formula;
 use self::layout::Layout;
 use self::sheet::SheetRow;
 use super::ToolError;
 use super::style::Style;
-use crate::client::admin::TopicPartition;
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
 const AMBIGUOUS_SPACES: &str =
     "has surrounding spaces that may or may not be part of the group ID; quote the ID or remove the spaces";
@@ -220,7 +221,7 @@ mod tests {
     fn mutated_file_is_rejected_or_round_trips() {
         for valid in ["g,t,0,5\n\"a,b\",t,1,6\n", "group;topic;partition;offset\r\ng;t;0;1000\r\n"] {
             assert!(read_offsets("f.csv", valid, &[]).is_ok());
-            for bytes in crate::protocol::mutations::of(valid.as_bytes(), 1).take(1000) {
+            for bytes in streamkeeper_protocol::mutations::of(valid.as_bytes(), 1).take(1000) {
                 let text = String::from_utf8_lossy(&bytes);
                 match read_offsets("f.csv", &text, &[]).map(offsets) {
                     Ok(read) => {

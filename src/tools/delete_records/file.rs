@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
+use streamkeeper_base::config::{read_bounded, unicode_text};
+use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use streamkeeper_client::admin::TopicPartition;
 
 use super::Offsets;
-use crate::client::admin::TopicPartition;
-use crate::config::{read_bounded, unicode_text};
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
 const FILE_BYTES_MAX: usize = 8 * 1024 * 1024;
 

@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use serde_json::json;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
 
 use super::ToolError;
 use super::command::{Invocation, Runner, Session, no_positional, single_positional};
 use super::output::Output;
 use super::style::Style;
-use crate::client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
-use crate::types::printable::printable;
-use crate::types::{CollectMap, ErrorCode};
 
 const FILE_OPTION: &str = "offset-json-file";
 /// The offset that deletes all records of a partition.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_client::admin::{GroupDetails, GroupState, MemberDetails, TopicPartition};
+
 use super::{Offsets, View, assigned_partitions, assignment_cell, coordinator_cell, offset_of, partition_count};
-use crate::client::admin::{GroupDetails, GroupState, MemberDetails, TopicPartition};
-use crate::tools::output::Output;
-use crate::tools::table::{Cell, Table, Width};
-use crate::tools::{GroupTool, ToolError};
+use crate::output::Output;
+use crate::table::{Cell, Table, Width};
+use crate::{GroupTool, ToolError};
 
 pub(super) fn describe(
     output: &mut Output,

@@ -6,15 +6,16 @@ mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_client::admin::{
+    ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, Node, OffsetSpec, Partitions,
+    ShareOffset, TopicPartition,
+};
+
 use super::command::Session;
 use super::group_lookup::not_found;
 use super::table::Cell;
 use super::{GroupTool, ToolError, advice};
-use crate::client::admin::{
-    ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, Node, OffsetSpec, Partitions,
-    ShareOffset, TopicPartition,
-};
-use crate::types::CollectMap;
 
 /// The view that the options select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

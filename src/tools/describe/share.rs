@@ -1,10 +1,11 @@
 //! The `--describe` output of `kafka-share-groups`.
 
+use streamkeeper_client::admin::{GroupDetails, GroupState};
+
 use super::{Offsets, View, assignment_cell, coordinator_cell, partition_count};
-use crate::client::admin::{GroupDetails, GroupState};
-use crate::tools::ToolError;
-use crate::tools::output::Output;
-use crate::tools::table::{Cell, Table, Width};
+use crate::ToolError;
+use crate::output::Output;
+use crate::table::{Cell, Table, Width};
 
 pub(super) fn describe(
     output: &mut Output,

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_client::admin::{GroupDetails, GroupState, Tasks, TopicPartition, TopologyDescriptionStatus};
+
 use super::{Offsets, View, coordinator_cell, join_sorted, offset_of};
-use crate::client::admin::{GroupDetails, GroupState, Tasks, TopicPartition, TopologyDescriptionStatus};
-use crate::tools::command::Session;
-use crate::tools::output::Output;
-use crate::tools::style::Style;
-use crate::tools::table::{Cell, Table, Width};
-use crate::tools::{ToolError, topology};
-use crate::types::CollectMap;
+use crate::command::Session;
+use crate::output::Output;
+use crate::style::Style;
+use crate::table::{Cell, Table, Width};
+use crate::{ToolError, topology};
 
 pub(super) fn describe(
     output: &mut Output,

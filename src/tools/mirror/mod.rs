@@ -15,6 +15,10 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use streamkeeper_client::admin::{
+    CommittedOffset, GroupDetails, GroupState, GroupType, OffsetChange, Offsets, TopicPartition,
+};
+
 use self::align::Translation;
 use self::partitions::{OPEN_TRANSACTION, Pair};
 use self::search::Side;
@@ -28,9 +32,6 @@ use super::style::Style;
 use super::table::{Cell, Table, Width};
 use super::transfer::{check_and_write, select};
 use super::{GroupTool, ToolError, connection, internal_topics};
-use crate::client::admin::{
-    CommittedOffset, GroupDetails, GroupState, GroupType, OffsetChange, Offsets, TopicPartition,
-};
 
 /// The two clusters and the group in each.
 struct Clusters<'a> {

@@ -1,15 +1,15 @@
 //! The options of `copy-offsets` that describe the target cluster and its mirror.
 
-use crate::tools::ToolError;
-use crate::tools::options::Options;
-use crate::tools::spec::{OptionSpec, Section};
+use crate::ToolError;
+use crate::options::Options;
+use crate::spec::{OptionSpec, Section};
 
 /// The default and the maximum of `--scan-limit`.
 const SCAN_LIMIT: i64 = 1_000_000;
 const SCAN_LIMIT_MAX: i64 = 100_000_000;
 
 /// The section in `--help`.
-pub(in crate::tools) const TARGET_CLUSTER: Section = Section {
+pub(crate) const TARGET_CLUSTER: Section = Section {
     title: "Copying to a cluster that MirrorMaker 2 replicates to",
     options: &[&[
         OptionSpec::value(
@@ -39,14 +39,14 @@ pub(in crate::tools) const TARGET_CLUSTER: Section = Section {
 };
 
 /// The options that select a target cluster.
-pub(in crate::tools) const TARGET: &[&str] = &["target-bootstrap-server", "target-command-config"];
+pub(crate) const TARGET: &[&str] = &["target-bootstrap-server", "target-command-config"];
 
 /// Whether the command has a target cluster.
-pub(in crate::tools) fn has_target(options: &Options) -> bool {
+pub(crate) fn has_target(options: &Options) -> bool {
     options.has_any(TARGET)
 }
 
-pub(in crate::tools) fn scan_limit(options: &Options) -> Result<i64, ToolError> {
+pub(crate) fn scan_limit(options: &Options) -> Result<i64, ToolError> {
     match options.number("scan-limit")?.unwrap_or(SCAN_LIMIT) {
         limit @ 1..=SCAN_LIMIT_MAX => Ok(limit),
         limit => Err(ToolError::Usage(format!("--scan-limit must be from 1 to {SCAN_LIMIT_MAX}, not {limit}"))),

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use streamkeeper_client::admin::{Admin, ConfigEntry, Isolation, TopicPartition, all};
+use streamkeeper_client::records::earliest_and_latest_offsets;
+
 use super::align::{Mismatch, Tail, Translation};
 use super::search::{Search, Side, Step};
 use super::{Clusters, on, scan};
-use crate::client::admin::{Admin, ConfigEntry, Isolation, TopicPartition, all};
-use crate::client::records::earliest_and_latest_offsets;
-use crate::tools::ToolError;
+use crate::ToolError;
 
 /// See [`Search::margin`].
 const MARGIN: u16 = 250;

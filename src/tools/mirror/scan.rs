@@ -4,11 +4,11 @@ use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 use ring::digest::{Context, SHA256};
+use streamkeeper_client::admin::{Admin, Isolation, TopicPartition};
+use streamkeeper_client::records::{FetchedRecord, ReadError, RecordReader};
 
 use super::align::Fingerprint;
-use crate::client::admin::{Admin, Isolation, TopicPartition};
-use crate::client::records::{FetchedRecord, ReadError, RecordReader};
-use crate::tools::ToolError;
+use crate::ToolError;
 
 /// How long a broker may wait for records. They already exist, so it waits only after a leader change or a truncation.
 const FETCH_WAIT: Duration = Duration::from_millis(500);

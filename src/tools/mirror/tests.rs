@@ -1,8 +1,9 @@
 //! Tests of the translation: examples, and properties over random histories of a partition and its mirror.
 
+use streamkeeper_base::types::Rng;
+
 use super::align::{Fingerprint, Mismatch, Tail, Translation};
 use super::search::{Search, Side, Step};
-use crate::types::Rng;
 
 const SEEDS: u64 = 5_000;
 

@@ -6,13 +6,13 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_client::records::Record;
+use streamkeeper_protocol::schema::SchemaType;
+use streamkeeper_protocol::schema::wire::{self, SchemaKey};
 
-use crate::client::records::Record;
-use crate::client::registry::{RegisteredSchema, RegistryClient, RegistryConfig, RegistryError, Version};
-use crate::schema::SchemaType;
-use crate::schema::wire::{self, SchemaKey};
-use crate::tools::json_record::{InputForm, InputRecord, InputSchema};
-use crate::tools::registry::{Part, Parts};
+use crate::json_record::{InputForm, InputRecord, InputSchema};
+use crate::registry::{Part, Parts};
+use crate::schema_registry::{RegisteredSchema, RegistryClient, RegistryConfig, RegistryError, Version};
 
 /// The schema that the command line selects. The *default subject* is `TOPIC-key` or `TOPIC-value`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Parses input lines into records, either as JSON or as text like Kafka's `LineMessageReader`.
 
 use bytes::Bytes;
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_base::types::printable::EXCERPT_BYTES_MAX;
+use streamkeeper_client::records::Record;
 
-use crate::client::records::Record;
-use crate::tools::json_record::{self, InputRecord};
-use crate::tools::registry::Parts;
-use crate::types::TimestampMs;
-use crate::types::printable::EXCERPT_BYTES_MAX;
+use crate::json_record::{self, InputRecord};
+use crate::registry::Parts;
 
 /// The maximum number of headers per line. A parsed header takes up to 64 times the memory of its text.
 const HEADERS_MAX: usize = 200_000;

@@ -3,13 +3,13 @@
 use std::io::{self, Read};
 
 use bytes::Bytes;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::memory::process_limit;
 use tokio::sync::{mpsc, oneshot};
 
 use super::format::LineFormat;
 use super::lines::LineSplitter;
-use crate::memory::process_limit;
-use crate::runtime::Clock;
-use crate::tools::json_record::InputRecord;
+use crate::json_record::InputRecord;
 
 /// The size of the read buffer.
 const READ_BYTES: usize = 256 * 1024;

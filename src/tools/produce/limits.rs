@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::Admin;
-use crate::client::admin::all;
-use crate::client::records::Record;
-use crate::config::NewTopic;
-use crate::tools::output::eprint_now;
-use crate::types::{CollectMap, TimestampMs};
+use streamkeeper_base::config::NewTopic;
+use streamkeeper_base::types::{CollectMap, TimestampMs};
+use streamkeeper_client::Admin;
+use streamkeeper_client::admin::all;
+use streamkeeper_client::records::Record;
+
+use crate::output::eprint_now;
 
 const HOUR_MS: i64 = 3_600_000;
 /// Kafka's defaults, which are assumed for a topic whose configs cannot be read.
@@ -96,8 +97,7 @@ impl Limits {
 /// topic, or has done so already.
 async fn create_unlimited(admin: &mut Admin, name: &str, config: &str) -> Option<()> {
     admin.broker_settings().await.ok()?.get("auto.create.topics.enable").filter(|value| *value == "true")?;
-    let topic =
-        NewTopic { configs: BTreeMap::from([(config.to_owned(), UNLIMITED.to_owned())]), ..NewTopic::new(name) };
+    let topic = NewTopic::new(name).config(config, UNLIMITED);
     admin.create_topics(&[topic]).await.and_then(all).ok().map(drop)
 }
 

@@ -17,6 +17,9 @@ use tokio::time::Instant;
 use self::encode::Encoder;
 use self::limits::Limits;
 pub(super) use self::schema_options::check_key_schema;
+use streamkeeper_base::signals::Signals;
+use streamkeeper_client::records::Producer;
+
 use self::usage::ProducePlan;
 use self::writer::{Progress, Writer, describe};
 use super::client_properties::ClientKind;
@@ -24,8 +27,6 @@ use super::command::{Invocation, Runner, Session, no_positional, positional_topi
 use super::output::Output;
 use super::style::Style;
 use super::{ToolError, output};
-use crate::client::records::Producer;
-use crate::signals::Signals;
 
 /// Runs the command.
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {

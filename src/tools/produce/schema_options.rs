@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::{read_bounded, unicode_text};
+use streamkeeper_protocol::schema::{SCHEMA_BYTES_MAX, SchemaType};
+
 use super::encode::{EncodePlan, PartPlan, SchemaChoice};
-use crate::client::registry::{RegistryConfig, Version};
-use crate::config::{read_bounded, unicode_text};
-use crate::schema::{SCHEMA_BYTES_MAX, SchemaType};
-use crate::tools::options::Options;
-use crate::tools::registry::{self, Part, Parts};
-use crate::tools::{ToolError, output};
+use crate::options::Options;
+use crate::registry::{self, Part, Parts};
+use crate::schema_registry::{RegistryConfig, Version};
+use crate::{ToolError, output};
 
 /// The options of `streamkeeper produce` that select the schema of a key or a value.
 fn option_names(part: Part) -> [String; 5] {
@@ -29,7 +30,7 @@ pub(super) fn native(options: &Options) -> Result<Option<EncodePlan>, ToolError>
 }
 
 /// Validates the values of the options that select the schema of keys.
-pub(in crate::tools) fn check_key_schema(options: &Options) -> Result<(), ToolError> {
+pub(crate) fn check_key_schema(options: &Options) -> Result<(), ToolError> {
     native_part(options, Part::Key)?;
     Ok(())
 }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use streamkeeper_protocol::batch::Compression;
 
 use super::encode::{EncodePlan, SchemaChoice};
 use super::format::{LineFormat, TextFormat};
 use super::schema_options;
-use crate::protocol::batch::Compression;
-use crate::tools::error::usage_error;
-use crate::tools::options::Options;
-use crate::tools::{ToolError, output};
+use crate::error::usage_error;
+use crate::options::Options;
+use crate::{ToolError, output};
 
 /// Kafka's default for `metadata.max.age.ms`.
 const METADATA_MAX_AGE: Duration = Duration::from_mins(5);

@@ -2,18 +2,19 @@
 
 use std::ops::Range;
 
+use streamkeeper_base::types::printable::format_offsets;
+use streamkeeper_base::types::{ErrorCode, Offset, topic_names};
+use streamkeeper_client::admin::Subject;
+use streamkeeper_client::records::{FlushError, Producer, Record};
+use streamkeeper_client::{Admin, AdminError};
+use streamkeeper_protocol::batch::Compression;
+
 use super::encode::Encoder;
 use super::limits::Limits;
 use super::usage::ProducePlan;
-use crate::client::admin::Subject;
-use crate::client::records::{FlushError, Producer, Record};
-use crate::client::{Admin, AdminError};
-use crate::protocol::batch::Compression;
-use crate::tools::json_record::{InputRecord, InputSchema};
-use crate::tools::style::Style;
-use crate::tools::{ToolError, advice};
-use crate::types::printable::format_offsets;
-use crate::types::{ErrorCode, Offset, topic_names};
+use crate::json_record::{InputRecord, InputSchema};
+use crate::style::Style;
+use crate::{ToolError, advice};
 
 /// Buffered records are sent once they reach this size, even if more input is pending.
 const FLUSH_BYTES: usize = 4 * 1024 * 1024;

@@ -1,9 +1,9 @@
 //! The options and `--help` texts of `kafka-configs`, `kafka-acls` and `streamkeeper configs`, `acls` and `users`.
 
 use super::{ACTIONS_TITLE, CONNECTION};
-use crate::tools::configs;
-use crate::tools::rules::Rule::{self, All, Check, Conflicts, ExactlyOne, Excludes, Requires, Unless};
-use crate::tools::spec::{CommandSpec, OptionSpec, Section};
+use crate::configs;
+use crate::rules::Rule::{self, All, Check, Conflicts, ExactlyOne, Excludes, Requires, Unless};
+use crate::spec::{CommandSpec, OptionSpec, Section};
 
 const UNSUPPORTED: Section = Section {
     title: "",
@@ -78,7 +78,7 @@ const ONE_CONFIG_SOURCE: Rule =
     Excludes("add-config", &["add-config-file"], "Only one of --add-config or --add-config-file must be specified");
 
 /// The spec of `kafka-configs`.
-pub(in crate::tools) const KAFKA_CONFIGS: CommandSpec = CommandSpec {
+pub(crate) const KAFKA_CONFIGS: CommandSpec = CommandSpec {
     command: "kafka-configs",
     about: "Describe and alter configs, client quotas and SCRAM credentials.",
     sections: CONFIGS_SECTIONS,
@@ -91,7 +91,7 @@ pub(in crate::tools) const KAFKA_CONFIGS: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper configs`.
-pub(in crate::tools) const CONFIGS: CommandSpec = CommandSpec {
+pub(crate) const CONFIGS: CommandSpec = CommandSpec {
     command: "streamkeeper configs",
     about: "Manage the configs and client quotas of any Kafka cluster.
 
@@ -184,7 +184,7 @@ const CONSUMER_RESOURCES: &str = "With --consumer you must specify a --topic and
                                   --transactional-id option should be specified.";
 
 /// The spec of `kafka-acls`.
-pub(in crate::tools) const KAFKA_ACLS: CommandSpec = CommandSpec {
+pub(crate) const KAFKA_ACLS: CommandSpec = CommandSpec {
     command: "kafka-acls",
     about: "List, add and remove ACLs.",
     sections: ACLS_SECTIONS,
@@ -197,7 +197,7 @@ pub(in crate::tools) const KAFKA_ACLS: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper acls`.
-pub(in crate::tools) const ACLS: CommandSpec = CommandSpec {
+pub(crate) const ACLS: CommandSpec = CommandSpec {
     command: "streamkeeper acls",
     about: "Manage the ACLs of any Kafka cluster.
 
@@ -236,7 +236,7 @@ const USERS_RULES: &[Rule] = &[
 ];
 
 /// The spec of `streamkeeper users`.
-pub(in crate::tools) const USERS: CommandSpec = CommandSpec {
+pub(crate) const USERS: CommandSpec = CommandSpec {
     command: "streamkeeper users",
     about: "Manage the SCRAM users of any Kafka cluster.
 

@@ -1,11 +1,11 @@
 //! The options and `--help` texts of `kafka-streams-application-reset` and `streamkeeper groups reset-application`.
 
 use super::CONNECTION;
-use crate::tools::options::Options;
-use crate::tools::rules::Rule::{self, Check, Exclusive};
-use crate::tools::rules::reject_if;
-use crate::tools::spec::{CommandSpec, OptionSpec, Section};
-use crate::tools::{ToolError, application_reset};
+use crate::options::Options;
+use crate::rules::Rule::{self, Check, Exclusive};
+use crate::rules::reject_if;
+use crate::spec::{CommandSpec, OptionSpec, Section};
+use crate::{ToolError, application_reset};
 
 const RULES: &[Rule] =
     &[Check(has_application_id), Exclusive(application_reset::TARGETS), Exclusive(&["config-file", "command-config"])];
@@ -61,7 +61,7 @@ const TARGETS: Section = Section {
 };
 
 /// The spec of `kafka-streams-application-reset`.
-pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
+pub(crate) const KAFKA: CommandSpec = CommandSpec {
     command: "kafka-streams-application-reset",
     about: "Reset a stopped Kafka Streams application, so that it reprocesses its input.
 Resets the offsets of the input topics and deletes the internal topics. This cannot be undone.
@@ -73,7 +73,7 @@ Before you restart an instance, delete its local state (state.dir) or call Kafka
 };
 
 /// The spec of `streamkeeper groups reset-application`.
-pub(in crate::tools) const NATIVE: CommandSpec = CommandSpec {
+pub(crate) const NATIVE: CommandSpec = CommandSpec {
     command: "streamkeeper groups reset-application",
     examples: &[("Preview a reset", "word-count --input-topics lines --dry-run")],
     ..KAFKA

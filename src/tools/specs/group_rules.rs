@@ -2,15 +2,15 @@
 //!
 //! `--export-offsets` follows KIP-1359. So do `--by-duration` and `--shift-by` for share groups.
 
-use crate::tools::options::Options;
-use crate::tools::reset::NEEDS_DRY_RUN_OR_EXECUTE;
-use crate::tools::rules::Rule::{
+use crate::options::Options;
+use crate::reset::NEEDS_DRY_RUN_OR_EXECUTE;
+use crate::rules::Rule::{
     self, All, AtMostOne, Check, Conflicts, ExactlyOne, Excludes, Exclusive, Required, Requires, TakesOneOf, Unless,
     When,
 };
-use crate::tools::rules::reject_if;
-use crate::tools::usage::TARGETS;
-use crate::tools::{ToolError, mirror};
+use crate::rules::reject_if;
+use crate::usage::TARGETS;
+use crate::{ToolError, mirror};
 
 /// The rules of `kafka-consumer-groups`.
 pub(super) const CONSUMER: &[Rule] = &[

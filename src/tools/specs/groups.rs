@@ -1,8 +1,8 @@
 //! The options and `--help` texts of the group tools, both native and Kafka-compatible.
 
 use super::{ACTIONS_TITLE, BY_DURATION, CONNECTION, SHIFT_BY, TO_DATETIME, TO_LATEST, TO_OFFSET, group_rules};
-use crate::tools::mirror;
-use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::mirror;
+use crate::spec::{Arity, CommandSpec, OptionSpec, Section};
 
 /// The commands that share the code of the group tools.
 pub(super) static ALL: [&CommandSpec; 8] =
@@ -105,7 +105,7 @@ const VIEWS_TITLE: &str = "Display options";
 const RESET_TITLE: &str = "Reset options";
 
 /// The spec of `kafka-consumer-groups`.
-pub(in crate::tools) static CONSUMER: CommandSpec = CommandSpec {
+pub(crate) static CONSUMER: CommandSpec = CommandSpec {
     command: "kafka-consumer-groups",
     about: "Manage consumer groups that use the classic or the consumer group protocol.",
     sections: &[
@@ -132,7 +132,7 @@ pub(in crate::tools) static CONSUMER: CommandSpec = CommandSpec {
 };
 
 /// The spec of `kafka-share-groups`.
-pub(in crate::tools) static SHARE: CommandSpec = CommandSpec {
+pub(crate) static SHARE: CommandSpec = CommandSpec {
     command: "kafka-share-groups",
     about: "Manage share groups.",
     sections: &[
@@ -155,7 +155,7 @@ pub(in crate::tools) static SHARE: CommandSpec = CommandSpec {
 };
 
 /// The spec of `kafka-streams-groups`.
-pub(in crate::tools) static STREAMS: CommandSpec = CommandSpec {
+pub(crate) static STREAMS: CommandSpec = CommandSpec {
     command: "kafka-streams-groups",
     about: "Manage the groups of Kafka Streams applications (group.protocol=streams).",
     sections: &[
@@ -196,7 +196,7 @@ const FILTERS: Section = Section {
 };
 
 /// The spec of `kafka-groups`.
-pub(in crate::tools) static KAFKA_GROUPS: CommandSpec = CommandSpec {
+pub(crate) static KAFKA_GROUPS: CommandSpec = CommandSpec {
     command: "kafka-groups",
     about: "List groups of all types.",
     sections: &[&KAFKA_GROUPS_ACTIONS, &FILTERS, &CONNECTION],
@@ -206,7 +206,7 @@ pub(in crate::tools) static KAFKA_GROUPS: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper groups`.
-pub(in crate::tools) static NATIVE: CommandSpec = CommandSpec {
+pub(crate) static NATIVE: CommandSpec = CommandSpec {
     command: "streamkeeper groups",
     about: "Manage the groups of any Kafka cluster.
 
@@ -237,7 +237,7 @@ The options below belong to list, describe and delete. Each command has its own 
 };
 
 /// The spec of `streamkeeper groups reset-offsets`.
-pub(in crate::tools) static RESET_OFFSETS: CommandSpec = CommandSpec {
+pub(crate) static RESET_OFFSETS: CommandSpec = CommandSpec {
     command: "streamkeeper groups reset-offsets",
     about: "Move the offsets of a consumer, share or streams group. It must exist and have no members.
 
@@ -270,7 +270,7 @@ A Kafka Streams application keeps its state. To clear that too, use `groups rese
 };
 
 /// The spec of `streamkeeper groups copy-offsets`.
-pub(in crate::tools) static COPY: CommandSpec = CommandSpec {
+pub(crate) static COPY: CommandSpec = CommandSpec {
     command: "streamkeeper groups copy-offsets",
     about: "Copy offsets from one group to another. If any offset is invalid, nothing is copied.",
     sections: &[
@@ -303,7 +303,7 @@ pub(in crate::tools) static COPY: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper groups export-offsets`.
-pub(in crate::tools) static EXPORT: CommandSpec = CommandSpec {
+pub(crate) static EXPORT: CommandSpec = CommandSpec {
     command: "streamkeeper groups export-offsets",
     about: "Print the offsets of a group of any type as CSV, for `groups import-offsets`.
 
@@ -328,7 +328,7 @@ A partition without a committed offset is omitted. The group may have members.",
 };
 
 /// The spec of `streamkeeper groups import-offsets`.
-pub(in crate::tools) static IMPORT: CommandSpec = CommandSpec {
+pub(crate) static IMPORT: CommandSpec = CommandSpec {
     command: "streamkeeper groups import-offsets",
     about: "Import offsets from a CSV file. If any row is invalid, nothing is imported.",
     sections: &[

@@ -1,11 +1,11 @@
 //! The options and `--help` texts of `kafka-get-offsets`, `kafka-delete-records` and their native forms.
 
 use super::CONNECTION;
-use crate::tools::rules::Rule::{Conflicts, Excludes, Required};
-use crate::tools::spec::{CommandSpec, OptionSpec, Section};
+use crate::rules::Rule::{Conflicts, Excludes, Required};
+use crate::spec::{CommandSpec, OptionSpec, Section};
 
 /// The spec of `kafka-get-offsets`.
-pub(in crate::tools) const GET_OFFSETS: CommandSpec = CommandSpec {
+pub(crate) const GET_OFFSETS: CommandSpec = CommandSpec {
     command: "kafka-get-offsets",
     about: "Print an offset of each partition as TOPIC:PARTITION:OFFSET.",
     sections: &[
@@ -53,7 +53,7 @@ pub(in crate::tools) const GET_OFFSETS: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper topics offsets`.
-pub(in crate::tools) const NATIVE_OFFSETS: CommandSpec = CommandSpec {
+pub(crate) const NATIVE_OFFSETS: CommandSpec = CommandSpec {
     command: "streamkeeper topics offsets",
     rules: &[Conflicts("topic-partitions", &["topic", "partitions"])],
     examples: &[
@@ -64,7 +64,7 @@ pub(in crate::tools) const NATIVE_OFFSETS: CommandSpec = CommandSpec {
 };
 
 /// The spec of `kafka-delete-records`.
-pub(in crate::tools) const DELETE_RECORDS: CommandSpec = CommandSpec {
+pub(crate) const DELETE_RECORDS: CommandSpec = CommandSpec {
     command: "kafka-delete-records",
     about: "Delete the records before the offsets in a JSON file. If any entry is invalid, nothing is deleted.",
     sections: &[
@@ -85,7 +85,7 @@ pub(in crate::tools) const DELETE_RECORDS: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper topics delete-records`.
-pub(in crate::tools) const NATIVE_DELETE_RECORDS: CommandSpec = CommandSpec {
+pub(crate) const NATIVE_DELETE_RECORDS: CommandSpec = CommandSpec {
     command: "streamkeeper topics delete-records",
     rules: &[Required(&["offset-json-file"], "Missing required FILE")],
     examples: &[("Delete the records that a file selects", "offsets.json")],

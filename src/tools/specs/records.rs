@@ -1,10 +1,10 @@
 //! The options and `--help` texts of the produce and consume commands, both native and Kafka-compatible.
 
-use crate::tools::options::Options;
-use crate::tools::rules::Rule::{self, Check, Conflicts, ExactlyOne, Excludes, Required, Requires, When};
-use crate::tools::rules::reject_if;
-use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
-use crate::tools::{ToolError, consume, produce};
+use crate::options::Options;
+use crate::rules::Rule::{self, Check, Conflicts, ExactlyOne, Excludes, Required, Requires, When};
+use crate::rules::reject_if;
+use crate::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::{ToolError, consume, produce};
 
 const CLIENT: &[OptionSpec] = &[super::BOOTSTRAP_SERVER, super::COMMAND_CONFIG];
 const PROPERTIES: &[OptionSpec] =
@@ -53,7 +53,7 @@ fn single_topic(options: &Options) -> Result<(), ToolError> {
 }
 
 /// The spec of `streamkeeper produce`.
-pub(in crate::tools) static PRODUCE: CommandSpec = CommandSpec {
+pub(crate) static PRODUCE: CommandSpec = CommandSpec {
     command: "streamkeeper produce",
     about: "Write each line of stdin as a record to a topic in any Kafka cluster.
 Exits with code 0 only if every record was acknowledged.",
@@ -149,7 +149,7 @@ Exits with code 0 only if every record was acknowledged.",
 };
 
 /// The spec of `kafka-console-producer`.
-pub(in crate::tools) static CONSOLE_PRODUCER: CommandSpec = CommandSpec {
+pub(crate) static CONSOLE_PRODUCER: CommandSpec = CommandSpec {
     command: "kafka-console-producer",
     about: "Write each line of stdin as a record. Exits with code 0 only if every record was acknowledged.",
     sections: &[
@@ -242,7 +242,7 @@ const CONSUME_RULES: &[Rule] = &[
 ];
 
 /// The spec of `streamkeeper consume`.
-pub(in crate::tools) const CONSUME: CommandSpec = CommandSpec {
+pub(crate) const CONSUME: CommandSpec = CommandSpec {
     command: "streamkeeper consume",
     about: "Print records from topics in any Kafka cluster, one per line.
 Exits after reading the existing records, unless --follow is given.",
@@ -343,7 +343,7 @@ fn no_group(options: &Options) -> Result<(), ToolError> {
 }
 
 /// The spec of `kafka-console-consumer`.
-pub(in crate::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
+pub(crate) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
     command: "kafka-console-consumer",
     about: "Print records as they arrive, one per line.",
     sections: &[

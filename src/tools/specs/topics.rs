@@ -1,9 +1,9 @@
 //! The options and `--help` texts of `kafka-topics` and `streamkeeper topics`.
 
 use super::CONNECTION;
-use crate::tools::rules::Rule::{self, All, Conflicts, ExactlyOne, Excludes, Requires};
-use crate::tools::spec::{CommandSpec, OptionSpec, Section};
-use crate::tools::topics;
+use crate::rules::Rule::{self, All, Conflicts, ExactlyOne, Excludes, Requires};
+use crate::spec::{CommandSpec, OptionSpec, Section};
+use crate::topics;
 
 const ACTIONS: Section = Section {
     title: "Actions (choose one)",
@@ -118,7 +118,7 @@ const AT_MIN_ISR: &str = "at-min-isr-partitions";
 const MISSING_TOPIC: &str = "Missing required argument \"[topic]\"";
 
 /// The spec of `kafka-topics`.
-pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
+pub(crate) const KAFKA: CommandSpec = CommandSpec {
     command: "kafka-topics",
     about: "Create, list, describe, alter and delete topics.",
     sections: &[
@@ -150,7 +150,7 @@ pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
 };
 
 /// The spec of `streamkeeper topics`.
-pub(in crate::tools) const NATIVE: CommandSpec = CommandSpec {
+pub(crate) const NATIVE: CommandSpec = CommandSpec {
     command: "streamkeeper topics",
     about: "Manage the topics of any Kafka cluster. The syntax of kafka-topics is also accepted.",
     sections: &[

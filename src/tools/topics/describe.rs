@@ -3,14 +3,14 @@
 use std::fmt::Display;
 
 use serde_json::{Map, Value, json};
+use streamkeeper_base::types::TopicId;
+use streamkeeper_base::types::printable::printable;
+use streamkeeper_client::admin::{ConfigEntry, PartitionDescription, TopicDescription, all};
 
 use super::{Session, selected_topics};
-use crate::client::admin::{ConfigEntry, PartitionDescription, TopicDescription, all};
-use crate::tools::ToolError;
-use crate::tools::options::Options;
-use crate::tools::output::Format;
-use crate::types::TopicId;
-use crate::types::printable::printable;
+use crate::ToolError;
+use crate::options::Options;
+use crate::output::Format;
 
 /// Describes the selected topics.
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {

@@ -6,6 +6,9 @@ mod usage;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
+use streamkeeper_base::types::{CollectMap, ErrorCode, topic_names};
+use streamkeeper_client::admin::{ByTopic, ConfigResourceType, TopicDescription};
+
 use super::advice::Missing;
 use super::command::{self, Invocation, Runner, no_positional};
 use super::config_names::check_name;
@@ -17,8 +20,6 @@ use super::style::Style;
 use super::suggestions::unknown_action;
 use super::table::{Table, Width};
 use super::{ToolError, operands};
-use crate::client::admin::{ByTopic, ConfigResourceType, TopicDescription};
-use crate::types::{CollectMap, ErrorCode, topic_names};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
@@ -105,7 +106,7 @@ async fn create(session: &mut Session) -> Result<(), ToolError> {
     let topics = usage::new_topics(&session.options)?;
     let mut created = session.admin.create_topics(&topics).await?;
     if session.options.has("if-not-exists") {
-        let already_exists = |result: &Result<(), crate::client::AdminError>| {
+        let already_exists = |result: &Result<(), streamkeeper_client::AdminError>| {
             result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::TopicAlreadyExists))
         };
         created.retain(|_, result| !already_exists(result));

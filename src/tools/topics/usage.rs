@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::NewTopic;
+use streamkeeper_base::types::topic_names;
+
 use super::Action;
-use crate::config::NewTopic;
-use crate::tools::ToolError;
-use crate::tools::error::usage_error;
-use crate::tools::options::Options;
-use crate::tools::rules::reject_if;
-use crate::tools::style::Style;
-use crate::types::topic_names;
+use crate::ToolError;
+use crate::error::usage_error;
+use crate::options::Options;
+use crate::rules::reject_if;
+use crate::style::Style;
 
 /// The option of each action.
 const ACTIONS: [(&str, Action); 5] = [

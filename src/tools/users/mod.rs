@@ -7,14 +7,15 @@ mod password;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
+use streamkeeper_base::types::{ErrorCode, ScramMechanism};
+use streamkeeper_client::admin::NewCredential;
+
 use super::ToolError;
 use super::admin_command::fitted_table;
 use super::command::{self, Invocation, Runner};
 use super::options::Options;
 use super::output::Output;
 use super::rules::reject_if;
-use crate::client::admin::NewCredential;
-use crate::types::{ErrorCode, ScramMechanism};
 
 type Session = command::Session<()>;
 

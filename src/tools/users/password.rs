@@ -3,10 +3,11 @@
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 
-use crate::config::unicode_text;
-use crate::platform::terminal::InputMode;
-use crate::tools::ToolError;
-use crate::types::printable::printable;
+use streamkeeper_base::config::unicode_text;
+use streamkeeper_base::platform::terminal::InputMode;
+use streamkeeper_base::types::printable::printable;
+
+use crate::ToolError;
 
 /// The maximum size of the input.
 const INPUT_BYTES_MAX: u16 = 4096;

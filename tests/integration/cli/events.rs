@@ -198,6 +198,6 @@ fn only_an_unoptimized_build_says_so_at_startup() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     assert_eq!(launcher(dir.path()).start().terminate(), Some(0));
     let log = fs::read_to_string(dir.path().join("log")).expect("the log is text");
-    let is_unoptimized = env!("STREAMKEEPER_OPT_LEVEL") == "0";
+    let is_unoptimized = streamkeeper_base::types::IS_UNOPTIMIZED;
     assert_eq!(log.matches("unoptimized build").count(), usize::from(is_unoptimized), "{log}");
 }

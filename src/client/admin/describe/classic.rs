@@ -1,14 +1,15 @@
 //! Parses `DescribeGroups` responses, which cover classic groups: consumers, Kafka Connect workers and groups that only
 //! hold offsets.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::consumer::assigned_partitions;
+use streamkeeper_protocol::messages::DescribeGroupsResponse;
+use streamkeeper_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
+
 use super::super::{ByGroup, GroupDetails, GroupState, GroupType, MemberDetails, Node, TopologyDescriptionStatus};
 use super::merge_results;
-use crate::client::admin::AdminError;
-use crate::client::admin::error::Subject;
-use crate::protocol::consumer::assigned_partitions;
-use crate::protocol::messages::DescribeGroupsResponse;
-use crate::protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
-use crate::types::ErrorCode;
+use crate::admin::AdminError;
+use crate::admin::error::Subject;
 
 /// The protocol type of classic consumer groups.
 const CONSUMER: &str = "consumer";

@@ -1,11 +1,12 @@
 //! Parses `ConsumerGroupDescribe` responses (KIP-848).
 
+use streamkeeper_protocol::messages::ConsumerGroupDescribeResponse;
+use streamkeeper_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member};
+
 use super::super::{
     AdminError, ByGroup, GroupDetails, GroupType, MemberDetails, Node, Partitions, TopologyDescriptionStatus,
 };
 use super::{merge_results, partitions, strings};
-use crate::protocol::messages::ConsumerGroupDescribeResponse;
-use crate::protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member};
 
 /// The `member_type` of a classic member. The other values are 1 for the consumer protocol and -1 for unknown. Version
 /// 0 of the response always yields -1.

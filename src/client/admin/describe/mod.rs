@@ -5,8 +5,8 @@
 /// each API has its own group struct.
 macro_rules! description {
     ($described:ident, $group_type:expr, $node:ident) => {{
-        use $crate::client::admin::error::{Subject, check};
-        use $crate::client::admin::{AclOperation, GroupDescription, GroupState};
+        use $crate::admin::error::{Subject, check};
+        use $crate::admin::{AclOperation, GroupDescription, GroupState};
 
         let group_id = $described.group_id.to_string();
         let checked =
@@ -28,17 +28,18 @@ mod streams;
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsGenericRequest, DescribeGroupsGenericResponse, DescribeGroupsRequest,
+    ShareGroupDescribeRequest, StreamsGroupDescribeRequest, describe_groups_generic,
+};
+
 use super::cluster::Versions;
 use super::{
     Admin, AdminError, ByGroup, DescribeGroupsOptions, GroupDescription, GroupDetails, GroupState, GroupType, Node,
     Partitions,
 };
-use crate::protocol::message;
-use crate::protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsGenericRequest, DescribeGroupsGenericResponse, DescribeGroupsRequest,
-    ShareGroupDescribeRequest, StreamsGroupDescribeRequest, describe_groups_generic,
-};
-use crate::types::ErrorCode;
 
 /// The order in which the describe APIs are tried for a group of unknown type. The classic API is last because every
 /// broker supports it, so "group not found" from that API is final.
@@ -89,7 +90,8 @@ impl Admin {
     }
 
     /// Like [`Admin::describe_groups_in_detail`], but omits the groups that do not exist.
-    pub(crate) async fn describe_existing_groups(
+    #[doc(hidden)]
+    pub async fn describe_existing_groups(
         &mut self,
         group_ids: &[&str],
         options: &DescribeGroupsOptions,
@@ -248,6 +250,6 @@ fn partitions<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>) -> Partiti
     sorted
 }
 
-fn strings(texts: &[crate::protocol::StrBytes]) -> Vec<String> {
+fn strings(texts: &[streamkeeper_protocol::StrBytes]) -> Vec<String> {
     texts.iter().map(ToString::to_string).collect()
 }

@@ -1,9 +1,10 @@
 //! Parses `ShareGroupDescribe` responses (KIP-932).
 
+use streamkeeper_protocol::messages::ShareGroupDescribeResponse;
+use streamkeeper_protocol::messages::share_group_describe_response::{DescribedGroup, Member};
+
 use super::super::{AdminError, ByGroup, GroupDetails, GroupType, MemberDetails, Node, TopologyDescriptionStatus};
 use super::{merge_results, partitions, strings};
-use crate::protocol::messages::ShareGroupDescribeResponse;
-use crate::protocol::messages::share_group_describe_response::{DescribedGroup, Member};
 
 pub(super) fn read(response: &ShareGroupDescribeResponse, node: &Node, _: &[String]) -> ByGroup<GroupDetails> {
     merge_results(response.groups.iter().map(|described| (described.group_id.to_string(), group(described, node))))

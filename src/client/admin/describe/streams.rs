@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::messages::{
+    DescribedStreamsGroup, StreamsGroupDescribeResponse, streams_group_describe_response as wire,
+};
+
 use super::super::{
     AdminError, ByGroup, GroupDetails, GroupType, InternalTopic, MemberDetails, Node, StreamsMember,
     SubtopologyDetails, Tasks, TopologyDescription, TopologyDescriptionStatus, TopologyDetails, TopologyNode,
 };
 use super::{merge_results, partitions, strings};
-use crate::protocol::messages::{
-    DescribedStreamsGroup, StreamsGroupDescribeResponse, streams_group_describe_response as wire,
-};
-use crate::types::CollectMap;
 
 pub(super) fn read(response: &StreamsGroupDescribeResponse, node: &Node, _: &[String]) -> ByGroup<GroupDetails> {
     merge_results(response.groups.iter().map(|described| (described.group_id.to_string(), group(described, node))))

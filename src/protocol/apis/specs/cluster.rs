@@ -1,9 +1,11 @@
 //! The specs of the APIs for the cluster: its versions, nodes, quorum, replicas and log directories.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::injection::is_topic_error;
 use super::lists::{List, entry_bytes, fail_each, partition_list, whole_request};
 use super::{Injection, Selection, Spec, Specified};
-use crate::protocol::messages::{
+use crate::messages::{
     AddRaftVoterRequest, AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,
     ApiVersionsRequest, ApiVersionsResponse, DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse,
     DescribeQuorumRequest, ElectLeadersRequest, ElectLeadersResponse, ListPartitionReassignmentsRequest,
@@ -11,10 +13,9 @@ use crate::protocol::messages::{
     alter_partition_reassignments_response, alter_replica_log_dirs_response, api_versions_response,
     elect_leaders_response,
 };
-use crate::protocol::normalize::{check_topics, merge_topics, respond_to_each};
-use crate::protocol::shape::shapes;
-use crate::protocol::{ApiKey, Response, message};
-use crate::types::ErrorCode;
+use crate::normalize::{check_topics, merge_topics, respond_to_each};
+use crate::shape::shapes;
+use crate::{ApiKey, Response, message};
 
 /// The first `DescribeLogDirs` version with a top-level error code.
 const DESCRIBE_LOG_DIRS_TOP_LEVEL_SINCE: i16 = 3;

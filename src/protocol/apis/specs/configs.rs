@@ -2,15 +2,15 @@
 
 use super::lists::{entry_bytes, flat_list, whole_request};
 use super::{Spec, Specified};
-use crate::protocol::message;
-use crate::protocol::messages::{
+use crate::message;
+use crate::messages::{
     AlterClientQuotasRequest, AlterConfigsRequest, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
     DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest, alter_client_quotas_request,
     alter_client_quotas_response, alter_configs_response, describe_configs_response,
     incremental_alter_configs_response,
 };
-use crate::protocol::normalize::{dedup_by, leave_to_handler};
-use crate::protocol::shape::shapes;
+use crate::normalize::{dedup_by, leave_to_handler};
+use crate::shape::shapes;
 
 shapes! { describe_configs_request:
     DescribeConfigsRequest { resources, include_synonyms, include_documentation.since(3) }

@@ -2,15 +2,15 @@
 
 use super::lists::{flat_list, whole_request};
 use super::{Item, Spec, Specified};
-use crate::protocol::message;
-use crate::protocol::messages::{
+use crate::message;
+use crate::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsGenericRequest, DescribeGroupsRequest,
     DescribedStreamsGroup, DraftStreamsGroupDescribeRequest, ListGroupsRequest, ShareGroupDescribeRequest,
     StreamsGroupDescribeRequest, consumer_group_describe_response, delete_groups_response, describe_groups_generic,
     describe_groups_response, draft, share_group_describe_response,
 };
-use crate::protocol::normalize::dedup;
-use crate::protocol::shape::shapes;
+use crate::normalize::dedup;
+use crate::shape::shapes;
 
 shapes! { list_groups_request:
     ListGroupsRequest { states_filter.since(4), types_filter.since(5) }

@@ -3,15 +3,16 @@
 //! An API's error response is what Kafka sends when a whole request fails. Kafka never reports partition, topic or
 //! member errors that way, and clients that receive them at the wrong level stall or fail.
 
-use crate::protocol::Response;
-use crate::types::ErrorCode::{
+use streamkeeper_base::types::ErrorCode::{
     self, InvalidTopicException, LeaderNotAvailable, ListenerNotFound, ReplicaNotAvailable, TopicAuthorizationFailed,
     UnknownTopicId, UnknownTopicOrPartition,
 };
 
+use crate::Response;
+
 /// How to apply an injected error to a request.
 #[derive(Debug)]
-pub(crate) enum Injection {
+pub enum Injection {
     /// Send this response instead of handling the request.
     Respond(Response),
     /// Handle the request, then call this function to put the error into its response. Used for read-only requests,

@@ -1,13 +1,13 @@
 //! The items of a request, as an injected fault selects them.
 
 use kafka_wire_core::Uuid;
+use streamkeeper_base::types::TopicId;
 
-use crate::protocol::topic_id;
-use crate::types::TopicId;
+use crate::topic_id;
 
 /// A field of [`Item`] by which a fault can select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ItemKey {
+pub enum ItemKey {
     Topic,
     Partition,
     Group,
@@ -16,14 +16,14 @@ pub(crate) enum ItemKey {
 
 /// The smallest part of a request that can fail on its own.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Item<'a> {
+pub struct Item<'a> {
     /// Empty if the request identifies the topic only by its id.
-    pub(crate) topic: Option<&'a str>,
+    pub topic: Option<&'a str>,
     /// Set for the APIs that have topic ids. Zero if the request identifies the topic only by its name.
-    pub(crate) topic_id: Option<TopicId>,
-    pub(crate) partition: Option<i32>,
-    pub(crate) group_id: Option<&'a str>,
-    pub(crate) transactional_id: Option<&'a str>,
+    pub topic_id: Option<TopicId>,
+    pub partition: Option<i32>,
+    pub group_id: Option<&'a str>,
+    pub transactional_id: Option<&'a str>,
 }
 
 /// Decides whether an item stays in its request.

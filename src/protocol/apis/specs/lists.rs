@@ -3,9 +3,10 @@
 //! They are macros because each API has the same lists under other field names, in its own structs. In their
 //! arguments, `a => b` means that the response's list `b` has one entry for each item of the request's list `a`.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::item::{Item, Keep};
-use crate::protocol::{Exchange, StrBytes};
-use crate::types::ErrorCode;
+use crate::{Exchange, StrBytes};
 
 /// The spec of a request that fails as a whole, with only a top-level error code.
 ///
@@ -92,7 +93,7 @@ macro_rules! partition_list {
         super::Spec {
             error_response: |request, _, error| {
                 let topics = request.$topics.iter().map(|topic| {
-                    crate::protocol::message!($topic_entry {
+                    crate::message!($topic_entry {
                         $($name: topic.$name.clone(),)?
                         $($id: topic.$id,)?
                         $partition_entries: super::lists::fail_each(&topic.$partitions, error, $failed),
@@ -108,7 +109,7 @@ macro_rules! partition_list {
             ),
             normalize: |request| {
                 super::lists::apply(&mut request.$topics, $duplicates);
-                $(crate::protocol::normalize::check_topics!(request.$topics.iter(), $name, $partitions)?;)?
+                $(crate::normalize::check_topics!(request.$topics.iter(), $name, $partitions)?;)?
                 Ok(())
             },
             injection: |_, _, _| None,
@@ -139,7 +140,7 @@ macro_rules! partition_selection {
                 request.$topics.retain_mut(|topic| {
                     let topic_item = super::Item {
                         topic: Some(&topic.$name),
-                        $(topic_id: Some(crate::protocol::topic_id(topic.$id)),)?
+                        $(topic_id: Some(crate::topic_id(topic.$id)),)?
                         ..request_item
                     };
                     topic.$partitions.retain(|partition| {

@@ -1,19 +1,20 @@
 //! The specs of the APIs with which a member finds its coordinator, and joins, stays in and leaves a group.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::lists::{entry_bytes, fail_each, whole_request};
 use super::{Injection, Item, ItemKey, Selection, Spec, Specified};
-use crate::protocol::coordinator_key::{GROUP_KEY_TYPE, TRANSACTION_KEY_TYPE};
-use crate::protocol::messages::{
+use crate::coordinator_key::{GROUP_KEY_TYPE, TRANSACTION_KEY_TYPE};
+use crate::messages::{
     ConsumerGroupHeartbeatRequest, DraftStreamsGroupHeartbeatRequest, FindCoordinatorRequest, FindCoordinatorResponse,
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse,
     ShareGroupHeartbeatRequest, StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest,
     StreamsGroupTopologyDescriptionUpdateRequest, SyncGroupRequest, find_coordinator_response, leave_group_response,
 };
-use crate::protocol::normalize::dedup;
-use crate::protocol::shape::shapes;
-use crate::protocol::versions::FIND_COORDINATOR_BATCHED_SINCE;
-use crate::protocol::{StrBytes, message};
-use crate::types::ErrorCode;
+use crate::normalize::dedup;
+use crate::shape::shapes;
+use crate::versions::FIND_COORDINATOR_BATCHED_SINCE;
+use crate::{StrBytes, message};
 
 /// The first `JoinGroup` version whose response may have a null protocol name.
 const JOIN_GROUP_NULL_PROTOCOL_SINCE: i16 = 7;

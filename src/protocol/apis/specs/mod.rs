@@ -2,7 +2,7 @@
 //!
 //! Most requests list items, such as topics, partitions or groups, and their responses have one entry per item. Each
 //! request type describes this once, in a [`Spec`]. Error responses, request limits and fault injection are generic
-//! over the specs. Each spec follows its request's wire [shape](crate::protocol::shape).
+//! over the specs. Each spec follows its request's wire [shape](crate::shape).
 //!
 //! A spec starts from one of three patterns in [`lists`], and overrides the fields in which its API is irregular:
 //!
@@ -26,25 +26,27 @@ mod share_partitions;
 mod topics;
 mod transactions;
 
-pub(crate) use injection::Injection;
-pub(crate) use item::{Item, ItemKey, Keep};
+pub use injection::Injection;
+pub(crate) use item::Keep;
+pub use item::{Item, ItemKey};
 
-use crate::protocol::Exchange;
-use crate::types::ErrorCode;
+use streamkeeper_base::types::ErrorCode;
+
+use crate::Exchange;
 
 /// A request type with a [`Spec`]. Every API in the table has one.
 #[diagnostic::on_unimplemented(note = "add the API's spec to its family's file in src/protocol/apis/specs/")]
-pub(in crate::protocol) trait Specified: Exchange + Sized {
+pub(crate) trait Specified: Exchange + Sized {
     const SPEC: Spec<Self>;
 }
 
 /// The behavior of the request type `R` that depends on its item lists. An `i16` argument is the API version.
-pub(in crate::protocol) struct Spec<R: Exchange> {
+pub(crate) struct Spec<R: Exchange> {
     /// Builds the response that rejects the whole request. Kafka's counterpart is `AbstractRequest.getErrorResponse`.
     pub(super) error_response: fn(&R, i16, ErrorCode) -> R::Response,
     /// The minimum memory of the response: the size of one entry per item, excluding its strings and lists.
     pub(super) entry_bytes: fn(&R) -> usize,
-    /// Removes duplicate items and limits overlong topic names (see [`crate::protocol::normalize`]).
+    /// Removes duplicate items and limits overlong topic names (see [`crate::normalize`]).
     pub(super) normalize: fn(&mut R) -> Result<(), ErrorCode>,
     /// Places an injected error, if Kafka reports it at another level than `error_response` does.
     pub(super) injection: fn(&R, i16, ErrorCode) -> Option<Injection>,
@@ -52,7 +54,7 @@ pub(in crate::protocol) struct Spec<R: Exchange> {
 }
 
 impl<R: Exchange> Spec<R> {
-    pub(in crate::protocol) fn error_response(&self, request: &R, version: i16, error: ErrorCode) -> R::Response {
+    pub(crate) fn error_response(&self, request: &R, version: i16, error: ErrorCode) -> R::Response {
         (self.error_response)(request, version, error)
     }
 }

@@ -1,18 +1,19 @@
 //! The specs of the APIs for committed offsets.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::injection::is_topic_error;
 use super::lists::{List, entry_bytes, fail_each, partition_list};
 use super::{Injection, Item, ItemKey, Selection, Spec, Specified};
-use crate::protocol::messages::{
+use crate::messages::{
     OffsetCommitRequest, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse,
     TxnOffsetCommitRequest, offset_commit_response, offset_delete_response, offset_fetch_response,
     txn_offset_commit_response,
 };
-use crate::protocol::normalize::{check_topics, dedup_by, keys_of, merge_topics, respond_to_each};
-use crate::protocol::shape::shapes;
-use crate::protocol::versions::OFFSET_FETCH_BATCHED_SINCE;
-use crate::protocol::{Response, StrBytes, message};
-use crate::types::ErrorCode;
+use crate::normalize::{check_topics, dedup_by, keys_of, merge_topics, respond_to_each};
+use crate::shape::shapes;
+use crate::versions::OFFSET_FETCH_BATCHED_SINCE;
+use crate::{Response, StrBytes, message};
 
 /// The first `OffsetFetch` version with a top-level error code.
 const OFFSET_FETCH_TOP_LEVEL_SINCE: i16 = 2;

@@ -1,17 +1,17 @@
 //! The specs of the APIs for records and log offsets.
 
 use bytes::Bytes;
+use streamkeeper_base::types::ErrorCode;
 
 use super::lists::partition_list;
 use super::{Injection, Spec, Specified};
-use crate::protocol::message;
-use crate::protocol::messages::{
+use crate::message;
+use crate::messages::{
     DeleteRecordsRequest, FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest,
     delete_records_response, fetch_response, list_offsets_response, offset_for_leader_epoch_response, produce_response,
 };
-use crate::protocol::normalize::{check_topics, leave_to_handler, merge_topics};
-use crate::protocol::shape::shapes;
-use crate::types::ErrorCode;
+use crate::normalize::{check_topics, leave_to_handler, merge_topics};
+use crate::shape::shapes;
 
 /// The first `Fetch` version with sessions and a top-level error code.
 const FETCH_TOP_LEVEL_SINCE: i16 = 7;

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::lists::{entry_bytes, flat_list, whole_request};
 use super::{Injection, Selection, Spec, Specified};
-use crate::protocol::messages::{
+use crate::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest,
     CreateDelegationTokenRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeDelegationTokenRequest,
     DescribeUserScramCredentialsRequest, ExpireDelegationTokenRequest, RenewDelegationTokenRequest,
     SaslAuthenticateRequest, SaslHandshakeRequest, alter_user_scram_credentials_response, create_acls_response,
     delete_acls_response,
 };
-use crate::protocol::normalize::respond_to_each;
-use crate::protocol::shape::shapes;
-use crate::protocol::{Response, message};
-use crate::types::ErrorCode;
+use crate::normalize::respond_to_each;
+use crate::shape::shapes;
+use crate::{Response, message};
 
 shapes! { sasl_handshake_request:
     SaslHandshakeRequest { mechanism }

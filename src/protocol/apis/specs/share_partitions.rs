@@ -1,11 +1,12 @@
 //! The specs of the APIs for the records, start offsets and state of share partitions (KIP-932).
 
 use bytes::Bytes;
+use streamkeeper_base::types::ErrorCode;
 
 use super::injection::{is_replica_error, is_topic_error};
 use super::lists::{List, entry_bytes, fail_each, flat_list, flat_selection, partition_list};
 use super::{Injection, Item, Selection, Spec, Specified};
-use crate::protocol::messages::{
+use crate::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse, DeleteShareGroupStateRequest, DescribeShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsResponse, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
@@ -15,10 +16,9 @@ use crate::protocol::messages::{
     initialize_share_group_state_response, read_share_group_state_response, read_share_group_state_summary_response,
     share_acknowledge_response, share_fetch_request, share_fetch_response, write_share_group_state_response,
 };
-use crate::protocol::normalize::{check_topics, dedup_by, keys_of, leave_to_handler, merge_topics, respond_to_each};
-use crate::protocol::shape::shapes;
-use crate::protocol::{Response, message};
-use crate::types::ErrorCode;
+use crate::normalize::{check_topics, dedup_by, keys_of, leave_to_handler, merge_topics, respond_to_each};
+use crate::shape::shapes;
+use crate::{Response, message};
 
 /// Whether Kafka reports `error` on each share partition instead of on the request or its group.
 fn is_share_partition_error(error: ErrorCode) -> bool {

@@ -1,10 +1,11 @@
 //! Tests that the specs agree with themselves and with the API table, for every API and version.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::ItemKey;
-use crate::protocol::apis::CoordinatorType;
-use crate::protocol::errors::error_response;
-use crate::protocol::{ApiKey, samples};
-use crate::types::ErrorCode;
+use crate::apis::CoordinatorType;
+use crate::errors::error_response;
+use crate::{ApiKey, samples};
 
 #[test]
 fn entry_estimate_covers_what_an_error_response_allocates() {

@@ -1,18 +1,19 @@
 //! The specs of the APIs that describe, create and delete topics.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::injection::is_replica_error;
 use super::lists::{List, entry_bytes, fail_each, flat_list};
 use super::{Injection, Item, ItemKey, Selection, Spec, Specified};
-use crate::protocol::messages::{
+use crate::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse,
     DescribeTopicPartitionsRequest, MetadataRequest, MetadataResponse, create_partitions_response,
     create_topics_response, delete_topics_response, describe_topic_partitions_response, metadata_response,
 };
-use crate::protocol::normalize::{dedup_by, leave_to_handler};
-use crate::protocol::shape::shapes;
-use crate::protocol::versions::DELETE_TOPICS_IDS_SINCE;
-use crate::protocol::{Response, StrBytes, message};
-use crate::types::ErrorCode;
+use crate::normalize::{dedup_by, leave_to_handler};
+use crate::shape::shapes;
+use crate::versions::DELETE_TOPICS_IDS_SINCE;
+use crate::{Response, StrBytes, message};
 
 /// The first `Metadata` version whose response may have null topic names.
 const METADATA_NULL_NAMES_SINCE: i16 = 12;

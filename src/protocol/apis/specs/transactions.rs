@@ -1,18 +1,19 @@
 //! The specs of the APIs for producer ids and transactions.
 
+use streamkeeper_base::types::ErrorCode;
+
 use super::lists::{entry_bytes, fail_each, flat_list, partition_list, whole_request};
 use super::{Injection, Item, ItemKey, Selection, Spec, Specified};
-use crate::protocol::message;
-use crate::protocol::messages::{
+use crate::message;
+use crate::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, DescribeProducersRequest,
     DescribeTransactionsRequest, EndTxnRequest, InitProducerIdRequest, InitProducerIdResponse, ListTransactionsRequest,
     WriteTxnMarkersRequest, WriteTxnMarkersResponse, add_partitions_to_txn_request, add_partitions_to_txn_response,
     describe_producers_response, describe_transactions_response, write_txn_markers_response,
 };
-use crate::protocol::normalize::{check_topics, dedup, merge_topics};
-use crate::protocol::shape::shapes;
-use crate::protocol::versions::ADD_PARTITIONS_BATCHED_SINCE;
-use crate::types::ErrorCode;
+use crate::normalize::{check_topics, dedup, merge_topics};
+use crate::shape::shapes;
+use crate::versions::ADD_PARTITIONS_BATCHED_SINCE;
 
 shapes! { init_producer_id_request:
     InitProducerIdRequest {

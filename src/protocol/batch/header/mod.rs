@@ -7,9 +7,9 @@
 //! without recomputing the CRC.
 
 use bytes::{Buf, BufMut, BytesMut};
+use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 use super::{BatchError, Compression};
-use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The size of the base offset and length fields, which the length does not include.
 const LOG_OVERHEAD: usize = 12;
@@ -155,7 +155,8 @@ impl BatchHeader {
     /// The size of the header, in bytes.
     pub const LEN: usize = 61;
     /// The position of the first byte that the CRC covers.
-    pub(crate) const CRC_FROM: usize = ATTRIBUTES_AT;
+    #[doc(hidden)]
+    pub const CRC_FROM: usize = ATTRIBUTES_AT;
 
     /// Parses the header at the start of `bytes`. Does not check the CRC or the records.
     ///
@@ -201,7 +202,8 @@ impl BatchHeader {
     }
 
     /// The offset after the last record.
-    pub(crate) fn next_offset(&self) -> Offset {
+    #[doc(hidden)]
+    pub fn next_offset(&self) -> Offset {
         Offset(self.last_offset().0.saturating_add(1))
     }
 
@@ -253,7 +255,7 @@ impl BatchHeader {
 }
 
 /// Joins a header and a payload into a batch, filling in the length, magic and CRC.
-pub(crate) fn assemble(header: &BatchHeader, payload: &[u8]) -> Result<BytesMut, BatchError> {
+pub fn assemble(header: &BatchHeader, payload: &[u8]) -> Result<BytesMut, BatchError> {
     let mut batch = BytesMut::with_capacity(BatchHeader::LEN.saturating_add(payload.len()));
     batch.resize(BatchHeader::LEN, 0);
     batch.extend_from_slice(payload);

@@ -1,7 +1,7 @@
 //! Tests for parsing, checking and patching batch headers.
 
 use super::*;
-use crate::protocol::batch::{BatchBuilder, NewRecord};
+use crate::batch::{BatchBuilder, NewRecord};
 
 fn batch() -> BytesMut {
     let mut builder = BatchBuilder::new();

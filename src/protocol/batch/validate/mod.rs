@@ -14,6 +14,8 @@
 use std::borrow::Cow;
 
 use bytes::{Buf, Bytes, BytesMut};
+use streamkeeper_base::memory::{Budget, Purpose, Reservation};
+use streamkeeper_base::types::{ErrorCode, TimestampMs};
 
 use super::effort::{Effort, Exhausted};
 use super::header::assemble;
@@ -21,8 +23,6 @@ use super::stream::{decoder_bytes_within, reserve};
 use super::{
     BatchError, BatchHeader, BatchMeta, Compression, RecordShape, RecordShapes, TimestampType, set_max_timestamp,
 };
-use crate::memory::{Budget, Purpose, Reservation};
-use crate::types::{ErrorCode, TimestampMs};
 
 /// The upper bound on the decompressed size limit that is derived from `max.message.bytes`.
 const DECOMPRESSED_BYTES_CEILING: usize = 128 * 1024 * 1024;
@@ -99,9 +99,9 @@ pub struct Invalid {
 }
 
 /// Like [`Validated`], but borrows the batch if it needed no change.
-pub(crate) struct Checked<'a> {
-    pub(crate) meta: BatchMeta,
-    pub(crate) batch: Cow<'a, [u8]>,
+pub struct Checked<'a> {
+    pub meta: BatchMeta,
+    pub batch: Cow<'a, [u8]>,
 }
 
 impl Checked<'_> {
@@ -137,13 +137,13 @@ pub fn validate(records: &[u8], rules: &Rules<'_>) -> Result<Validated, Invalid>
 
 /// Validates a batch within the memory budget. Waits for the memory that the codecs need, and rejects a batch whose
 /// decoder needs more than the per-operation limit.
-pub(crate) fn validate_within(records: &[u8], rules: &Rules<'_>, budget: &Budget) -> Result<Validated, Invalid> {
+pub fn validate_within(records: &[u8], rules: &Rules<'_>, budget: &Budget) -> Result<Validated, Invalid> {
     validate_with_effort(records, rules, budget, &mut Effort::unlimited()).map(Checked::into_validated)
 }
 
 /// Validates a batch within the memory budget and the limit of `effort`. An unchanged batch is borrowed, not copied.
 /// The caller must discard the result if [`Effort::is_exhausted`].
-pub(crate) fn validate_with_effort<'a>(
+pub fn validate_with_effort<'a>(
     records: &'a [u8],
     rules: &Rules<'_>,
     budget: &Budget,

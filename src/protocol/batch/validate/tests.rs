@@ -1,9 +1,10 @@
 //! Tests for each batch validation rule. The expected errors are those that Kafka 4.4.0 returned for the same bytes,
 //! apart from the deviations listed in the parent module's documentation.
 
+use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId};
+
 use super::*;
-use crate::protocol::batch::{Attributes, BatchBuilder, NewRecord, RecordIter, records};
-use crate::types::{Offset, ProducerEpoch, ProducerId};
+use crate::batch::{Attributes, BatchBuilder, NewRecord, RecordIter, records};
 
 const NOW: i64 = 1_700_000_000_000;
 

@@ -1,12 +1,13 @@
 //! Golden bytes of ACLs, credentials and quotas.
 
-use super::line;
-use crate::state::access::ClientQuotaValue;
-use crate::storage::store::Key;
-use crate::types::access::{
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::types::access::{
     Acl, EntityName, Operation, PatternType, Permission, Quota, QuotaEntity, ResourceType, ScramCredentials,
 };
-use crate::types::{ScramCredential, ScramMechanism};
+use streamkeeper_base::types::{ScramCredential, ScramMechanism};
+use streamkeeper_state::access::ClientQuotaValue;
+
+use super::line;
 
 #[test]
 fn golden_values_of_access() {

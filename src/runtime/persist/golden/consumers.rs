@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{TOPIC, line};
-use crate::state::coordinator::consumer::records::{
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::stored::keys::Kind;
+use streamkeeper_base::types::{GroupId, InstanceId, TimestampMs, TopicName};
+use streamkeeper_state::coordinator::consumer::records::{
     ClassicMemberMetadata, ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
     ConsumerGroupMetadataValue, ConsumerGroupRegularExpressionValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue,
 };
-use crate::state::coordinator::consumer::{AssignedPartitions, Partitions};
-use crate::storage::store::Key;
-use crate::storage::store::keys::Kind;
-use crate::types::{GroupId, InstanceId, TimestampMs, TopicName};
+use streamkeeper_state::coordinator::consumer::{AssignedPartitions, Partitions};
+
+use super::{TOPIC, line};
 
 #[test]
 fn golden_values_of_consumer_groups() {

@@ -12,29 +12,28 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::protocol::mutations;
-use crate::state::coordinator::OffsetCommitValue;
-use crate::state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
-use crate::state::coordinator::streams::records::{
+use streamkeeper_base::stored::keys::Kind;
+use streamkeeper_base::stored::versions::Encoded;
+use streamkeeper_base::stored::{Key, envelope};
+use streamkeeper_base::types::{
+    GroupId, InstanceId, Lsn, MemberId, Offset, ProcessId, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicName,
+    TopicPartition, TransactionalId,
+};
+use streamkeeper_protocol::mutations;
+use streamkeeper_state::coordinator::OffsetCommitValue;
+use streamkeeper_state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
+use streamkeeper_state::coordinator::streams::records::{
     CopartitionGroup, Endpoint, GlobalStoreDescription, NodeDescription, StreamsGroupCurrentMemberAssignmentValue,
     StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMemberValue,
     StreamsGroupTargetAssignmentMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
     Subtopology, SubtopologyDescription, TopicInfo,
 };
-use crate::state::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, TaskSet, Tasks};
-use crate::state::metadata::{ClusterValue, ConfigValue, TopicValue};
-use crate::state::partitions::{
+use streamkeeper_state::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, TaskSet, Tasks};
+use streamkeeper_state::metadata::{ClusterValue, ConfigValue, TopicValue};
+use streamkeeper_state::partitions::{
     AbortedTransactionValue, LeaderEpochValue, LogEndOffsetValue, LogStartOffsetValue, ProducerStateValue,
 };
-use crate::state::transactions::{Producer, ProducerIdsValue, State, TransactionalIdValue};
-use crate::storage::store::keys::Kind;
-use crate::storage::store::versions::Encoded;
-use crate::storage::store::{Key, envelope};
-use crate::types::{
-    GroupId, InstanceId, Lsn, MemberId, Offset, ProcessId, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicName,
-    TopicPartition, TransactionalId,
-};
+use streamkeeper_state::transactions::{Producer, ProducerIdsValue, State, TransactionalIdValue};
 
 const TOPIC: TopicId = TopicId::from_bytes([0xaa; 16]);
 

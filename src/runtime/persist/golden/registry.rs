@@ -1,12 +1,13 @@
 //! Golden bytes of the schema registry's values.
 
-use super::line;
-use crate::schema::SchemaType;
-use crate::state::registry::{
+use streamkeeper_base::stored::Key;
+use streamkeeper_protocol::schema::SchemaType;
+use streamkeeper_state::registry::{
     CompatibilityLevel, CompatibilityPolicy, Contract, Mode, Reference, SchemaIdsValue, SchemaValue, SchemaValueV1,
     Settings, SubjectConfigValue, SubjectConfigValueV1, SubjectVersionValue,
 };
-use crate::storage::store::Key;
+
+use super::line;
 
 #[test]
 fn golden_values_of_the_registry() {

@@ -1,12 +1,13 @@
 //! Golden bytes of share group values.
 
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::stored::keys::Kind;
+use streamkeeper_base::types::{TimestampMs, TopicPartition};
+use streamkeeper_state::coordinator::share::Partitions;
+use streamkeeper_state::coordinator::share::records::*;
+use streamkeeper_state::share_partitions::{RecordState, Run, SharePartitionValue};
+
 use super::{TOPIC, line};
-use crate::state::coordinator::share::Partitions;
-use crate::state::coordinator::share::records::*;
-use crate::state::share_partitions::{RecordState, Run, SharePartitionValue};
-use crate::storage::store::Key;
-use crate::storage::store::keys::Kind;
-use crate::types::{TimestampMs, TopicPartition};
 
 #[test]
 fn golden_values_of_share_groups() {

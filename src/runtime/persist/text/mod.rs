@@ -10,23 +10,26 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use super::PersistError;
-use crate::state::access::ClientQuotaValue;
-use crate::state::coordinator::{OffsetCommitValue, group_records, values};
-use crate::state::metadata::{ClusterValue, ConfigValue, TopicValue};
-use crate::state::partitions::{
+use streamkeeper_base::stored::Key;
+use streamkeeper_base::stored::envelope::{self, Envelope};
+use streamkeeper_base::stored::keys::{GROUPS, KINDS, Scope};
+use streamkeeper_base::stored::versions::{self, Encoded, Versioned};
+use streamkeeper_base::types::access::{Acl, ScramCredentials};
+use streamkeeper_base::types::{
+    GroupId, Lsn, MemberId, Offset, ProducerId, TopicId, TopicName, TopicPartition, TransactionalId,
+};
+use streamkeeper_state::access::ClientQuotaValue;
+use streamkeeper_state::coordinator::{OffsetCommitValue, values};
+use streamkeeper_state::group_records;
+use streamkeeper_state::metadata::{ClusterValue, ConfigValue, TopicValue};
+use streamkeeper_state::partitions::{
     AbortedTransactionValue, LeaderEpochValue, LogEndOffsetValue, LogStartOffsetValue, ProducerStateValue,
 };
-use crate::state::registry::{SchemaIdsValue, SchemaValue, SubjectConfigValue, SubjectVersionValue};
-use crate::state::share_partitions::SharePartitionValue;
-use crate::state::transactions::{ProducerIdsValue, TransactionalIdValue};
-use crate::storage::store::Key;
-use crate::storage::store::envelope::{self, Envelope};
-use crate::storage::store::keys::{GROUPS, KINDS, Scope};
-use crate::storage::store::versions::{self, Encoded, Versioned};
-use crate::types::access::{Acl, ScramCredentials};
-use crate::types::{GroupId, Lsn, MemberId, Offset, ProducerId, TopicId, TopicName, TopicPartition, TransactionalId};
+use streamkeeper_state::registry::{SchemaIdsValue, SchemaValue, SubjectConfigValue, SubjectVersionValue};
+use streamkeeper_state::share_partitions::SharePartitionValue;
+use streamkeeper_state::transactions::{ProducerIdsValue, TransactionalIdValue};
+
+use super::PersistError;
 
 /// The JSON form of one record.
 #[derive(Debug, Serialize, Deserialize)]
@@ -172,26 +175,29 @@ pub(crate) fn from_line(line: &str) -> Result<(Bytes, Bytes), String> {
 
 fn read<T: Versioned>(key: &Key, key_bytes: &[u8], line: Line<Value>) -> Result<Bytes, String> {
     let lsn = line.lsn;
-    let value: T = versions::read((key, line))?;
+    let value: T = versions::read(ParsedLine { key, line })?;
     Ok(envelope::encode(key_bytes, key.record_type(), T::VERSION, lsn, &value))
 }
 
-impl Encoded for (&Key, Line<Value>) {
+struct ParsedLine<'a> {
+    key: &'a Key,
+    line: Line<Value>,
+}
+
+impl Encoded for ParsedLine<'_> {
     type Error = String;
 
     fn version(&self) -> u16 {
-        let (_, line) = self;
-        line.version
+        self.line.version
     }
 
     fn decode<T: DeserializeOwned>(self) -> Result<T, String> {
-        let (key, line) = self;
+        let Self { key, line } = self;
         serde_json::from_value(line.value).map_err(|error| format!("{key}: {error}"))
     }
 
     fn unknown_version(self) -> String {
-        let (_, line) = self;
-        format!("{} has unknown version {}", line.record, line.version)
+        format!("{} has unknown version {}", self.line.record, self.line.version)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Tests version upgrades with a value that has three versions, read from stored bytes and from dump lines.
 
+use streamkeeper_base::stored::envelope::EnvelopeError;
+use streamkeeper_storage::journal::Item;
+
 use super::*;
-use crate::runtime::persist::{StoredValue, item};
-use crate::storage::journal::Item;
-use crate::storage::store::envelope::EnvelopeError;
+use crate::persist::{StoredValue, item};
 
 #[derive(Serialize, Deserialize)]
 struct LimitV1 {
@@ -33,7 +34,7 @@ impl From<LimitV2> for Limit {
     }
 }
 
-versions::versions! { LimitV1 => LimitV2 => Limit; }
+streamkeeper_base::versions! { LimitV1 => LimitV2 => Limit; }
 
 const KEY: Key = Key::Cluster;
 

@@ -5,15 +5,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use streamkeeper_base::types::{Authorizer, MetadataImage, Rng, TimestampMs, TopicPartition};
+use streamkeeper_protocol::Response;
+use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
+use streamkeeper_state::{ReplyTo, RequestContext, partitions};
 
 use super::application::Application;
 use super::coverage::Coverage;
 use super::oracle::{Oracle, RecordTag};
-use crate::protocol::Response;
-use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
-use crate::runtime::{Input, Reply};
-use crate::state::{ReplyTo, RequestContext, partitions};
-use crate::types::{Authorizer, MetadataImage, Rng, TimestampMs, TopicPartition};
+use crate::{Input, Reply};
 
 /// The clients' retry back-off.
 pub(super) const RETRY_MS: i64 = 100;
@@ -164,7 +164,7 @@ pub(super) fn batch(now: i64, builder: BatchBuilder, tags: &[RecordTag]) -> (Bat
 }
 
 /// The base offset of an appended batch, or the error.
-pub(super) fn appended(reply: Reply) -> Result<crate::types::Offset, crate::types::ErrorCode> {
+pub(super) fn appended(reply: Reply) -> Result<streamkeeper_base::types::Offset, streamkeeper_base::types::ErrorCode> {
     match reply {
         Reply::Partitions(partitions::Reply::Appended { base_offset, .. }) => Ok(base_offset),
         Reply::Partitions(partitions::Reply::Rejected { error, .. }) => Err(error),

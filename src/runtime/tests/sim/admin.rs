@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context, response};
-use super::application::GROUP_UPDATES;
-use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use crate::protocol::messages::delete_topics_request::DeleteTopicState;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::{
+use streamkeeper_base::types::{CollectMap, ErrorCode, Offset, TopicPartition};
+use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::delete_topics_request::DeleteTopicState;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
 };
-use crate::protocol::{Response, message};
-use crate::runtime::{Input, Reply};
-use crate::state::{metadata, partitions};
-use crate::types::{CollectMap, ErrorCode, Offset, TopicPartition};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{metadata, partitions};
+
+use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context, response};
+use super::application::GROUP_UPDATES;
+use crate::{Input, Reply};
 
 /// The topics and their default partition counts.
 const TOPICS: [(&str, i32); 4] = [("events", 2), ("in", 4), ("in2", 2), ("scratch", 1)];

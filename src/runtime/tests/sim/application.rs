@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use streamkeeper_base::types::{MetadataImage, Rng};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{KeyValue, Topology};
+use streamkeeper_state::coordinator::streams::test_support::parse_topology;
+
 use super::actor::{Actor, NEVER, SimContext, SimRequest};
 use super::member::WorkUnit;
-use crate::protocol::message;
-use crate::protocol::messages::streams_group_heartbeat_request::{KeyValue, Topology};
-use crate::runtime::Reply;
-use crate::state::coordinator::streams::tests::script::parse_topology;
-use crate::types::{MetadataImage, Rng};
+use crate::Reply;
 
 /// The topologies that an application may have. `@` stands for the group id.
 const TOPOLOGIES: [&str; 6] = [

@@ -5,22 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use bytes::Bytes;
+use streamkeeper_base::types::{CollectMap, ErrorCode, MetadataImage, TopicId, TopicPartition};
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::messages::join_group_response::JoinGroupResponseMember;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use streamkeeper_protocol::messages::{
+    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest, SyncGroupResponse,
+};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::coordinator;
 
 use super::actor::{SimContext, SimRequest, context};
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit, work_units};
 use super::subscription::{decode_assignment, encode_assignment, encode_subscription, subscribed_topics};
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::messages::join_group_response::JoinGroupResponseMember;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use crate::protocol::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest, SyncGroupResponse,
-};
-use crate::protocol::{Response, message};
-use crate::runtime::Input;
-use crate::state::coordinator;
-use crate::types::{CollectMap, ErrorCode, MetadataImage, TopicId, TopicPartition};
+use crate::Input;
 
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";

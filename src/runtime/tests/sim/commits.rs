@@ -4,15 +4,16 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use streamkeeper_base::types::{CollectMap, ErrorCode, TopicId, TopicPartition};
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use streamkeeper_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
+use streamkeeper_protocol::{Response, message, topic_id, wire_uuid};
+use streamkeeper_state::coordinator;
+
 use super::actor::{SimContext, SimRequest, context};
 use super::offset_oracle::OffsetOracle;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
-use crate::protocol::{Response, message, topic_id, wire_uuid};
-use crate::runtime::Input;
-use crate::state::coordinator;
-use crate::types::{CollectMap, ErrorCode, TopicId, TopicPartition};
+use crate::Input;
 
 /// The errors expected when a member has been removed, has a stale epoch, or its topic was deleted.
 const EXPECTED_ERRORS: [ErrorCode; 7] = [

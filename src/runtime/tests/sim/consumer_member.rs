@@ -5,15 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicId, TopicPartition};
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use streamkeeper_protocol::{Response, message, topic_id, wire_uuid};
+use streamkeeper_state::coordinator;
+
 use super::actor::{SimContext, SimRequest, context};
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit, work_units};
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
-use crate::protocol::{Response, message, topic_id, wire_uuid};
-use crate::runtime::Input;
-use crate::state::coordinator;
-use crate::types::{ErrorCode, MetadataImage, TopicId, TopicPartition};
+use crate::Input;
 
 /// The subscription regex and the name prefix that it matches.
 const PATTERN: (&str, &str) = ("in.*", "in");

@@ -1,9 +1,10 @@
 //! The fault rates and broker config of a run, both derived from the seed.
 
+use streamkeeper_base::config::{Config, DEV_SETTINGS};
+use streamkeeper_base::types::Rng;
+use streamkeeper_state::coordinator::harness::config;
+
 use super::application::BROKER_UPDATES;
-use crate::config::{Config, DEV_SETTINGS};
-use crate::state::coordinator::harness::config;
-use crate::types::Rng;
 
 /// The fault rates of one run. Each is zero in many runs, so that one kind of fault does not mask another (swarm
 /// testing).

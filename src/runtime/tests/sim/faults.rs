@@ -1,10 +1,11 @@
 //! Fault injection for the broker process, its storage and the client processes.
 
+use streamkeeper_storage::disk::sim::Fault;
+use streamkeeper_storage::store::mem;
+
 use super::fault_profile::FaultKind;
 use super::world::{Connection, Event, World};
-use crate::runtime::{Durability, Failure};
-use crate::storage::disk::sim::Fault;
-use crate::storage::store::mem;
+use crate::{Durability, Failure};
 
 /// A substring of each fatal broker error, and the coverage point that it hits.
 const FAILURES: [(&str, &str); 6] = [

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::Lsn;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+use streamkeeper_state::{ReplyTo, coordinator};
+
 use super::node::Storage;
-use crate::config::Config;
-use crate::protocol::message;
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::runtime::handle::Submission;
-use crate::runtime::tests::workload::context;
-use crate::runtime::{Expiry, Input};
-use crate::state::{ReplyTo, coordinator};
-use crate::types::Lsn;
+use crate::handle::Submission;
+use crate::tests::workload::context;
+use crate::{Expiry, Input};
 
 fn heartbeat(epoch: i32) -> Input {
     let request = message!(ConsumerGroupHeartbeatRequest {

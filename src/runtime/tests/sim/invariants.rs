@@ -4,16 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use streamkeeper_base::types::{GroupId, Lsn};
+use streamkeeper_state::coordinator::test_support::Epochs;
+use streamkeeper_state::coordinator::{Coordinator, Record};
+use streamkeeper_storage::journal::{Entry, Item};
+
 use super::actor::Actor;
 use super::coverage::Coverage;
 use super::member::{Member, WorkUnit};
 use super::node::SessionEvent;
-use crate::runtime::engine::Engine;
-use crate::runtime::persist;
-use crate::state::coordinator::test_support::Epochs;
-use crate::state::coordinator::{Coordinator, Record};
-use crate::storage::journal::{Entry, Item};
-use crate::types::{GroupId, Lsn};
+use crate::engine::Engine;
+use crate::persist;
 
 pub(super) struct InvariantChecker {
     groups: Vec<String>,

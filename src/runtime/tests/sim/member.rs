@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{MetadataImage, TopicPartition};
+use streamkeeper_protocol::Response;
+
 use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, response};
 use super::commits::{CommitContext, Commits};
 use super::world::DELAY_MS_MAX;
-use crate::protocol::Response;
-use crate::runtime::Reply;
-use crate::types::{MetadataImage, TopicPartition};
+use crate::Reply;
 
 /// Maximum downtime of a member after the faults have stopped.
 const RESTART_MS_MAX: i64 = 3_000;

@@ -39,6 +39,7 @@ mod producer;
 mod recovery;
 mod restored;
 mod share_member;
+mod slow_assertions;
 mod storage_model;
 mod streams_invariants;
 mod streams_member;
@@ -56,10 +57,9 @@ use actor::SimContext;
 use coverage::{COVERAGE_POINTS, Coverage};
 use fault_profile::{FaultProfile, random_config};
 use oracle::Oracle;
+use streamkeeper_base::types::{Rng, seeds};
 use workload::Workload;
 use world::World;
-
-use crate::types::{Rng, seeds};
 
 /// The default number of seeds.
 const SEEDS: u64 = 300;

@@ -4,12 +4,13 @@
 //! It keeps going after the faults have stopped, until all other clients have finished. They must therefore make
 //! progress next to it.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::Response;
+use streamkeeper_state::{Limits, ReplyTo};
+
 use super::actor::{Actor, NEVER, SimContext, SimRequest};
-use crate::protocol::Response;
-use crate::runtime::tests::requests;
-use crate::runtime::{Input, Reply};
-use crate::state::{Limits, ReplyTo};
-use crate::types::ErrorCode;
+use crate::tests::requests;
+use crate::{Input, Reply};
 
 const PARTITIONS: i32 = 40;
 /// The neighbor does not send while this many requests are queued. This models the network layer, which stops reading

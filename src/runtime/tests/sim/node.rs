@@ -1,12 +1,21 @@
 //! The simulated broker. It drives the real batcher, committer and checkpointer from one thread, one step
 //! at a time in virtual time.
 
-use std::path::PathBuf;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{
+    ErrorCode, GroupId, Lsn, MemberId, MetadataImage, Offset, Rng, TimestampMs, TopicPartition,
+};
+use streamkeeper_protocol::Response;
+use streamkeeper_state::ReplyTo;
+use streamkeeper_storage::disk::sim::SimDisk;
+use streamkeeper_storage::journal::Entry;
+use streamkeeper_storage::log::Logs;
+use streamkeeper_storage::store::{Change, KvStore, MemStore, StoreError, Visit};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -14,32 +23,17 @@ use super::actor::SimRequest;
 use super::coverage::Coverage;
 use super::fault_profile::FaultProfile;
 use super::world::RequestId;
-use crate::config::Config;
-use crate::metrics::Metrics;
-use crate::protocol::Response;
-use crate::runtime::checkpoint::policy::CheckpointPolicy;
-use crate::runtime::checkpoint::{self, Checkpointer};
-use crate::runtime::commit::appender::Appender;
-use crate::runtime::commit::staged::{StagedBatches, SyncJob};
-use crate::runtime::commit::{CommitBatch, Committer};
-use crate::runtime::disk_space::{DiskMonitor, LowDiskSpace};
-use crate::runtime::engine::inputs::Outcome;
-use crate::runtime::engine::{Engine, Identity};
-use crate::runtime::handle::{Handle, Shared, Submission};
-use crate::runtime::progress::Progress;
-use crate::runtime::recovery::loader::{self, Recovered, RecoverySource};
-use crate::runtime::sequencer::batching::Batcher;
-use crate::runtime::{BATCHES_QUEUED_MAX, Clock, Durability, Failure, OpenError, Options, Reply, Status, Unavailable};
-use crate::state::ReplyTo;
-use crate::state::coordinator::Assignors;
-use crate::storage::disk::Disk;
-use crate::storage::disk::sim::SimDisk;
-use crate::storage::journal::Entry;
-use crate::storage::log::Logs;
-use crate::storage::store::{Change, KvStore, MemStore, StoreError, Visit};
-use crate::types::{
-    ClusterId, ErrorCode, GroupId, Lsn, MemberId, MetadataImage, Offset, Rng, TimestampMs, TopicPartition,
-};
+use crate::checkpoint::{self, Checkpointer};
+use crate::commit::staged::SyncJob;
+use crate::commit::{CommitBatch, Committer};
+use crate::disk_space::{DiskMonitor, LowDiskSpace};
+use crate::engine::Engine;
+use crate::engine::inputs::Outcome;
+use crate::handle::Submission;
+use crate::sequencer::batching::Batcher;
+pub(crate) use crate::stepped::{Loaded, load};
+use crate::stepped::{Parts, empty_disk};
+use crate::{Failure, OpenError, Reply, Unavailable};
 
 /// The name of a step, and its coverage point.
 pub(super) const OVERTAKING_SYNC: &str = "a segment sync overtakes another";
@@ -109,10 +103,7 @@ pub(super) enum SessionEvent {
 
 impl Storage {
     pub(super) fn empty(seed: u64) -> Self {
-        let disk = SimDisk::for_seed(seed);
-        disk.create_dir_all(&data_dir()).unwrap();
-        disk.sync_dir(&PathBuf::from("/")).unwrap();
-        Self { disk, store: MemStore::default() }
+        Self { disk: empty_disk(seed), store: MemStore::default() }
     }
 
     /// Returns an independent copy of the storage as a crash would leave it, or as a power loss would if `power_loss`
@@ -164,86 +155,12 @@ impl KvStore for ReversedStore {
     }
 }
 
-/// Recovers a broker from a disk and a KV store.
-pub(crate) fn load(
-    disk: &SimDisk,
-    store: Box<dyn KvStore>,
-    config: &Arc<Config>,
-    clock: Clock,
-    seed: u64,
-) -> Result<Loaded, OpenError> {
-    static METRICS: OnceLock<Arc<Metrics>> = OnceLock::new();
-    let options = Options {
-        data_dir: data_dir(),
-        durability: Durability::configured(config),
-        config: Arc::clone(config),
-        clock,
-        seed,
-        metrics: Arc::clone(METRICS.get_or_init(|| Arc::new(Metrics::new().unwrap()))),
-        assignors: Assignors::default(),
-        predecessor: None,
-    };
-    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let source = RecoverySource {
-        disk: Arc::clone(&disk),
-        journal_dir: data_dir().join("journal"),
-        logs_dir: data_dir().join("logs"),
-        store,
-        identity: Identity { cluster_id: ClusterId::from("simulated"), node_id: 1 },
-        // Under the smaller limits, files are closed and reopened constantly.
-        open_files_max: [4, 16, 512][usize::try_from(seed % 3).unwrap()],
-    };
-    Ok(Loaded { recovered: loader::recover(&options, source, Rng::from_seed(seed))?, options, disk })
-}
-
-/// Starts an empty runtime on a tokio task instead of threads, so that it follows tokio's virtual time. It never
-/// checkpoints.
-pub(crate) fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Handle {
-    config.checkpoint_interval_ms = i64::MAX;
-    let config = Arc::new(config);
-    let Storage { disk, store } = Storage::empty(seed);
-    let node = load(&disk, Box::new(store), &config, clock, seed).unwrap().start(0);
-    let Node { mut batcher, mut committer, image, logs, clock, .. } = node;
-    let (inbox, mut queued) = mpsc::channel(500);
-    let handle = Handle { shared: Arc::new(Shared::minimal(inbox, image, config, logs, clock.clone())) };
-    tokio::spawn(async move {
-        loop {
-            let work = tokio::select! {
-                biased;
-                Some(work) = queued.recv() => work,
-                () = clock.sleep_until(batcher.next_deadline().unwrap()) => Vec::new(),
-            };
-            commit_now(&mut committer, batcher.next_batch(&clock, work.into_iter(), Lsn(0)));
-            while batcher.has_backlog() {
-                commit_now(&mut committer, batcher.next_batch(&clock, std::iter::empty(), Lsn(0)));
-            }
-        }
-    });
-    handle
-}
-
-fn commit_now(committer: &mut Committer, batch: CommitBatch) {
-    committer.stage(batch).map_err(|failed| failed.1).unwrap().into_iter().for_each(SyncJob::run);
-    committer.group_commit().map_err(|failed| failed.1).unwrap();
-}
-
-fn data_dir() -> PathBuf {
-    PathBuf::from("/data")
-}
-
-/// A broker that has been loaded but not started.
-pub(crate) struct Loaded {
-    recovered: Recovered,
-    options: Options,
-    disk: Arc<dyn Disk>,
-}
-
 impl Loaded {
     pub(crate) fn engine(&self) -> &Engine {
         &self.recovered.engine
     }
 
-    pub(super) fn with_limits(mut self, limits: crate::state::Limits) -> Self {
+    pub(super) fn with_limits(mut self, limits: streamkeeper_state::Limits) -> Self {
         self.recovered.engine.env.limits = limits;
         self
     }
@@ -255,61 +172,20 @@ impl Loaded {
     }
 
     pub(super) fn start(self, now: i64) -> Node {
-        let Self { recovered, options, disk } = self;
-        let reserved_bytes = options.config.disk_free_min_bytes;
-        let disk_monitor = Arc::new(DiskMonitor::new(disk, data_dir(), reserved_bytes, Arc::clone(&options.metrics)));
-        let progress = Arc::new(Progress::new(recovered.engine.last_lsn()));
-        progress.journal_bytes.store(recovered.journal.consumed_bytes(), Ordering::Release);
-        let (image, image_rx) = watch::channel(Arc::clone(recovered.engine.image()));
-        let (status, _) = watch::channel(Status::Serving);
-        let (to_committer, batches) = mpsc::channel(BATCHES_QUEUED_MAX);
-        let (checkpoints, jobs) = mpsc::channel(1);
-        let (done, checkpoint_lsn_rx) = watch::channel(recovered.checkpoint_lsn);
-        let metrics = &options.metrics;
-        let committer = Committer {
-            journal: recovered.journal,
-            batches,
-            appender: Appender::new(recovered.log_writer, &options),
-            staged: StagedBatches::default(),
-            checkpoints,
-            logs: Arc::clone(&recovered.logs),
-            progress: Arc::clone(&progress),
-            image,
-            access: watch::Sender::default(),
-            registry: watch::Sender::default(),
-            published_lsn: watch::channel(Lsn(0)).0,
-            last_checkpoint: Lsn(0),
-            status: status.clone(),
-            durability: options.durability,
-            loss_marker: recovered.loss_marker,
-            crashed: Arc::new(AtomicBool::new(false)),
-            space: Arc::clone(&disk_monitor),
-            metrics: Arc::clone(metrics),
-        };
-        let checkpointer = Checkpointer {
-            store: recovered.store,
-            jobs,
-            progress: Arc::clone(&progress),
-            status,
-            done,
-            space_wait: recovered.space_wait,
-            space: Arc::clone(&disk_monitor),
-            metrics: Arc::clone(metrics),
-            dumps: None,
-        };
-        let policy = CheckpointPolicy::of(&options.config);
+        let reserved_bytes = self.options.config.disk_free_min_bytes;
+        let Parts { batcher, to_committer, committer, checkpointer, checkpointed, disk_monitor, image, logs, clock } =
+            self.into_parts();
         Node {
-            batcher: Batcher::after_load(recovered.engine, recovered.dirty, progress, policy, Arc::clone(metrics))
-                .with_disk_monitor(&disk_monitor),
+            batcher,
             to_committer,
             committer,
             checkpointer,
-            checkpointed: checkpoint_lsn_rx,
+            checkpointed,
             low_disk_space: disk_monitor.low_disk_space(),
             disk_monitor,
-            image: image_rx,
-            logs: recovered.logs,
-            clock: options.clock,
+            image,
+            logs,
+            clock,
             now,
             inbox: Vec::new(),
             in_flight: Vec::new(),

@@ -1,15 +1,16 @@
 //! A model client of a group without members, like an admin tool. It commits offsets, fetches them, and occasionally
 //! deletes the group.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use streamkeeper_protocol::messages::{DeleteGroupsRequest, OffsetCommitRequest, OffsetFetchRequest};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{ReplyTo, coordinator};
+
 use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context, response};
 use super::offset_oracle::OffsetOracle;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::{DeleteGroupsRequest, OffsetCommitRequest, OffsetFetchRequest};
-use crate::protocol::{Response, message};
-use crate::runtime::{Input, Reply};
-use crate::state::{ReplyTo, coordinator};
-use crate::types::ErrorCode;
+use crate::{Input, Reply};
 
 /// The number of partitions in each commit.
 const PARTITIONS: i32 = 2;

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use streamkeeper_base::types::{MetadataImage, Offset, TopicPartition};
+use streamkeeper_protocol::batch::{BatchHeader, RecordIter, records};
+use streamkeeper_storage::log::{Logs, PartitionLog, ReadLimit};
+
 use super::offset_oracle::OffsetOracle;
-use crate::protocol::batch::{BatchHeader, RecordIter, records};
-use crate::storage::log::{Logs, PartitionLog, ReadLimit};
-use crate::types::{MetadataImage, Offset, TopicPartition};
 
 /// The payload that identifies a record. `transaction` is 0 for a non-transactional record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
+use streamkeeper_protocol::batch::BatchBuilder;
+use streamkeeper_protocol::messages::InitProducerIdRequest;
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::{partitions, transactions};
+
 use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, appended, batch, context, response};
 use super::oracle::RecordTag;
-use crate::protocol::batch::BatchBuilder;
-use crate::protocol::messages::InitProducerIdRequest;
-use crate::protocol::{Response, message};
-use crate::runtime::{Input, Reply};
-use crate::state::{partitions, transactions};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
+use crate::{Input, Reply};
 
 pub(super) struct Producer {
     name: u64,

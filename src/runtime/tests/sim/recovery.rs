@@ -2,8 +2,9 @@
 
 use std::fmt::Debug;
 
-use crate::runtime::engine::Engine;
-use crate::state::coordinator::harness;
+use streamkeeper_state::coordinator::harness;
+
+use crate::engine::Engine;
 
 /// Asserts that two engines have the same hard state. The LSNs stored inside that state are ignored, but the engines'
 /// last LSNs must match.

@@ -3,14 +3,15 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::Lsn;
+use streamkeeper_state::registry::{Record, SchemaIdsValue};
+use streamkeeper_storage::disk::{Disk, OpenMode};
+use streamkeeper_storage::journal::Item;
+use streamkeeper_storage::store::{Change, KvStore};
+
 use super::node::{Loaded, Storage};
-use crate::config::Config;
-use crate::runtime::persist;
-use crate::state::registry::{Record, SchemaIdsValue};
-use crate::storage::disk::{Disk, OpenMode};
-use crate::storage::journal::Item;
-use crate::storage::store::{Change, KvStore};
-use crate::types::Lsn;
+use crate::persist;
 
 /// A KV store whose last schema id is 7, and a blank journal.
 fn restored_storage() -> Storage {

@@ -10,16 +10,17 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 
-use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context};
-use crate::protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
-use crate::protocol::{Response, message, topic_id};
-use crate::runtime::{Input, Reply};
-use crate::state::share_partitions::{
+use streamkeeper_base::types::{CollectMap, ErrorCode, TopicPartition};
+use streamkeeper_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use streamkeeper_protocol::{Response, message, topic_id};
+use streamkeeper_state::share_partitions::{
     self, AcknowledgeType, AcquireLimits, AcquiredRecords, Available, ConnectionId, FetchedBatch, OPEN_EPOCH,
     SessionId, SessionUpdate, ShareRequest,
 };
-use crate::state::{ReplyTo, coordinator};
-use crate::types::{CollectMap, ErrorCode, TopicPartition};
+use streamkeeper_state::{ReplyTo, coordinator};
+
+use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context};
+use crate::{Input, Reply};
 
 const DELIVERY_COUNT_LIMIT: i16 = 5;
 const MAX_RECORDS: i64 = 100;
@@ -120,7 +121,7 @@ impl ShareMember {
         self.update_acknowledged(|record| record.acknowledgements += 1);
         let acks = self.held.iter().map(|(_, offset, ack_type)| (*offset..offset + 1, *ack_type));
         let begin = ShareRequest {
-            authorizer: crate::types::Authorizer::default(),
+            authorizer: streamkeeper_base::types::Authorizer::default(),
             session: self.id.clone(),
             epoch: self.session_epoch,
             connection: ConnectionId(0),

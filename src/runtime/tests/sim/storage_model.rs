@@ -9,22 +9,22 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{CollectMap, Lsn, Offset, Rng, TopicPartition};
+use streamkeeper_state::{ReplyTo, metadata, partitions};
+use streamkeeper_storage::disk::sim::Fault;
+use streamkeeper_storage::journal::Item;
+use streamkeeper_storage::log::{BackgroundWrite, ReadLimit};
+use streamkeeper_storage::store::power_loss;
 
 use super::admin::deletion;
 use super::node::{Node, Storage};
-use crate::config::Config;
-use crate::runtime::checkpoint::{self, Job};
-use crate::runtime::commit::staged::SyncJob;
-use crate::runtime::engine::Engine;
-use crate::runtime::handle::Submission;
-use crate::runtime::tests::workload::{self, TOPIC, context};
-use crate::runtime::{Failure, Input};
-use crate::state::{ReplyTo, metadata, partitions};
-use crate::storage::disk::sim::Fault;
-use crate::storage::journal::Item;
-use crate::storage::log::{BackgroundWrite, ReadLimit};
-use crate::storage::store::power_loss;
-use crate::types::{CollectMap, Lsn, Offset, Rng, TopicPartition};
+use crate::checkpoint::{self, Job};
+use crate::commit::staged::SyncJob;
+use crate::engine::Engine;
+use crate::handle::Submission;
+use crate::tests::workload::{self, TOPIC, context};
+use crate::{Failure, Input};
 
 const TO: ReplyTo = ReplyTo(0);
 
@@ -64,8 +64,11 @@ impl Model {
     fn start(&mut self) -> Node {
         let mut config = Config::default();
         self.is_relaxed = self.rng.below(2) == 0;
-        config.durability =
-            if self.is_relaxed { crate::config::Durability::Relaxed } else { crate::config::Durability::Synced };
+        config.durability = if self.is_relaxed {
+            streamkeeper_base::config::Durability::Relaxed
+        } else {
+            streamkeeper_base::config::Durability::Synced
+        };
         config.journal_bypass_min_bytes = self.pick(&[1, 4_000, 10_000]);
         config.journal_max_bytes = 1 << 21;
         config.checkpoint_interval_ms = self.pick(&[1, 5, 30]);

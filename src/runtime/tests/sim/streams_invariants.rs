@@ -8,19 +8,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{Lsn, MemberId};
+use streamkeeper_state::coordinator::Record;
+use streamkeeper_state::coordinator::streams::assignor::PendingMoves;
+use streamkeeper_state::coordinator::streams::records::StreamsGroupTopologyValue;
+use streamkeeper_state::coordinator::streams::test_support::{MemberView, is_topology};
+use streamkeeper_state::coordinator::streams::{StreamsGroup, StreamsGroupState};
+use streamkeeper_storage::journal::{Entry, Item};
+
 use super::actor::SimContext;
 use super::application::Application;
 use super::coverage::Coverage;
 use super::streams_moves::{Copies, check_balance};
-use crate::runtime::engine::Engine;
-use crate::runtime::persist;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::streams::assignor::PendingMoves;
-use crate::state::coordinator::streams::records::StreamsGroupTopologyValue;
-use crate::state::coordinator::streams::tests::test_support::{MemberView, is_topology};
-use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState};
-use crate::storage::journal::{Entry, Item};
-use crate::types::{Lsn, MemberId};
+use crate::engine::Engine;
+use crate::persist;
 
 /// Checks one streams group.
 pub(super) struct StreamsChecker {

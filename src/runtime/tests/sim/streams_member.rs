@@ -5,18 +5,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicPartition};
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{TaskIds, TaskOffset, Topology};
+use streamkeeper_protocol::messages::{
+    StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
+};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::coordinator;
+
 use super::actor::{RETRY_MS, SimContext, SimRequest, context};
 use super::application::Release;
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit};
-use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, TaskOffset, Topology};
-use crate::protocol::messages::{
-    StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
-};
-use crate::protocol::{Response, message};
-use crate::runtime::Input;
-use crate::state::coordinator;
-use crate::types::{ErrorCode, MetadataImage, TopicPartition};
+use crate::Input;
 
 /// The end offset of every changelog.
 const END_OFFSET: i64 = 1_000_000;

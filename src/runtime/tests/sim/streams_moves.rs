@@ -6,15 +6,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::config::{GroupConfig, HIGHLY_AVAILABLE};
+use streamkeeper_base::types::MemberId;
+use streamkeeper_state::coordinator::streams::StreamsGroup;
+use streamkeeper_state::coordinator::streams::tasks::TaskSet;
+use streamkeeper_state::coordinator::streams::test_support::MemberView;
+
 use super::application::Application;
 use super::coverage::Coverage;
 use super::member::WorkUnit;
-use crate::config::{GroupConfig, HIGHLY_AVAILABLE};
-use crate::runtime::engine::Engine;
-use crate::state::coordinator::streams::StreamsGroup;
-use crate::state::coordinator::streams::tasks::TaskSet;
-use crate::state::coordinator::streams::tests::test_support::MemberView;
-use crate::types::MemberId;
+use crate::engine::Engine;
 
 /// The members' caught-up copies of each task, as of the last commit batch.
 #[derive(Default)]

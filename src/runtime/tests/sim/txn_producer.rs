@@ -3,21 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionalId};
+use streamkeeper_protocol::batch::BatchBuilder;
+use streamkeeper_protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use streamkeeper_protocol::messages::{EndTxnRequest, InitProducerIdRequest, TxnOffsetCommitRequest};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::partitions;
+use streamkeeper_state::transactions::{self, IfNotAdded, TxnWrite};
+
 use super::actor::{Actor, Duplication, NEVER, RETRY_MS, SimContext, SimRequest, appended, batch, context, response};
 use super::offset_committer;
 use super::offset_oracle::OffsetOracle;
 use super::oracle::{RecordTag, TxnStatus};
 use super::world::DELAY_MS_MAX;
-use crate::protocol::batch::BatchBuilder;
-use crate::protocol::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
-};
-use crate::protocol::messages::{EndTxnRequest, InitProducerIdRequest, TxnOffsetCommitRequest};
-use crate::protocol::{Response, message};
-use crate::runtime::{Input, Reply};
-use crate::state::partitions;
-use crate::state::transactions::{self, IfNotAdded, TxnWrite};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionalId};
+use crate::{Input, Reply};
 
 /// The number of partitions for which the producer commits offsets. It uses its transactional id as the group id.
 const PARTITIONS: usize = 2;

@@ -1,5 +1,8 @@
 //! The workload: the set of model clients in a run, chosen by the seed.
 
+use streamkeeper_base::config::Config;
+use streamkeeper_state::Limits;
+
 use super::actor::{Actor, SimContext};
 use super::admin::Admin;
 use super::application::{Application, BROKER_UPDATES, Deployer};
@@ -12,8 +15,6 @@ use super::producer::Producer;
 use super::share_member;
 use super::streams_member::StreamsMember;
 use super::txn_producer::TxnProducer;
-use crate::config::Config;
-use crate::state::Limits;
 
 /// Maximum number of members across all groups.
 const MEMBERS_MAX: u64 = 20;

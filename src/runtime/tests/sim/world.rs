@@ -6,6 +6,10 @@ use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::Rng;
+use streamkeeper_state::Limits;
+
 use super::actor::{Actor, Duplication, SimContext, SimRequest};
 use super::fault_profile::FaultProfile;
 use super::invariants::InvariantChecker;
@@ -14,10 +18,7 @@ use super::node::{Node, SessionEvent, Storage};
 use super::recovery::assert_same;
 use super::streams_invariants::StreamsChecker;
 use super::workload::Workload;
-use crate::config::Config;
-use crate::runtime::{Durability, Reply, Unavailable, persist};
-use crate::state::Limits;
-use crate::types::Rng;
+use crate::{Durability, Reply, Unavailable, persist};
 
 /// The clients' request timeout.
 pub(super) const REQUEST_TIMEOUT_MS: i64 = 4_000;

@@ -6,25 +6,27 @@ mod relaxed;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::super::{Clock, Durability, Handle, Input, Reply, Runtime};
-use super::harness::Harness;
-use super::workload::context;
-use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord, RecordIter, records};
-use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use crate::protocol::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
-};
-use crate::protocol::messages::{
-    CreateTopicsRequest, DescribeTransactionsRequest, EndTxnRequest, InitProducerIdRequest, TxnOffsetCommitRequest,
-};
-use crate::protocol::{Response, message};
-use crate::state::transactions::{self, IfNotAdded, TxnWrite};
-use crate::state::{ReplyTo, metadata, partitions};
-use crate::storage::log::{PartitionLog, ReadLimit};
-use crate::storage::store::power_loss;
-use crate::types::{
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::types::{
     CollectMap, ErrorCode, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicPartition, TransactionalId,
 };
+use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord, RecordIter, records};
+use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use streamkeeper_protocol::messages::{
+    CreateTopicsRequest, DescribeTransactionsRequest, EndTxnRequest, InitProducerIdRequest, TxnOffsetCommitRequest,
+};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_state::transactions::{self, IfNotAdded, TxnWrite};
+use streamkeeper_state::{ReplyTo, metadata, partitions};
+use streamkeeper_storage::log::{PartitionLog, ReadLimit};
+use streamkeeper_storage::store::power_loss;
+
+use super::super::{Durability, Handle, Input, Reply, Runtime};
+use super::harness::Harness;
+use super::workload::context;
 
 const STEPS: usize = 250;
 const PRODUCERS: usize = 3;

@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::types::Lsn;
+use streamkeeper_protocol::schema::SchemaType;
+use streamkeeper_state::registry::{self, Change, Registration, SchemaValue};
+use streamkeeper_storage::disk::sim::SimDisk;
+use streamkeeper_storage::disk::{Disk, OpenMode};
+
 use super::*;
-use crate::runtime::recovery::loader;
-use crate::schema::SchemaType;
-use crate::state::registry::{self, Change, Registration, SchemaValue};
-use crate::storage::disk::sim::SimDisk;
-use crate::storage::disk::{Disk, OpenMode};
-use crate::types::Lsn;
+use crate::recovery::loader;
 
 /// No checkpoint or compaction starts by itself, and a compaction removes as much as it can.
 const SETTINGS: [(&str, &str); 5] = [

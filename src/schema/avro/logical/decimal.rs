@@ -2,7 +2,7 @@
 
 use std::iter::repeat_n;
 
-use crate::schema::Value;
+use crate::Value;
 
 /// Maximum size of a value that is converted, because the conversion takes quadratic time.
 pub(super) const BYTES_MAX: usize = 64;
@@ -12,14 +12,14 @@ const SCALE_MAX: u16 = 1000;
 
 /// The type that holds the bytes of a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::schema::avro) enum Storage {
+pub(in crate::avro) enum Storage {
     /// `bytes`, in which a decimal is as short as possible.
     Bytes,
     Fixed,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(in crate::schema::avro) struct Decimal {
+pub(in crate::avro) struct Decimal {
     precision: u16,
     scale: u16,
 }
@@ -43,7 +43,7 @@ impl Decimal {
 
     /// Appends `bytes` as a JSON number. If `to_bytes` could not convert that number back to the same bytes, appends
     /// nothing and returns `None`.
-    pub(in crate::schema::avro) fn push(self, out: &mut String, bytes: &[u8], storage: Storage) -> Option<()> {
+    pub(in crate::avro) fn push(self, out: &mut String, bytes: &[u8], storage: Storage) -> Option<()> {
         let is_too_long = storage == Storage::Bytes && has_redundant_sign(bytes);
         if bytes.len() > BYTES_MAX || is_too_long {
             return None;
@@ -73,7 +73,7 @@ impl Decimal {
     }
 
     /// Converts a JSON number to `size` bytes, or to as few as possible.
-    pub(in crate::schema::avro) fn to_bytes(self, number: &str, size: Option<usize>) -> Option<Vec<u8>> {
+    pub(in crate::avro) fn to_bytes(self, number: &str, size: Option<usize>) -> Option<Vec<u8>> {
         let digits = self.unscaled_digits(number)?;
         let mut bytes = convert_base(&digits, 10, 256);
         bytes.resize(bytes.len().max(size.unwrap_or(0)) + 1, 0);
@@ -117,13 +117,13 @@ impl Decimal {
     }
 
     /// Describes the numbers that fit, for error messages.
-    pub(in crate::schema::avro) fn expectation(self) -> String {
+    pub(in crate::avro) fn expectation(self) -> String {
         format!("a decimal with at most {} digits, {} of them after the point", self.precision, self.scale)
     }
 }
 
 /// The value of a JSON number that is an integer, also if it is written like `1.0` or `1e3`.
-pub(in crate::schema::avro) fn integer(number: &str) -> Option<i64> {
+pub(in crate::avro) fn integer(number: &str) -> Option<i64> {
     if let Ok(integer) = number.parse() {
         return Some(integer);
     }

@@ -8,7 +8,7 @@ mod decimal;
 mod temporal;
 
 use super::primitive::Primitive;
-use crate::schema::Value;
+use crate::Value;
 pub(super) use decimal::{Decimal, Storage, integer};
 pub(super) use temporal::Temporal;
 

@@ -10,7 +10,7 @@ const SECONDS_PER_DAY: i64 = 86_400;
 
 /// `digits` gives the unit as decimal places of a second: 3 for milliseconds, 6 for microseconds, 9 for nanoseconds.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::schema::avro) enum Temporal {
+pub(in crate::avro) enum Temporal {
     Date,
     Time { digits: u8 },
     Timestamp { digits: u8, is_utc: bool },
@@ -19,7 +19,7 @@ pub(in crate::schema::avro) enum Temporal {
 impl Temporal {
     /// Appends the value as a JSON string. Appends nothing and returns `None` for a time outside the day, or a date
     /// outside the years 0 to 9999.
-    pub(in crate::schema::avro) fn push(self, out: &mut String, value: i64) -> Option<()> {
+    pub(in crate::avro) fn push(self, out: &mut String, value: i64) -> Option<()> {
         let written = match self {
             Self::Date => write!(out, "\"{}\"", date(value)?),
             Self::Time { digits } => write!(out, "\"{:.*}\"", digits.into(), time(value, digits)?),
@@ -35,7 +35,7 @@ impl Temporal {
 
     /// Fails if the text is more precise than the type. A UTC timestamp must have an offset, and a local timestamp must
     /// not.
-    pub(in crate::schema::avro) fn parse(self, text: &str) -> Option<i64> {
+    pub(in crate::avro) fn parse(self, text: &str) -> Option<i64> {
         match self {
             Self::Date => parse_date(text),
             Self::Time { digits } => parse_time(text, digits),
@@ -51,7 +51,7 @@ impl Temporal {
     }
 
     /// Describes the accepted values, for error messages.
-    pub(in crate::schema::avro) fn expectation(self) -> String {
+    pub(in crate::avro) fn expectation(self) -> String {
         let time = |digits: u8| format!("12:30:00.{}", "0".repeat(digits.into()));
         match self {
             Self::Date => "an integer or a date like \"2025-01-31\"".to_owned(),

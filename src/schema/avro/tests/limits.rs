@@ -1,7 +1,7 @@
 //! Hostile input is rejected within bounded stack, time and memory.
 
 use super::*;
-use crate::schema::{DEPTH_MAX, INCOMPATIBILITIES_MAX};
+use crate::{DEPTH_MAX, INCOMPATIBILITIES_MAX};
 
 /// Runs a test on the stack size of the runtime's threads, whatever `RUST_MIN_STACK` says.
 fn on_small_stack(test: fn()) {

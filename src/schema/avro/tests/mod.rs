@@ -6,8 +6,10 @@ mod properties;
 mod records;
 mod schemas;
 
+use streamkeeper_protocol::schema::{Dependency, SchemaError};
+
 use super::AvroSchema;
-use crate::schema::{Dependency, Language, SchemaError};
+use crate::Language;
 
 /// Turns single quotes into double quotes, to keep JSON in the tests readable.
 fn json(text: &str) -> String {

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::schema::avro::model::{Body, Type};
-use crate::schema::avro::primitive::Primitive;
+use crate::avro::model::{Body, Type};
+use crate::avro::primitive::Primitive;
 
 /// Unnamed types. The first word is the type's name in a union.
 const LEAVES: &[(&str, &str)] = &[
@@ -191,7 +191,7 @@ fn mutated(mut bytes: Vec<u8>, (position, byte): Mutation) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(400))]
+    #![proptest_config(streamkeeper_base::seeded!(400))]
 
     #[test]
     fn printing_is_stable_and_keeps_the_meaning((text, payload) in schema_and_record()) {
@@ -225,7 +225,7 @@ proptest! {
             prop_assert!(original.decode(&encoded).is_ok());
         }
         if let Ok(decoded) = original.decode(&mutated(payload, mutation)) {
-            prop_assert!(crate::schema::Value::parse(&decoded).is_ok());
+            prop_assert!(crate::Value::parse(&decoded).is_ok());
         }
     }
 }

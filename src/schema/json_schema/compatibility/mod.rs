@@ -12,7 +12,7 @@ use super::budget::Budget;
 use super::list;
 use super::node::{Graph, Node, NodeId};
 use super::pattern::Patterns;
-use crate::schema::{Comparison, INCOMPATIBILITIES_MAX};
+use crate::{Comparison, INCOMPATIBILITIES_MAX};
 
 const STEPS_MAX: usize = 2_000_000;
 /// The cost of remembering a pair or a finding. With `STEPS_MAX`, it bounds the memory of a check.

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::{DRAFT_2020, JsonSchema, Language, parse_with, rejection, schema};
-use crate::schema::{DEPTH_MAX, INCOMPATIBILITIES_MAX};
+use crate::{DEPTH_MAX, INCOMPATIBILITIES_MAX};
 
 fn on_small_stack(test: fn()) {
     std::thread::Builder::new().stack_size(2 << 20).spawn(test).unwrap().join().unwrap();

@@ -60,7 +60,7 @@ fn records() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(300))]
+    #![proptest_config(streamkeeper_base::seeded!(300))]
 
     #[test]
     fn a_compatible_reader_accepts_the_writers_records(texts in similar_schemas(), records in vec(records(), 30)) {

@@ -1,11 +1,11 @@
 //! Tests of the limits on depth and size. They run on a test thread's stack of 2 MiB.
 
 use prost_reflect::prost::encoding::bytes;
+use streamkeeper_protocol::schema::DEPENDENCIES_MAX;
 
 use super::super::decode::MESSAGE_DEPTH_MAX;
 use super::super::literal::OPTION_DEPTH_MAX;
 use super::*;
-use crate::schema::DEPENDENCIES_MAX;
 
 fn nest(open: &str, inner: &str, close: &str, depth: usize) -> String {
     [&open.repeat(depth), inner, &close.repeat(depth)].concat()

@@ -395,7 +395,7 @@ fn mutate(mut bytes: Vec<u8>, edits: &[(prop::sample::Index, u8)]) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(64))]
+    #![proptest_config(streamkeeper_base::seeded!(64))]
 
     #[test]
     fn all_forms_keep_the_message_indexes(body in body()) {

@@ -165,7 +165,7 @@ fn errors_name_the_field() {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(64))]
+    #![proptest_config(streamkeeper_base::seeded!(64))]
 
     #[test]
     fn scalars_survive_a_round_trip(

@@ -1,12 +1,13 @@
 //! Describes a classic group for `DescribeGroups`.
 
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
+
 use super::live::{LiveGroup, Member};
 use super::{ClassicGroup, ClassicGroupState};
-use crate::protocol::message;
-use crate::protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 
 /// Describes a group from its soft state, `live`. A group without soft state is empty.
-pub(in crate::state::coordinator) fn group(stored: &ClassicGroup, live: Option<&LiveGroup>) -> DescribedGroup {
+pub(in crate::coordinator) fn group(stored: &ClassicGroup, live: Option<&LiveGroup>) -> DescribedGroup {
     let Some(live) = live else {
         return message!(DescribedGroup {
             group_state: ClassicGroupState::Empty.name().into(),

@@ -3,55 +3,55 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_protocol::consumer::{assigned_partitions, subscription};
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::{LiveGroup, Member};
 use super::subscription::Subscription;
 use super::{ClassicGroup, ClassicGroupState};
-use crate::protocol::consumer::{assigned_partitions, subscription};
-use crate::state::Env;
-use crate::state::coordinator::members::classic_requests::CONSUMER;
-use crate::state::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
-use crate::state::coordinator::members::history::History;
-use crate::state::coordinator::members::membership::Membership;
-use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{Soft, TimerKey};
-use crate::types::{GroupId, MemberId, TimestampMs};
+use crate::Env;
+use crate::coordinator::members::classic_requests::CONSUMER;
+use crate::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
+use crate::coordinator::members::history::History;
+use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::timers;
+use crate::coordinator::{Soft, TimerKey};
 
 /// A classic group's state and members, and the events it is waiting for.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedClassicGroup {
-    pub(crate) state: ClassicGroupState,
-    pub(crate) generation: i32,
-    pub(crate) leader: Option<MemberId>,
+pub struct ExplainedClassicGroup {
+    pub state: ClassicGroupState,
+    pub generation: i32,
+    pub leader: Option<MemberId>,
     /// The selected protocol. For consumers, this is the assignor name.
-    pub(crate) protocol: Option<String>,
-    pub(crate) members: Vec<ExplainedClassicMember>,
+    pub protocol: Option<String>,
+    pub members: Vec<ExplainedClassicMember>,
     /// Whether the protocol type is `consumer`, the only type whose assignments the coordinator can decode.
-    pub(crate) uses_consumer_protocol: bool,
+    pub uses_consumer_protocol: bool,
     /// The number of members that have joined in the current join phase.
-    pub(crate) joined_count: usize,
+    pub joined_count: usize,
     /// Whether the group is between the two rounds of a cooperative rebalance (KIP-429).
-    pub(crate) is_revoking: bool,
-    pub(crate) waits: Vec<ClassicWait>,
-    pub(crate) history: History,
+    pub is_revoking: bool,
+    pub waits: Vec<ClassicWait>,
+    pub history: History,
     /// A session that was renewed no later than this may have been renewed by a load.
-    pub(crate) loaded_at: Option<TimestampMs>,
+    pub loaded_at: Option<TimestampMs>,
 }
 
 /// A member of a classic group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ExplainedClassicMember {
-    pub(crate) member_id: MemberId,
-    pub(crate) client_id: String,
-    pub(crate) client_host: String,
+pub struct ExplainedClassicMember {
+    pub member_id: MemberId,
+    pub client_id: String,
+    pub client_host: String,
     /// The member's partitions by topic. Empty if they cannot be decoded.
-    pub(crate) partitions: BTreeMap<String, Vec<i32>>,
+    pub partitions: BTreeMap<String, Vec<i32>>,
 }
 
 /// An event that a classic group is waiting for, with its deadline.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ClassicWait {
+pub enum ClassicWait {
     /// The initial rebalance delay is running, to give more members time to join.
     InitialDelay { until: TimestampMs },
     /// A member must rejoin, or the rebalance continues without it.
@@ -67,7 +67,7 @@ pub(crate) enum ClassicWait {
 }
 
 /// Returns the group's member count and the time of its last assignment.
-pub(in crate::state::coordinator) fn membership(group_id: &GroupId, soft: &Soft, env: &Env) -> Membership {
+pub(in crate::coordinator) fn membership(group_id: &GroupId, soft: &Soft, env: &Env) -> Membership {
     let last_assignment =
         soft.classic.history(group_id).and_then(|history| history.decisions.iter().rfind(|entry| entry.is_assigned));
     Membership {
@@ -78,7 +78,7 @@ pub(in crate::state::coordinator) fn membership(group_id: &GroupId, soft: &Soft,
 
 /// Finds missing topics and idle members. Finds nothing unless the group uses the consumer protocol and all of its
 /// subscriptions can be decoded.
-pub(in crate::state::coordinator) fn findings(group_id: &GroupId, soft: &Soft, env: &Env) -> Findings {
+pub(in crate::coordinator) fn findings(group_id: &GroupId, soft: &Soft, env: &Env) -> Findings {
     let Some(live) = soft.classic.get(group_id) else { return Findings::default() };
     let Subscription::Topics(topics) = &live.subscription else { return Findings::default() };
     let topics = topics.iter().map(String::as_str);
@@ -110,7 +110,7 @@ pub(in crate::state::coordinator) fn findings(group_id: &GroupId, soft: &Soft, e
 }
 
 /// Collects everything that `explain` reports for the group. A group without soft state is reported as empty.
-pub(in crate::state::coordinator) fn group(
+pub(in crate::coordinator) fn group(
     group_id: &GroupId,
     stored: &ClassicGroup,
     soft: &Soft,

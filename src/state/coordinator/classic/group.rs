@@ -1,11 +1,11 @@
 //! The hard state of a classic group: a snapshot from the last time the group became stable or empty.
 
 use super::records::GroupMetadataValue;
-use crate::state::coordinator::Record;
+use crate::coordinator::Record;
 
 /// The state of a classic group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ClassicGroupState {
+pub enum ClassicGroupState {
     /// No members.
     #[default]
     Empty,
@@ -20,11 +20,11 @@ pub(crate) enum ClassicGroupState {
 }
 
 impl ClassicGroupState {
-    pub(crate) const ALL: &[Self] =
+    pub const ALL: &[Self] =
         &[Self::Empty, Self::PreparingRebalance, Self::CompletingRebalance, Self::Stable, Self::Dead];
 
     /// The state's name in protocol responses.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::PreparingRebalance => "PreparingRebalance",
@@ -35,7 +35,7 @@ impl ClassicGroupState {
     }
 
     /// The state's metric label value.
-    pub(crate) const fn label(self) -> &'static str {
+    pub const fn label(self) -> &'static str {
         match self {
             Self::Empty => "empty",
             Self::PreparingRebalance => "preparing_rebalance",
@@ -70,17 +70,17 @@ impl ClassicGroup {
     }
 
     /// The stored group.
-    pub(in crate::state::coordinator) const fn metadata(&self) -> Option<&GroupMetadataValue> {
+    pub(in crate::coordinator) const fn metadata(&self) -> Option<&GroupMetadataValue> {
         self.metadata.as_ref()
     }
 
     /// Whether the group's record has been deleted.
-    pub(in crate::state::coordinator) fn is_deleted(&self) -> bool {
+    pub(in crate::coordinator) fn is_deleted(&self) -> bool {
         self.metadata.is_none()
     }
 
     /// Replays a `GroupMetadata` record and ignores other record types.
-    pub(in crate::state::coordinator) fn apply(&mut self, record: &Record) {
+    pub(in crate::coordinator) fn apply(&mut self, record: &Record) {
         if let Record::GroupMetadata { value, .. } = record {
             self.metadata.clone_from(value);
         }

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{ErrorCode, GroupId, MemberId};
+
 use super::live::LiveGroup;
 use super::records::GroupMetadataValue;
 use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState, rebalance};
-use crate::state::coordinator::members::Counts;
-use crate::state::coordinator::members::history::History;
-use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
-use crate::state::{Activity, CheckedResponse, Decision, Env, Evictable, ReplyTo};
-use crate::types::{ErrorCode, GroupId, MemberId};
+use crate::coordinator::members::Counts;
+use crate::coordinator::members::history::History;
+use crate::coordinator::{Coordinator, Record, Soft, TimerKey};
+use crate::{Activity, CheckedResponse, Decision, Env, Evictable, ReplyTo};
 
 /// The classic groups that have members or pending members. Any other classic group is empty and fully described by its
 /// record.
@@ -44,7 +45,7 @@ impl LiveGroups {
         self.groups.get_key_value(group_id)
     }
 
-    pub(in crate::state::coordinator) fn drop_idle_history(&mut self, group_id: &str) {
+    pub(in crate::coordinator) fn drop_idle_history(&mut self, group_id: &str) {
         self.histories.remove(group_id);
     }
 
@@ -53,7 +54,7 @@ impl LiveGroups {
         self.get(group_id).map(|group| &group.history).or_else(|| self.histories.get(group_id))
     }
 
-    pub(in crate::state::coordinator) fn history_mut(&mut self, group_id: &str) -> Option<&mut History> {
+    pub(in crate::coordinator) fn history_mut(&mut self, group_id: &str) -> Option<&mut History> {
         self.groups.get_mut(group_id).map(|group| &mut group.history).or_else(|| self.histories.get_mut(group_id))
     }
 
@@ -134,12 +135,7 @@ pub(super) fn decide(
 
 /// Builds the soft state of a group that was just loaded, if its record has members. Every member starts with a full
 /// session timeout.
-pub(in crate::state::coordinator) fn load(
-    coordinator: &Coordinator,
-    soft: &mut Soft,
-    env: &mut Env,
-    group_id: &GroupId,
-) {
+pub(in crate::coordinator) fn load(coordinator: &Coordinator, soft: &mut Soft, env: &mut Env, group_id: &GroupId) {
     let stored = coordinator.classic_group(group_id).and_then(|group| group.metadata.as_ref());
     if let Some(stored) = stored
         && !stored.members.is_empty()
@@ -150,7 +146,7 @@ pub(in crate::state::coordinator) fn load(
 
 /// Drops the soft state and timers of a group that was deleted or will be rebuilt from its record. Returns the callers
 /// that were still waiting for a reply.
-pub(in crate::state::coordinator) fn unload(soft: &mut Soft, group_id: &GroupId) -> Vec<ReplyTo> {
+pub(in crate::coordinator) fn unload(soft: &mut Soft, group_id: &GroupId) -> Vec<ReplyTo> {
     soft.classic.histories.remove(group_id);
     let Some(group) = soft.classic.groups.remove(group_id) else { return Vec::new() };
     soft.classic.by_state.transfer(group.counted_state, None);
@@ -165,7 +161,7 @@ pub(in crate::state::coordinator) fn unload(soft: &mut Soft, group_id: &GroupId)
 
 /// Unloads a group that is being converted to another group type. Parked requests get `REBALANCE_IN_PROGRESS`, which
 /// makes their members rejoin.
-pub(in crate::state::coordinator) fn unload_for_conversion(
+pub(in crate::coordinator) fn unload_for_conversion(
     soft: &mut Soft,
     group_id: &GroupId,
 ) -> Vec<(ReplyTo, CheckedResponse)> {
@@ -182,7 +178,7 @@ pub(in crate::state::coordinator) fn unload_for_conversion(
 /// Builds the soft state of a group that is being downgraded from a consumer group. `stored` is the record about to be
 /// written. If that record has no leader, the members must rejoin. Until they do, each member may use its epoch in
 /// `member_epochs` as its generation.
-pub(in crate::state::coordinator) fn load_downgraded(
+pub(in crate::coordinator) fn load_downgraded(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

@@ -1,15 +1,16 @@
 //! Handles `Heartbeat`, versions 0 to 4 (Kafka's `GroupMetadataManager.classicGroupHeartbeat`). An offset commit also
 //! counts as a heartbeat.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::HeartbeatRequest;
+
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::LiveGroup;
-use crate::protocol::messages::HeartbeatRequest;
-use crate::state::Env;
-use crate::state::coordinator::{Soft, TimerKey};
-use crate::types::ErrorCode;
+use crate::Env;
+use crate::coordinator::{Soft, TimerKey};
 
 /// Handles a `Heartbeat` request. Returns the error code of the response.
-pub(in crate::state::coordinator) fn handle(soft: &mut Soft, env: &Env, request: &HeartbeatRequest) -> ErrorCode {
+pub(in crate::coordinator) fn handle(soft: &mut Soft, env: &Env, request: &HeartbeatRequest) -> ErrorCode {
     if request.group_id.is_empty() {
         return ErrorCode::InvalidGroupId;
     }
@@ -32,7 +33,7 @@ pub(in crate::state::coordinator) fn handle(soft: &mut Soft, env: &Env, request:
 
 /// Renews the session of a member that has committed offsets. As in Kafka, a commit during the sync phase does not
 /// renew it.
-pub(in crate::state::coordinator) fn on_offset_commit(soft: &mut Soft, env: &Env, group_id: &str, member_id: &str) {
+pub(in crate::coordinator) fn on_offset_commit(soft: &mut Soft, env: &Env, group_id: &str, member_id: &str) {
     let renews_session = |group: &LiveGroup| matches!(group.state, Stable | PreparingRebalance);
     if soft.classic.get(group_id).is_some_and(renews_session) {
         renew_session(soft, env, group_id, member_id);

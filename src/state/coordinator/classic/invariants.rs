@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState};
-use crate::state::coordinator::members::invariants::{Violation, require};
-use crate::state::coordinator::{Record, TimerKey};
+use crate::coordinator::members::invariants::{Violation, require};
+use crate::coordinator::{Record, TimerKey};
 
 /// Generations wrap around, so a generation above this value may be followed by a smaller generation.
 const WRAPPING_GENERATION: i32 = i32::MAX / 2;
 
 impl ClassicGroup {
     /// Checks the records of one decision before they are replayed.
-    pub(in crate::state::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
         let Some(stored) = self.metadata() else { return Ok(()) };
         for record in records {
             if let Record::GroupMetadata { value: Some(next), .. } = record {
@@ -24,7 +24,7 @@ impl ClassicGroup {
     }
 
     /// Checks the whole record. This is slow.
-    pub(in crate::state::coordinator) fn check(&self) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check(&self) -> Result<(), Violation> {
         let Some(stored) = self.metadata() else { return Err("a classic group has a record") };
         let member_ids: BTreeSet<_> = stored.members.iter().map(|member| &member.member_id).collect();
         require(member_ids.len() == stored.members.len(), "member ids are unique")?;

@@ -1,19 +1,20 @@
 //! Handles `JoinGroup`, versions 0 to 9 (KIP-345, KIP-394, KIP-814). Kafka's counterpart is
 //! `GroupMetadataManager.classicGroupJoin`.
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{ErrorCode, GroupId, InstanceId, MemberId};
+use streamkeeper_protocol::messages::JoinGroupRequest;
+
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::groups;
 use super::live::{self, LiveGroup};
 use super::records::MemberMetadata;
 use super::responses::{JoinResponseKind, join_error, join_response};
 use super::update::GroupUpdate;
-use crate::config::Config;
-use crate::protocol::messages::JoinGroupRequest;
-use crate::state::coordinator::members::classic_requests::{MEMBER_ID_REQUIRED_SINCE, protocols, rebalance_timeout_ms};
-use crate::state::coordinator::members::history::{Cause, truncated_id};
-use crate::state::coordinator::{Coordinator, GroupError, Soft};
-use crate::state::{Caller, Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, InstanceId, MemberId};
+use crate::coordinator::members::classic_requests::{MEMBER_ID_REQUIRED_SINCE, protocols, rebalance_timeout_ms};
+use crate::coordinator::members::history::{Cause, truncated_id};
+use crate::coordinator::{Coordinator, GroupError, Soft};
+use crate::{Caller, Decision, Env, RequestContext};
 
 /// The first version with the `skip_assignment` flag (KIP-814).
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
@@ -23,7 +24,7 @@ const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 300_000;
 const CLIENT_ID_CHARS_MAX: usize = 1_000;
 
 /// Runs the `JoinGroup` checks that do not depend on the group's state.
-pub(in crate::state::coordinator) fn check(request: &JoinGroupRequest, config: &Config) -> Result<(), ErrorCode> {
+pub(in crate::coordinator) fn check(request: &JoinGroupRequest, config: &Config) -> Result<(), ErrorCode> {
     let session_timeouts_ms = config.group_min_session_timeout_ms..=config.group_max_session_timeout_ms;
     if request.group_id.is_empty() {
         Err(ErrorCode::InvalidGroupId)
@@ -35,7 +36,7 @@ pub(in crate::state::coordinator) fn check(request: &JoinGroupRequest, config: &
 }
 
 /// Rejects a join and returns `member_id` in the response. With `MEMBER_ID_REQUIRED`, the client retries with that id.
-pub(in crate::state::coordinator) fn reject(
+pub(in crate::coordinator) fn reject(
     coordinator: &Coordinator,
     context: &RequestContext<JoinGroupRequest>,
     member_id: &str,
@@ -46,7 +47,7 @@ pub(in crate::state::coordinator) fn reject(
 }
 
 /// Handles a `JoinGroup` request for a classic group, creating the group if it does not exist.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

@@ -2,22 +2,23 @@
 
 use std::borrow::Cow;
 
+use streamkeeper_base::types::{ErrorCode, GroupId, MemberId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::leave_group_response::MemberResponse;
+use streamkeeper_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
+
 use super::groups;
 use super::update::GroupUpdate;
-use crate::protocol::message;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::leave_group_response::MemberResponse;
-use crate::protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
-use crate::state::coordinator::members::history::{Cause, truncated_id};
-use crate::state::coordinator::{Coordinator, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MemberId};
+use crate::coordinator::members::history::{Cause, truncated_id};
+use crate::coordinator::{Coordinator, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// The first version with batched leaves: the request lists members, and the response has an error code for each.
 const MEMBERS_SINCE: i16 = 3;
 
 /// Handles a `LeaveGroup` request. If the group is empty or does not exist, every member gets `UNKNOWN_MEMBER_ID`.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,
@@ -46,7 +47,7 @@ pub(in crate::state::coordinator) fn decide(
 }
 
 /// Returns the members that the request removes, for any request version.
-pub(in crate::state::coordinator) fn leaving_members(
+pub(in crate::coordinator) fn leaving_members(
     context: &RequestContext<LeaveGroupRequest>,
 ) -> Cow<'_, [MemberIdentity]> {
     if context.version >= MEMBERS_SINCE {
@@ -56,7 +57,7 @@ pub(in crate::state::coordinator) fn leaving_members(
 }
 
 /// Builds a `LeaveGroup` response. `codes` has one error code per leaving member.
-pub(in crate::state::coordinator) fn build_response(
+pub(in crate::coordinator) fn build_response(
     version: i16,
     leaving: &[MemberIdentity],
     codes: &[ErrorCode],

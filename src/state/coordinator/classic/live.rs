@@ -6,15 +6,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{ErrorCode, InstanceId, MemberId, TimestampMs};
+use streamkeeper_protocol::messages::{JoinGroupRequest, SyncGroupRequest};
+
 use super::ClassicGroupState;
 use super::records::{GroupMetadataValue, MemberMetadata};
 use super::subscription::Subscription;
-use crate::protocol::messages::{JoinGroupRequest, SyncGroupRequest};
-use crate::state::coordinator::members::Counts;
-use crate::state::coordinator::members::classic_requests::CONSUMER;
-use crate::state::coordinator::members::history::History;
-use crate::state::{Caller, CheckedResponse, ReplyTo};
-use crate::types::{ErrorCode, InstanceId, MemberId, TimestampMs};
+use crate::coordinator::members::Counts;
+use crate::coordinator::members::classic_requests::CONSUMER;
+use crate::coordinator::members::history::History;
+use crate::{Caller, CheckedResponse, ReplyTo};
 
 /// A member of a classic group (Kafka's `ClassicGroupMember`).
 #[derive(Clone, Debug)]
@@ -159,7 +160,7 @@ impl LiveGroup {
     }
 
     /// Returns a record of the group's current state.
-    pub(in crate::state::coordinator) fn to_record(&self) -> GroupMetadataValue {
+    pub(in crate::coordinator) fn to_record(&self) -> GroupMetadataValue {
         GroupMetadataValue {
             protocol_type: self.protocol_type.clone(),
             generation: self.generation,
@@ -205,7 +206,7 @@ impl LiveGroup {
 
     /// Returns the generation that a member is expected to send: its entry in `member_epochs` after a downgrade, and
     /// otherwise the group's generation.
-    pub(in crate::state::coordinator) fn generation_of(&self, member_id: &str) -> i32 {
+    pub(in crate::coordinator) fn generation_of(&self, member_id: &str) -> i32 {
         self.member_epochs.get(member_id).copied().unwrap_or(self.generation)
     }
 

@@ -16,15 +16,18 @@ pub(crate) mod leave;
 mod live;
 pub(crate) mod offset_rules;
 mod rebalance;
-pub(crate) mod records;
+pub mod records;
 pub(super) mod responses;
 mod subscription;
 pub(crate) mod sync;
+#[cfg(any(test, feature = "test-support"))]
+mod test_support;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timers;
 mod update;
 
-pub(crate) use group::{ClassicGroup, ClassicGroupState};
+pub(crate) use group::ClassicGroup;
+pub use group::ClassicGroupState;
 pub(crate) use groups::LiveGroups;
 pub(crate) use live::LiveGroup;

@@ -1,15 +1,16 @@
 //! The rules for committing, deleting and expiring a classic group's offsets (Kafka's
 //! `ClassicGroup.validateOffsetCommit`, `validateOffsetDelete` and `offsetExpirationCondition`).
 
+use streamkeeper_base::types::{ErrorCode, TimestampMs};
+
 use super::ClassicGroupState::{CompletingRebalance, Stable};
 use super::live::LiveGroup;
 use super::{ClassicGroup, ClassicGroupState};
-use crate::state::coordinator::members::classic_requests::CONSUMER;
-use crate::state::coordinator::members::offset_rules::Committer;
-use crate::types::{ErrorCode, TimestampMs};
+use crate::coordinator::members::classic_requests::CONSUMER;
+use crate::coordinator::members::offset_rules::Committer;
 
 /// Checks whether an offset commit is allowed. `live` is `None` for an empty group.
-pub(in crate::state::coordinator) fn validate_commit(
+pub(in crate::coordinator) fn validate_commit(
     live: Option<&LiveGroup>,
     committer: &Committer<'_>,
 ) -> Result<(), ErrorCode> {
@@ -38,22 +39,19 @@ pub(in crate::state::coordinator) fn validate_commit(
 
 /// Checks whether the group allows deleting offsets. A non-empty group must use the consumer protocol, because
 /// otherwise its subscribed topics are unknown.
-pub(in crate::state::coordinator) fn validate_delete(live: Option<&LiveGroup>) -> Result<(), ErrorCode> {
+pub(in crate::coordinator) fn validate_delete(live: Option<&LiveGroup>) -> Result<(), ErrorCode> {
     let blocks_deletion = |live: &LiveGroup| live.state != ClassicGroupState::Empty && live.protocol_type != CONSUMER;
     if live.is_some_and(blocks_deletion) { Err(ErrorCode::NonEmptyGroup) } else { Ok(()) }
 }
 
 /// Whether any member may be subscribed to `topic`.
-pub(in crate::state::coordinator) fn is_subscribed_to(live: Option<&LiveGroup>, topic: &str) -> bool {
+pub(in crate::coordinator) fn is_subscribed_to(live: Option<&LiveGroup>, topic: &str) -> bool {
     live.is_some_and(|live| live.subscription.may_contain(topic))
 }
 
 /// Returns the time from which retention is measured for offsets of unsubscribed topics, or `None` if no offset may
 /// expire now. For an offset committed after that time, retention is measured from the commit instead.
-pub(in crate::state::coordinator) fn retention_start(
-    stored: &ClassicGroup,
-    live: Option<&LiveGroup>,
-) -> Option<TimestampMs> {
+pub(in crate::coordinator) fn retention_start(stored: &ClassicGroup, live: Option<&LiveGroup>) -> Option<TimestampMs> {
     match live.filter(|live| live.state != ClassicGroupState::Empty) {
         // In a stable group of consumers, offsets of unsubscribed topics expire based on their commit time alone.
         Some(live) if live.state == Stable && live.protocol_type == CONSUMER => Some(TimestampMs(0)),

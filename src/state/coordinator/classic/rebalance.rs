@@ -6,16 +6,17 @@
 //! limit is the longest rebalance timeout of any member. A join phase that starts from `Empty` lasts for the initial
 //! rebalance delay, which is extended while new members keep arriving.
 
+use streamkeeper_base::types::{ErrorCode, MemberId};
+
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::Member;
 use super::records::GroupMetadataValue;
 use super::responses::{JoinResponseKind, join_response, sync_response};
 use super::subscription::Subscription;
 use super::update::GroupUpdate;
-use crate::state::Activity;
-use crate::state::coordinator::TimerKey;
-use crate::state::coordinator::members::history::{Cause, truncated_id};
-use crate::types::{ErrorCode, MemberId};
+use crate::Activity;
+use crate::coordinator::TimerKey;
+use crate::coordinator::members::history::{Cause, truncated_id};
 
 impl GroupUpdate<'_> {
     /// Starts a rebalance or, if the group is already in the join phase, checks whether that phase can complete.
@@ -165,7 +166,7 @@ impl GroupUpdate<'_> {
     }
 
     /// Handles the session timeout of a member or a pending member.
-    pub(in crate::state::coordinator) fn on_session_timeout(&mut self, member_id: &MemberId) {
+    pub(in crate::coordinator) fn on_session_timeout(&mut self, member_id: &MemberId) {
         let was_pending = self.group.pending_members.remove(member_id);
         if was_pending {
             self.release_unstored(member_id);

@@ -1,11 +1,12 @@
 //! Builds `JoinGroup` and `SyncGroup` responses.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::join_group_response::JoinGroupResponseMember;
+use streamkeeper_protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
+use streamkeeper_protocol::{StrBytes, message};
+
 use super::live::{LiveGroup, Member};
-use crate::protocol::messages::join_group_response::JoinGroupResponseMember;
-use crate::protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
-use crate::protocol::{StrBytes, message};
-use crate::state::Caller;
-use crate::types::ErrorCode;
+use crate::Caller;
 
 /// The first `JoinGroup` version with a nullable protocol name. Earlier versions use the empty string instead.
 const NULLABLE_PROTOCOL_SINCE: i16 = 7;
@@ -88,7 +89,7 @@ pub(super) fn sync_response(group: &LiveGroup, member_id: &str) -> SyncGroupResp
 }
 
 /// Builds a `SyncGroup` error response.
-pub(in crate::state::coordinator) fn sync_error(code: ErrorCode) -> SyncGroupResponse {
+pub(in crate::coordinator) fn sync_error(code: ErrorCode) -> SyncGroupResponse {
     message!(SyncGroupResponse { error_code: code.code(), protocol_type: None, protocol_name: None })
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::protocol::consumer::subscribed_topics;
+use streamkeeper_protocol::consumer::subscribed_topics;
 
 /// The topics that a group's members subscribe to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

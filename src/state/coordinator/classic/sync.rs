@@ -1,21 +1,22 @@
 //! Handles `SyncGroup`, versions 0 to 5 (Kafka's `GroupMetadataManager.classicGroupSync`).
 
+use streamkeeper_base::types::{CollectMap, ErrorCode, GroupId, MemberId};
+use streamkeeper_protocol::messages::SyncGroupRequest;
+
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::groups;
 use super::live::LiveGroup;
 use super::responses::{sync_error, sync_response};
 use super::update::GroupUpdate;
-use crate::protocol::messages::SyncGroupRequest;
-use crate::state::coordinator::members::classic_requests::has_protocol;
-use crate::state::coordinator::{Coordinator, Record, Soft, capacity};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{CollectMap, ErrorCode, GroupId, MemberId};
+use crate::coordinator::members::classic_requests::has_protocol;
+use crate::coordinator::{Coordinator, Record, Soft, capacity};
+use crate::{Decision, Env, RequestContext};
 
 /// The first version in which a request must include the protocol type and name (KIP-559).
 const PROTOCOL_SINCE: i16 = 5;
 
 /// Whether the request lacks the protocol type or name although its version requires them.
-pub(in crate::state::coordinator) fn lacks_protocol(context: &RequestContext<SyncGroupRequest>) -> bool {
+pub(in crate::coordinator) fn lacks_protocol(context: &RequestContext<SyncGroupRequest>) -> bool {
     let request = &context.request;
     context.version >= PROTOCOL_SINCE && (request.protocol_type.is_none() || request.protocol_name.is_none())
 }
@@ -35,7 +36,7 @@ fn check(soft: &Soft, context: &RequestContext<SyncGroupRequest>) -> Result<(), 
 }
 
 /// Handles a `SyncGroup` request for a classic group.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

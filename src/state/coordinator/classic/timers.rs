@@ -1,13 +1,14 @@
 //! Handles the timers of classic groups. An expiry is ignored if the timer was re-armed between firing and being
 //! processed.
 
+use streamkeeper_base::types::GroupId;
+
 use super::{groups, rebalance};
-use crate::state::coordinator::{Coordinator, Soft, TimerKey};
-use crate::state::{Decision, Env};
-use crate::types::GroupId;
+use crate::coordinator::{Coordinator, Soft, TimerKey};
+use crate::{Decision, Env};
 
 /// Handles the timeout of a session, the join phase or the sync phase, unless the group is no longer live.
-pub(in crate::state::coordinator) fn expired(
+pub(in crate::coordinator) fn expired(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

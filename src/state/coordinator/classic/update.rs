@@ -1,12 +1,13 @@
 //! An update of one classic group, with access to the group's timers and history.
 
+use streamkeeper_base::types::{GroupId, MemberId};
+
 use super::ClassicGroupState;
 use super::live::{LiveGroup, Member};
 use super::records::GroupMetadataValue;
-use crate::state::coordinator::members::history::{Cause, HistoryEntry};
-use crate::state::coordinator::{Coordinator, TimerKey};
-use crate::state::{Env, Evictable, Timers};
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::members::history::{Cause, HistoryEntry};
+use crate::coordinator::{Coordinator, TimerKey};
+use crate::{Env, Evictable, Timers};
 
 /// The memory of a live group without its members.
 const LIVE_GROUP_BYTES: usize = 4096;

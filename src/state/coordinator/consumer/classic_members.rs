@@ -8,6 +8,15 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, MetadataImage, TopicId, TopicName, TopicPartition};
+use streamkeeper_protocol::consumer::{assignment_for, subscription};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::{
+    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse,
+};
+
 use super::group::initial_assignment;
 use super::heartbeat::{check_size, new_member_id, update_member};
 use super::member::MemberRequest;
@@ -17,23 +26,15 @@ use super::records::{
 };
 use super::subscription::SubscribedTopics;
 use super::{AssignedPartitions, ConsumerGroup, Partitions, leave, target};
-use crate::protocol::consumer::{assignment_for, subscription};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::message;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse,
-};
-use crate::state::coordinator::members::classic_requests::{self, CONSUMER, MEMBER_ID_REQUIRED_SINCE};
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::members::{static_members, timers};
-use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TopicId, TopicName, TopicPartition};
+use crate::coordinator::members::classic_requests::{self, CONSUMER, MEMBER_ID_REQUIRED_SINCE};
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::members::{static_members, timers};
+use crate::coordinator::{Coordinator, GroupError, Record, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// The reason a `JoinGroup` request did not add or update a member.
-pub(in crate::state::coordinator) enum JoinError {
+pub(in crate::coordinator) enum JoinError {
     /// The client must join again with this member id.
     MemberIdRequired(String),
     /// The response has this error code and no member id.
@@ -47,16 +48,16 @@ impl From<GroupError> for JoinError {
 }
 
 /// A member that uses the classic protocol, with what a classic group stores about it.
-pub(in crate::state::coordinator) struct ClassicMember<'a> {
-    pub(in crate::state::coordinator) member_id: &'a MemberId,
-    pub(in crate::state::coordinator) metadata: &'a ConsumerGroupMemberMetadataValue,
-    pub(in crate::state::coordinator) classic: &'a ClassicMemberMetadata,
+pub(in crate::coordinator) struct ClassicMember<'a> {
+    pub(in crate::coordinator) member_id: &'a MemberId,
+    pub(in crate::coordinator) metadata: &'a ConsumerGroupMemberMetadataValue,
+    pub(in crate::coordinator) classic: &'a ClassicMemberMetadata,
     /// All partitions that the member may still be reading, including those pending revocation, in encoded form.
-    pub(in crate::state::coordinator) assignment: Vec<u8>,
+    pub(in crate::coordinator) assignment: Vec<u8>,
 }
 
 /// Handles `JoinGroup`: adds a classic member to the group, or advances its reconciliation.
-pub(in crate::state::coordinator) fn join(
+pub(in crate::coordinator) fn join(
     coordinator: &Coordinator,
     group: &ConsumerGroup,
     soft: &mut Soft,
@@ -150,7 +151,7 @@ fn parse_join(
 }
 
 /// Converts partitions keyed by topic name to partitions keyed by topic id. Deleted topics are omitted.
-pub(in crate::state::coordinator) fn partitions_by_id(
+pub(in crate::coordinator) fn partitions_by_id(
     by_name: &BTreeMap<String, Vec<i32>>,
     image: &MetadataImage,
 ) -> Partitions {
@@ -176,7 +177,7 @@ fn encode_assignment(assigned: &AssignedPartitions, member: &ClassicMemberMetada
 }
 
 /// Handles `SyncGroup` by returning the member's current assignment, unless that is already out of date.
-pub(in crate::state::coordinator) fn sync(
+pub(in crate::coordinator) fn sync(
     group: &ConsumerGroup,
     soft: &mut Soft,
     env: &Env,
@@ -215,7 +216,7 @@ pub(in crate::state::coordinator) fn sync(
 }
 
 /// Handles `Heartbeat`. Returns `REBALANCE_IN_PROGRESS` if the member must rejoin.
-pub(in crate::state::coordinator) fn heartbeat(
+pub(in crate::coordinator) fn heartbeat(
     group: &ConsumerGroup,
     soft: &mut Soft,
     env: &Env,
@@ -304,7 +305,7 @@ fn arm_join_timeout(group: &ConsumerGroup, soft: &mut Soft, env: &Env, group_id:
 }
 
 /// Handles `LeaveGroup`. Returns one error code per leaving member.
-pub(in crate::state::coordinator) fn leave(
+pub(in crate::coordinator) fn leave(
     group: &ConsumerGroup,
     soft: &mut Soft,
     env: &Env,
@@ -355,7 +356,7 @@ fn leaving_member<'a>(group: &'a ConsumerGroup, identity: &MemberIdentity) -> Re
 
 /// The records of a member that is fully reconciled at `epoch`. Used for the members of a classic group that is being
 /// upgraded.
-pub(in crate::state::coordinator) fn reconciled_member_records(
+pub(in crate::coordinator) fn reconciled_member_records(
     group_id: &GroupId,
     member_id: &MemberId,
     metadata: ConsumerGroupMemberMetadataValue,
@@ -380,7 +381,7 @@ pub(in crate::state::coordinator) fn reconciled_member_records(
 impl ConsumerGroup {
     /// Returns the hash of the subscribed topics. Returns `None` unless each of their partitions is assigned to exactly
     /// one subscriber.
-    pub(in crate::state::coordinator) fn hash_if_fully_assigned(&self, image: &MetadataImage) -> Option<i64> {
+    pub(in crate::coordinator) fn hash_if_fully_assigned(&self, image: &MetadataImage) -> Option<i64> {
         let topics = SubscribedTopics { group: self, resolved_regex: None };
         let mut assigned = Partitions::default();
         for (member_id, metadata) in &self.members {
@@ -406,7 +407,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the group as it will be after `records`, provided that it still has members and all of them are classic.
-    pub(in crate::state::coordinator) fn remaining_if_all_classic(&self, records: &[Record]) -> Option<Self> {
+    pub(in crate::coordinator) fn remaining_if_all_classic(&self, records: &[Record]) -> Option<Self> {
         if !self.may_become_all_classic(records) {
             return None;
         }
@@ -438,7 +439,7 @@ impl ConsumerGroup {
     }
 
     /// The members that use the classic protocol.
-    pub(in crate::state::coordinator) fn classic_members(
+    pub(in crate::coordinator) fn classic_members(
         &self,
         image: &MetadataImage,
     ) -> impl Iterator<Item = ClassicMember<'_>> {

@@ -1,13 +1,14 @@
 //! Builds a consumer group's entry in the `ConsumerGroupDescribe` response.
 
-use super::records::ConsumerGroupMemberMetadataValue;
-use super::{ConsumerGroup, Partitions};
-use crate::protocol::messages::consumer_group_describe_response::{
+use streamkeeper_base::types::{MemberId, MetadataImage};
+use streamkeeper_protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
 };
-use crate::protocol::{message, wire_uuid};
-use crate::state::Env;
-use crate::types::{MemberId, MetadataImage};
+use streamkeeper_protocol::{message, wire_uuid};
+
+use super::records::ConsumerGroupMemberMetadataValue;
+use super::{ConsumerGroup, Partitions};
+use crate::Env;
 
 /// The member type of a member that uses the classic protocol.
 const CLASSIC_MEMBER: i8 = 0;
@@ -15,7 +16,7 @@ const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
 
 /// Describes a group. The caller fills in the group id and the authorized operations.
-pub(in crate::state::coordinator) fn group(group: &ConsumerGroup, env: &Env) -> DescribedGroup {
+pub(in crate::coordinator) fn group(group: &ConsumerGroup, env: &Env) -> DescribedGroup {
     let members = group.members.iter().map(|(member_id, metadata)| member(group, member_id, metadata, &env.image));
     message!(DescribedGroup {
         group_state: group.state().name().into(),

@@ -3,41 +3,42 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs, TopicId, TopicName};
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
+
 use super::reconcile::MemberState;
 use super::records::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
 use super::{ConsumerGroup, ConsumerGroupState};
-use crate::config::GroupConfig;
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::state::Env;
-use crate::state::coordinator::Soft;
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
-use crate::state::coordinator::members::history::History;
-use crate::state::coordinator::members::membership::Membership;
-use crate::state::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
-use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::members::timers;
-use crate::types::{GroupId, MemberId, TimestampMs, TopicId, TopicName};
+use crate::Env;
+use crate::coordinator::Soft;
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
+use crate::coordinator::members::history::History;
+use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
+use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::members::timers;
 
 /// The explanation of a consumer group.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedGroup {
-    pub(crate) state: ConsumerGroupState,
+pub struct ExplainedGroup {
+    pub state: ConsumerGroupState,
     /// The group epoch.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The epoch of the target assignment.
-    pub(crate) assignment_epoch: i32,
+    pub assignment_epoch: i32,
     /// Set if the target assignment is older than the group epoch.
-    pub(crate) wait: Option<AssignmentWait>,
-    pub(crate) members: Vec<ExplainedMember>,
-    pub(crate) history: History,
+    pub wait: Option<AssignmentWait>,
+    pub members: Vec<ExplainedMember>,
+    pub history: History,
     /// A session that was renewed no later than this may have been renewed by a load.
-    pub(crate) loaded_at: Option<TimestampMs>,
+    pub loaded_at: Option<TimestampMs>,
 }
 
 /// The reason a new target assignment has not been computed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum AssignmentWait {
+pub enum AssignmentWait {
     /// The minimum interval between two assignments has not elapsed.
     AssignmentInterval { until: TimestampMs },
     /// An offloaded computation is in progress or has failed.
@@ -48,20 +49,20 @@ pub(crate) enum AssignmentWait {
 
 /// The explanation of one member.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedMember {
-    pub(crate) member_id: MemberId,
-    pub(crate) client_id: String,
-    pub(crate) client_host: String,
+pub struct ExplainedMember {
+    pub member_id: MemberId,
+    pub client_id: String,
+    pub client_host: String,
     /// The member epoch, or -2 for a static member that has left temporarily.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The assigned partitions by topic name, each with the epoch at which it was assigned.
-    pub(crate) partitions: PartitionEpochs<Arc<str>>,
-    pub(crate) waits: Vec<MemberWait>,
+    pub partitions: PartitionEpochs<Arc<str>>,
+    pub waits: Vec<MemberWait>,
 }
 
 /// A condition that a member is waiting for, or that makes other members wait. Partitions are keyed by topic name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum MemberWait {
+pub enum MemberWait {
     /// The member has not yet acknowledged the revocation of these partitions. It will be fenced at `fenced_at`.
     Revocation { partitions: PartitionSet<Arc<str>>, fenced_at: Option<TimestampMs> },
     /// The member will receive its new assignment with its next heartbeat.
@@ -78,17 +79,12 @@ pub(crate) enum MemberWait {
 }
 
 /// The group's member count and last assignment time.
-pub(in crate::state::coordinator) fn membership(group: &ConsumerGroup) -> Membership {
+pub(in crate::coordinator) fn membership(group: &ConsumerGroup) -> Membership {
     Membership::new(group.members.len(), group.assignment_timestamp())
 }
 
 /// Reports missing topics, regexes that match no topic, and idle or overdue members.
-pub(in crate::state::coordinator) fn findings(
-    group_id: &GroupId,
-    group: &ConsumerGroup,
-    soft: &Soft,
-    env: &Env,
-) -> Findings {
+pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &ConsumerGroup, soft: &Soft, env: &Env) -> Findings {
     let topics = group.name_subscribers.keys().map(TopicName::as_str);
     let unmatched = group.resolved_regexes.iter().filter(|(_, resolved)| resolved.topics.is_empty());
     let non_classic = group.members.keys().filter(|&member_id| !group.is_classic_member(member_id));
@@ -114,7 +110,7 @@ pub(in crate::state::coordinator) fn findings(
 }
 
 /// Explains a group.
-pub(in crate::state::coordinator) fn group(
+pub(in crate::coordinator) fn group(
     group_id: &GroupId,
     group: &ConsumerGroup,
     soft: &Soft,

@@ -6,6 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::config::ConsumerAssignor;
+use streamkeeper_base::types::{MemberId, TimestampMs, TopicId, TopicName};
+
 use super::reconcile::MemberState;
 use super::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
@@ -13,16 +16,14 @@ use super::records::{
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use super::{Partitions, assignor};
-use crate::config::ConsumerAssignor;
-use crate::state::coordinator::members::epochs::FIRST_EPOCH;
-use crate::state::coordinator::members::schedule;
-use crate::state::coordinator::members::static_members::StaticMembers;
-use crate::state::coordinator::members::{Counts, Holders};
-use crate::types::{MemberId, TimestampMs, TopicId, TopicName};
+use crate::coordinator::members::epochs::FIRST_EPOCH;
+use crate::coordinator::members::schedule;
+use crate::coordinator::members::static_members::StaticMembers;
+use crate::coordinator::members::{Counts, Holders};
 
 /// The state of a consumer group, derived from its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ConsumerGroupState {
+pub enum ConsumerGroupState {
     /// No members.
     Empty,
     /// The group epoch is greater than the target assignment epoch.
@@ -36,10 +37,10 @@ pub(crate) enum ConsumerGroupState {
 }
 
 impl ConsumerGroupState {
-    pub(crate) const ALL: &[Self] = &[Self::Empty, Self::Assigning, Self::Reconciling, Self::Stable, Self::Dead];
+    pub const ALL: &[Self] = &[Self::Empty, Self::Assigning, Self::Reconciling, Self::Stable, Self::Dead];
 
     /// The name on the wire.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::Assigning => "Assigning",
@@ -104,7 +105,7 @@ impl ConsumerGroup {
         self.members.is_empty()
     }
 
-    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
+    pub(in crate::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
         self.members.keys()
     }
 
@@ -118,7 +119,7 @@ impl ConsumerGroup {
     }
 
     /// The group epoch.
-    pub(in crate::state::coordinator) fn epoch(&self) -> i32 {
+    pub(in crate::coordinator) fn epoch(&self) -> i32 {
         self.metadata.as_ref().map_or(FIRST_EPOCH, |metadata| metadata.epoch)
     }
 
@@ -134,7 +135,7 @@ impl ConsumerGroup {
     }
 
     /// When the last member left, or 0 if the group has had an assignment since.
-    pub(in crate::state::coordinator) fn emptied_at(&self) -> TimestampMs {
+    pub(in crate::coordinator) fn emptied_at(&self) -> TimestampMs {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
     }
 
@@ -155,7 +156,7 @@ impl ConsumerGroup {
     }
 
     /// The member epoch, or 0 if the member has none yet.
-    pub(in crate::state::coordinator) fn epoch_of(&self, member_id: &str) -> i32 {
+    pub(in crate::coordinator) fn epoch_of(&self, member_id: &str) -> i32 {
         self.current.get(member_id).map_or(0, |current| current.member_epoch)
     }
 
@@ -177,7 +178,7 @@ impl ConsumerGroup {
     }
 
     /// Whether all of the group's records have been deleted, in which case the group no longer exists.
-    pub(in crate::state::coordinator) fn has_no_records(&self) -> bool {
+    pub(in crate::coordinator) fn has_no_records(&self) -> bool {
         self.metadata.is_none()
             && self.target.is_none()
             && self.members.is_empty()

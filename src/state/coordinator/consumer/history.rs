@@ -1,13 +1,14 @@
 //! Derives a consumer group's history entries from the records of each decision (see [`super::explain`]).
 
+use streamkeeper_base::types::{MemberId, TimestampMs};
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
+
 use super::ConsumerGroup;
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::state::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_cause, truncated_id};
-use crate::state::coordinator::{Coordinator, GroupType, Record, Soft};
-use crate::types::{MemberId, TimestampMs};
+use crate::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_cause, truncated_id};
+use crate::coordinator::{Coordinator, GroupType, Record, Soft};
 
 /// Adds a history entry if the decision affects the whole group. Must be called before the records are applied.
-pub(in crate::state::coordinator) fn record_decision(
+pub(in crate::coordinator) fn record_decision(
     coordinator: &Coordinator,
     soft: &mut Soft,
     now: TimestampMs,

@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::{GroupId, MemberId};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatResponse;
+
 use super::group::initial_assignment;
 use super::member::{MemberRequest, tombstones};
 use super::reconcile::MemberState;
@@ -10,14 +15,10 @@ use super::records::{
 };
 use super::subscription::SubscribedTopics;
 use super::{AssignedPartitions, ConsumerGroup};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::message;
-use crate::protocol::messages::ConsumerGroupHeartbeatResponse;
-use crate::state::coordinator::members::epochs::unknown_member;
-use crate::state::coordinator::members::{schedule, static_members, timers};
-use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::members::epochs::unknown_member;
+use crate::coordinator::members::{schedule, static_members, timers};
+use crate::coordinator::{Coordinator, GroupError, Record, Soft};
+use crate::{Decision, Env};
 
 /// Handles a heartbeat with a leave epoch (-1 or -2).
 pub(super) fn handle(

@@ -5,41 +5,42 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{Authorizer, GroupId, MemberId, TopicName};
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+use streamkeeper_protocol::topic_id;
+
 use super::Partitions;
 use super::records::{ClassicMemberMetadata, ConsumerGroupMemberMetadataValue};
-use crate::config::GroupConfig;
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::protocol::topic_id;
-use crate::state::RequestContext;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::timers::CLASSIC_HEARTBEATS_PER_SESSION;
-use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
-use crate::types::{Authorizer, GroupId, MemberId, TopicName};
+use crate::RequestContext;
+use crate::coordinator::Record;
+use crate::coordinator::members::timers::CLASSIC_HEARTBEATS_PER_SESSION;
+use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 
 /// The contents of a `ConsumerGroupHeartbeat` or a classic `JoinGroup` request. An optional field is `None` if the
 /// request omits it, and the stored value then stays unchanged. The exception is `classic`, which always replaces the
 /// stored value.
 #[derive(Clone, Debug)]
-pub(in crate::state::coordinator) struct MemberRequest {
-    pub(in crate::state::coordinator) member_id: String,
+pub(in crate::coordinator) struct MemberRequest {
+    pub(in crate::coordinator) member_id: String,
     /// Whether the request had no member id, so that the coordinator generates one.
-    pub(in crate::state::coordinator) is_id_generated: bool,
+    pub(in crate::coordinator) is_id_generated: bool,
     /// 0 for a join.
-    pub(in crate::state::coordinator) member_epoch: i32,
-    pub(in crate::state::coordinator) instance_id: Option<String>,
-    pub(in crate::state::coordinator) rack_id: Option<String>,
-    pub(in crate::state::coordinator) client_id: Arc<str>,
-    pub(in crate::state::coordinator) client_host: Arc<str>,
-    pub(in crate::state::coordinator) authorizer: Authorizer,
-    pub(in crate::state::coordinator) rebalance_timeout_ms: Option<i32>,
-    pub(in crate::state::coordinator) topic_names: Option<BTreeSet<TopicName>>,
+    pub(in crate::coordinator) member_epoch: i32,
+    pub(in crate::coordinator) instance_id: Option<String>,
+    pub(in crate::coordinator) rack_id: Option<String>,
+    pub(in crate::coordinator) client_id: Arc<str>,
+    pub(in crate::coordinator) client_host: Arc<str>,
+    pub(in crate::coordinator) authorizer: Authorizer,
+    pub(in crate::coordinator) rebalance_timeout_ms: Option<i32>,
+    pub(in crate::coordinator) topic_names: Option<BTreeSet<TopicName>>,
     /// The subscription regex. An empty string removes it.
-    pub(in crate::state::coordinator) regex: Option<String>,
-    pub(in crate::state::coordinator) server_assignor: Option<String>,
+    pub(in crate::coordinator) regex: Option<String>,
+    pub(in crate::coordinator) server_assignor: Option<String>,
     /// The partitions that the member reports as owned.
-    pub(in crate::state::coordinator) owned: Option<Partitions>,
+    pub(in crate::coordinator) owned: Option<Partitions>,
     /// Set only for a member that uses the classic protocol.
-    pub(in crate::state::coordinator) classic: Option<ClassicMemberMetadata>,
+    pub(in crate::coordinator) classic: Option<ClassicMemberMetadata>,
 }
 
 impl MemberRequest {

@@ -10,10 +10,10 @@
 //! - `reconcile::reconcile` rejects a member whose stored state is unknown to this version.
 //! - `timers::fence_on_timeout` removes a member whose session or rebalance timeout has expired.
 
-pub(crate) mod assignor;
+pub mod assignor;
 pub(super) mod classic_members;
 pub(super) mod describe;
-pub(crate) mod explain;
+pub mod explain;
 mod group;
 pub(super) mod heartbeat;
 pub(super) mod history;
@@ -23,7 +23,7 @@ mod member;
 pub(super) mod offload;
 mod offset_rules;
 mod reconcile;
-pub(crate) mod records;
+pub mod records;
 mod replay;
 mod slow_regexes;
 mod soft;
@@ -32,18 +32,22 @@ mod subscription_regex;
 mod target;
 pub(super) mod timers;
 
+#[cfg(any(test, feature = "test-support"))]
+mod test_support;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use group::{ConsumerGroup, ConsumerGroupState};
+pub(crate) use group::ConsumerGroup;
+pub use group::ConsumerGroupState;
 pub(crate) use slow_regexes::SlowRegexes;
 pub(crate) use soft::SoftGroup;
 pub(crate) use target::AssignorInput;
 
+use streamkeeper_base::types::TopicId;
+
 use super::members::partitions::{PartitionEpochs, PartitionSet};
-use crate::types::TopicId;
 
 /// Partitions by topic.
-pub(crate) type Partitions = PartitionSet<TopicId>;
+pub type Partitions = PartitionSet<TopicId>;
 /// Partitions by topic, each with the epoch at which it was assigned.
-pub(crate) type AssignedPartitions = PartitionEpochs<TopicId>;
+pub type AssignedPartitions = PartitionEpochs<TopicId>;

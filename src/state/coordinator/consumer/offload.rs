@@ -3,20 +3,21 @@
 //! The group may have changed meanwhile. The result is still stored, with the epoch that it was computed for, so that a
 //! group that keeps changing gets assignments. The later changes then wait for the next one.
 
+use streamkeeper_base::types::GroupId;
+
 use super::assignor::Assignment;
 use super::records::ConsumerGroupTargetAssignmentMetadataValue;
 use super::{ConsumerGroup, Partitions, target};
-use crate::state::coordinator::{Coordinator, Soft, capacity};
-use crate::state::{Decision, Env};
-use crate::types::GroupId;
+use crate::coordinator::{Coordinator, Soft, capacity};
+use crate::{Decision, Env};
 
 /// Whether the group waits for the assignment of this epoch.
-pub(in crate::state::coordinator) fn is_in_flight(soft: &Soft, (group_id, epoch): (&GroupId, i32)) -> bool {
+pub(in crate::coordinator) fn is_in_flight(soft: &Soft, (group_id, epoch): (&GroupId, i32)) -> bool {
     soft.consumers.get(group_id).is_some_and(|group| group.offload.is_in_flight(epoch))
 }
 
 /// Handles the outcome of a computation. Members receive the assignment with their next heartbeats.
-pub(in crate::state::coordinator) fn on_computed(
+pub(in crate::coordinator) fn on_computed(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

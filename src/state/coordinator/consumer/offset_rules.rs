@@ -1,10 +1,11 @@
 //! Validates offset commits and fetches for a consumer group (Kafka's `ConsumerGroup.validateOffsetCommit` and
 //! `validateOffsetFetch`). The caller has already checked that the group exists.
 
+use streamkeeper_base::types::TopicId;
+
 use super::ConsumerGroup;
-use crate::state::coordinator::members::offset_rules::{self, Committer, StoredMember};
-use crate::state::coordinator::{GroupError, GroupType};
-use crate::types::TopicId;
+use crate::coordinator::members::offset_rules::{self, Committer, StoredMember};
+use crate::coordinator::{GroupError, GroupType};
 
 impl ConsumerGroup {
     /// Validates a whole commit. One invalid partition rejects the entire request.
@@ -12,7 +13,7 @@ impl ConsumerGroup {
     /// With its current epoch, a member may commit any partition, even one it does not own. With an older epoch, it may
     /// only commit partitions that it has held since that epoch or earlier, including those pending revocation
     /// (KIP-1251).
-    pub(in crate::state::coordinator) fn validate_offset_commit(
+    pub(in crate::coordinator) fn validate_offset_commit(
         &self,
         committer: &Committer<'_>,
         mut partitions: impl Iterator<Item = (TopicId, i32)>,

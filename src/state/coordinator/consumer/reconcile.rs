@@ -5,10 +5,11 @@
 //! its new partitions as their previous owners release them. This order ensures that no partition has two owners at
 //! once.
 
+use streamkeeper_base::types::{ErrorCode, TopicId};
+
 use super::records::ConsumerGroupCurrentMemberAssignmentValue;
 use super::{AssignedPartitions, Partitions};
-use crate::state::coordinator::GroupError;
-use crate::types::{ErrorCode, TopicId};
+use crate::coordinator::GroupError;
 
 /// A member's reconciliation state. The discriminant is the stored value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

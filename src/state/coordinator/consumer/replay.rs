@@ -5,18 +5,19 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{GroupId, MemberId, TopicId};
+
 use super::group::{ConsumerGroup, initial_assignment};
 use super::member::tombstones;
 use super::reconcile::MemberState;
 use super::records::ConsumerGroupCurrentMemberAssignmentValue;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::replay::put;
-use crate::state::coordinator::members::static_members;
-use crate::types::{GroupId, MemberId, TopicId};
+use crate::coordinator::Record;
+use crate::coordinator::members::replay::put;
+use crate::coordinator::members::static_members;
 
 impl ConsumerGroup {
     /// Applies a consumer group record.
-    pub(in crate::state::coordinator) fn apply(&mut self, record: &Record) {
+    pub(in crate::coordinator) fn apply(&mut self, record: &Record) {
         match record {
             Record::ConsumerGroupMetadata { value, .. } => self.metadata.clone_from(value),
             Record::ConsumerGroupTargetAssignmentMetadata { value, .. } => self.target.clone_from(value),
@@ -41,7 +42,7 @@ impl ConsumerGroup {
     }
 
     /// The tombstones that delete all of the group's records.
-    pub(in crate::state::coordinator) fn tombstones(&self, group_id: &GroupId) -> Vec<Record> {
+    pub(in crate::coordinator) fn tombstones(&self, group_id: &GroupId) -> Vec<Record> {
         let members: BTreeSet<&MemberId> =
             self.members.keys().chain(self.member_targets.keys()).chain(self.current.keys()).collect();
         let mut records = Vec::new();

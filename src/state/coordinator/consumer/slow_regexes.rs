@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::protocol::re2::{self, Matcher, Subject};
-use crate::state::coordinator::Effect;
-use crate::state::{Env, Evictable};
-use crate::types::{MetadataImage, TimestampMs, TopicName};
+use streamkeeper_base::types::{MetadataImage, TimestampMs, TopicName};
+use streamkeeper_protocol::re2::{self, Matcher, Subject};
+
+use crate::coordinator::Effect;
+use crate::{Env, Evictable};
 
 /// The [work](Matcher::work_bytes) of one step.
 const STEP_WORK_BYTES: usize = 32 * 1024;

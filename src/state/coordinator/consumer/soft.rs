@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::state::coordinator::members::history::History;
-use crate::state::coordinator::members::offload::Offload;
-use crate::types::{Lsn, TimestampMs};
+use streamkeeper_base::types::{Lsn, TimestampMs};
+
+use crate::coordinator::members::history::History;
+use crate::coordinator::members::offload::Offload;
 
 /// A consumer group's soft state.
 #[derive(Debug, Default)]
@@ -16,7 +17,7 @@ pub(crate) struct SoftGroup {
     pub(super) regex_versions: BTreeMap<Arc<str>, RegexVersions>,
     pub(super) offload: Offload,
     /// Recent decisions about the group.
-    pub(in crate::state::coordinator) history: History,
+    pub(in crate::coordinator) history: History,
 }
 
 impl SoftGroup {

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{MetadataImage, TopicId, TopicName};
+
 use super::ConsumerGroup;
 use super::records::ConsumerGroupMemberMetadataValue;
 use super::subscription_regex::ResolvedRegex;
-use crate::state::coordinator::members::topics::metadata_hash;
-use crate::types::{MetadataImage, TopicId, TopicName};
+use crate::coordinator::members::topics::metadata_hash;
 
 /// A group's subscribed topics, including a regex resolution that is not stored yet.
 #[derive(Clone, Copy)]

@@ -8,15 +8,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Authorizer, ErrorCode, TopicName};
+use streamkeeper_protocol::re2::{self, RegexError, Subject};
+use streamkeeper_protocol::shortened;
+
 use super::ConsumerGroup;
 use super::records::ConsumerGroupRegularExpressionValue;
 use super::slow_regexes::{Scan, SlowRegexes};
 use super::soft::{RegexVersions, SoftGroup};
-use crate::protocol::re2::{self, RegexError, Subject};
-use crate::protocol::shortened;
-use crate::state::Env;
-use crate::state::coordinator::GroupError;
-use crate::types::{Authorizer, ErrorCode, TopicName};
+use crate::Env;
+use crate::coordinator::GroupError;
 
 /// The matching that a heartbeat does itself, which takes about 10 ms.
 const HEARTBEAT_WORK_BYTES: usize = 256 * 1024;

@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use streamkeeper_base::types::{
+    GroupId, InstanceId, MemberId, MetadataImage, PersistentMap, TopicId, TopicImage, TopicName,
+};
+
 use super::Partitions;
 use super::assignor::{self, Assignment, GroupSpec, MemberSpec};
 use super::records::{
@@ -10,8 +14,7 @@ use super::records::{
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use super::subscription::SubscribedTopics;
-use crate::state::coordinator::Record;
-use crate::types::{GroupId, InstanceId, MemberId, MetadataImage, PersistentMap, TopicId, TopicImage, TopicName};
+use crate::coordinator::Record;
 
 /// An assignor's memory for a topic in a distinct subscription.
 const SUBSCRIPTION_BYTES: usize = 32;
@@ -31,7 +34,7 @@ pub(super) struct Candidate<'a> {
 
 /// What an assignor needs of a group. It shares the large parts with the group, so it is cheap to build.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AssignorInput {
+pub struct AssignorInput {
     members: Vec<MemberInput>,
     topics: PersistentMap<TopicName, Arc<TopicImage>>,
 }

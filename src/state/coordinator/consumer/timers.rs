@@ -1,16 +1,17 @@
 //! The session and rebalance timeouts of consumer group members. Timers are soft state and restart in full after a
 //! load.
 
+use streamkeeper_base::types::GroupId;
+
 use super::member::session_timing_ms;
 use super::{ConsumerGroup, leave};
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::timers::{arm, cancel_member, rebalance, session};
-use crate::state::coordinator::{Coordinator, Soft, TimerKey};
-use crate::state::{Decision, Env};
-use crate::types::GroupId;
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::timers::{arm, cancel_member, rebalance, session};
+use crate::coordinator::{Coordinator, Soft, TimerKey};
+use crate::{Decision, Env};
 
 /// Arms the timers of a group that was just loaded.
-pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ConsumerGroup) {
+pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ConsumerGroup) {
     let config = group_config(env, group_id);
     for (member_id, metadata) in &group.members {
         let (timeout_ms, interval_ms) = session_timing_ms(metadata, &config);
@@ -22,7 +23,7 @@ pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_i
 }
 
 /// Cancels the timers and drops the soft state of a group that has been converted to another type.
-pub(in crate::state::coordinator) fn clear_group(soft: &mut Soft, group_id: &GroupId, group: &ConsumerGroup) {
+pub(in crate::coordinator) fn clear_group(soft: &mut Soft, group_id: &GroupId, group: &ConsumerGroup) {
     for member_id in group.members.keys() {
         cancel_member(&mut soft.timers, group_id, member_id);
     }
@@ -31,7 +32,7 @@ pub(in crate::state::coordinator) fn clear_group(soft: &mut Soft, group_id: &Gro
 
 /// Fences a member whose session or rebalance timeout has expired. Does nothing if the member sent a heartbeat or
 /// completed its revocation between the expiry and this call.
-pub(in crate::state::coordinator) fn fence_on_timeout(
+pub(in crate::coordinator) fn fence_on_timeout(
     soft: &mut Soft,
     env: &Env,
     group: &ConsumerGroup,

@@ -3,23 +3,22 @@
 
 use std::sync::Arc;
 
-use crate::config::MigrationPolicy;
-use crate::protocol::consumer::{assigned_partitions, has_user_data, subscription};
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
-use crate::state::coordinator::consumer::classic_members::{
-    ClassicMember, partitions_by_id, reconciled_member_records,
-};
-use crate::state::coordinator::consumer::records::{
+use streamkeeper_base::config::MigrationPolicy;
+use streamkeeper_base::types::{CollectMap, ErrorCode, GroupId, MetadataImage, TimestampMs, TopicName};
+use streamkeeper_protocol::consumer::{assigned_partitions, has_user_data, subscription};
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+
+use crate::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
+use crate::coordinator::consumer::classic_members::{ClassicMember, partitions_by_id, reconciled_member_records};
+use crate::coordinator::consumer::records::{
     ClassicMemberMetadata, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
     ConsumerGroupTargetAssignmentMetadataValue,
 };
-use crate::state::coordinator::consumer::{self, ConsumerGroup, ConsumerGroupState, Partitions};
-use crate::state::coordinator::members::classic_requests::CONSUMER;
-use crate::state::coordinator::members::epochs::FIRST_EPOCH;
-use crate::state::coordinator::{ClassicGroupState, Coordinator, GroupError, Record, Soft, classic};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{CollectMap, ErrorCode, GroupId, MetadataImage, TimestampMs, TopicName};
+use crate::coordinator::consumer::{self, ConsumerGroup, ConsumerGroupState, Partitions};
+use crate::coordinator::members::classic_requests::CONSUMER;
+use crate::coordinator::members::epochs::FIRST_EPOCH;
+use crate::coordinator::{ClassicGroupState, Coordinator, GroupError, Record, Soft, classic};
+use crate::{Decision, Env, RequestContext};
 
 // Reasons why a classic group cannot be upgraded.
 const NOT_CONSUMER_PROTOCOL: &str = "the group does not use the consumer embedded protocol";
@@ -168,7 +167,7 @@ fn protocol_metadata<'a>(member: &'a MemberMetadata, protocol: &str) -> Option<&
 ///
 /// The members keep their partitions and can continue to commit. They must rejoin, unless the only change is that a
 /// static member of a stable group switched its protocol.
-pub(in crate::state::coordinator) fn downgrade(
+pub(in crate::coordinator) fn downgrade(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

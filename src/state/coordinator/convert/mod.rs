@@ -10,20 +10,21 @@ mod tests;
 
 pub(super) use migration::downgrade;
 
+use streamkeeper_base::config::MigrationPolicy;
+use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest,
+    SyncGroupRequest,
+};
+
 use super::classic::responses::sync_error;
 use super::consumer::classic_members::{self, JoinError};
 use super::consumer::{self, ConsumerGroup};
 use super::group::GroupType;
 use super::{Coordinator, GroupError, GroupKind, Record, Soft, classic, streams};
-use crate::config::MigrationPolicy;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::message;
-use crate::protocol::messages::{
-    ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest,
-    SyncGroupRequest,
-};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId};
+use crate::{Decision, Env, RequestContext};
 
 /// If the records create a group under the id of an empty group of another type, prepends the tombstones of the old
 /// group. Nothing is prepended if the records already include one of the old group's type.

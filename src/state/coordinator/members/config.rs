@@ -1,10 +1,11 @@
 //! Resolves the effective configuration of a group.
 
-use crate::config::GroupConfig;
-use crate::state::Env;
+use streamkeeper_base::config::GroupConfig;
+
+use crate::Env;
 
 /// The group's current configuration, including dynamic broker and group overrides.
-pub(in crate::state::coordinator) fn group_config(env: &Env, group_id: &str) -> GroupConfig {
+pub(in crate::coordinator) fn group_config(env: &Env, group_id: &str) -> GroupConfig {
     if env.image.broker_configs.is_empty() {
         return GroupConfig::from_metadata(&env.config, &env.image, group_id);
     }

@@ -6,7 +6,7 @@ use std::ops::Deref;
 
 /// A count for each key. A key whose count is zero has no entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator) struct Counts<K>(BTreeMap<K, usize>);
+pub(in crate::coordinator) struct Counts<K>(BTreeMap<K, usize>);
 
 impl<K> Default for Counts<K> {
     fn default() -> Self {
@@ -23,11 +23,11 @@ impl<K> Deref for Counts<K> {
 }
 
 impl<K: Ord + Clone> Counts<K> {
-    pub(in crate::state::coordinator) fn of(&self, key: &K) -> usize {
+    pub(in crate::coordinator) fn of(&self, key: &K) -> usize {
         self.0.get(key).copied().unwrap_or(0)
     }
 
-    pub(in crate::state::coordinator) fn increment(&mut self, key: &K) {
+    pub(in crate::coordinator) fn increment(&mut self, key: &K) {
         if let Some(count) = self.0.get_mut(key) {
             *count += 1;
         } else {
@@ -35,7 +35,7 @@ impl<K: Ord + Clone> Counts<K> {
         }
     }
 
-    pub(in crate::state::coordinator) fn decrement<Q: Ord + ?Sized>(&mut self, key: &Q)
+    pub(in crate::coordinator) fn decrement<Q: Ord + ?Sized>(&mut self, key: &Q)
     where
         K: Borrow<Q>,
     {
@@ -47,7 +47,7 @@ impl<K: Ord + Clone> Counts<K> {
     }
 
     /// Moves one item from one key to another. `None` means that the item is not counted.
-    pub(in crate::state::coordinator) fn transfer(&mut self, from: Option<K>, to: Option<K>) {
+    pub(in crate::coordinator) fn transfer(&mut self, from: Option<K>, to: Option<K>) {
         if from == to {
             return;
         }

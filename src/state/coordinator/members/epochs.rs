@@ -1,22 +1,23 @@
 //! The special member epochs, and the check that fences a member with an invalid epoch.
 
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::state::coordinator::GroupError;
-use crate::types::ErrorCode;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+
+use crate::coordinator::GroupError;
 
 /// The initial epoch of a new group and of its empty target assignment (KAFKA-20268).
-pub(in crate::state::coordinator) const FIRST_EPOCH: i32 = 1;
+pub(in crate::coordinator) const FIRST_EPOCH: i32 = 1;
 
 /// The epochs that are stored with a member's current assignment.
 #[derive(Clone, Copy)]
-pub(in crate::state::coordinator) struct MemberEpochs {
-    pub(in crate::state::coordinator) current: i32,
-    pub(in crate::state::coordinator) previous: i32,
+pub(in crate::coordinator) struct MemberEpochs {
+    pub(in crate::coordinator) current: i32,
+    pub(in crate::coordinator) previous: i32,
 }
 
 /// Why the member epoch of a request was accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator) enum AcceptedEpoch {
+pub(in crate::coordinator) enum AcceptedEpoch {
     /// It is the join epoch or the member's current epoch.
     Expected,
     /// It is the member's previous epoch, which means that the last response was lost.
@@ -27,7 +28,7 @@ pub(in crate::state::coordinator) enum AcceptedEpoch {
 ///
 /// The previous epoch is accepted only if `owns_only_assigned` confirms that the member owns nothing outside its
 /// current assignment. `group_type` is only used in the error message.
-pub(in crate::state::coordinator) fn accept_or_fence(
+pub(in crate::coordinator) fn accept_or_fence(
     group_type: &str,
     epoch: i32,
     member: MemberEpochs,
@@ -51,6 +52,6 @@ pub(in crate::state::coordinator) fn accept_or_fence(
 }
 
 /// The `UNKNOWN_MEMBER_ID` error.
-pub(in crate::state::coordinator) fn unknown_member(member_id: &str, group_id: &str) -> GroupError {
+pub(in crate::coordinator) fn unknown_member(member_id: &str, group_id: &str) -> GroupError {
     GroupError::new(ErrorCode::UnknownMemberId, format!("Member {member_id} is not a member of group {group_id}."))
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::protocol::shortened;
-use crate::types::{MetadataImage, TopicName};
+use streamkeeper_base::types::{MetadataImage, TopicName};
+use streamkeeper_protocol::shortened;
 
 /// The maximum number of names kept per list. Further names are only counted.
 const NAMES_MAX: usize = 5;
@@ -14,42 +14,42 @@ const CLIENT_ID_BYTES_MAX: usize = 256;
 
 /// Likely problems in a group.
 #[derive(Debug, Default)]
-pub(crate) struct Findings {
+pub struct Findings {
     /// Subscribed topics that do not exist.
-    pub(crate) missing_topics: NameSample,
+    pub missing_topics: NameSample,
     /// Subscription regexes that match no topic.
-    pub(crate) unmatched_regexes: NameSample,
+    pub unmatched_regexes: NameSample,
     /// Members of a stable group without any partition or task.
-    pub(crate) idle_members: NameSample,
+    pub idle_members: NameSample,
     /// The number of members that have missed their recent heartbeats. Excludes classic members, because their
     /// heartbeat interval is unknown.
-    pub(crate) overdue_count: usize,
+    pub overdue_count: usize,
     /// The number of partitions or active tasks across all members. May be 0 if no member is idle.
-    pub(crate) assigned_count: usize,
+    pub assigned_count: usize,
     /// Set if the group has classic consumers. Such a consumer may leave a missing topic out of its subscription, so
     /// missing topics are detected from the consumers' `Metadata` requests instead.
-    pub(crate) classic_consumers: Option<ClassicConsumers>,
+    pub classic_consumers: Option<ClassicConsumers>,
 }
 
 /// The first few names of a list, and the length of the whole list.
 #[derive(Debug, Default)]
-pub(crate) struct NameSample {
-    pub(crate) first: Vec<String>,
-    pub(crate) count: usize,
+pub struct NameSample {
+    pub first: Vec<String>,
+    pub count: usize,
 }
 
 /// The information needed to attribute a `Metadata` request to a group.
 #[derive(Debug)]
-pub(crate) struct ClassicConsumers {
+pub struct ClassicConsumers {
     /// The client id and host of each consumer.
-    pub(crate) clients: BTreeSet<(String, String)>,
+    pub clients: BTreeSet<(String, String)>,
     /// The subscribed topics that exist.
-    pub(crate) topics: BTreeSet<TopicName>,
+    pub topics: BTreeSet<TopicName>,
 }
 
 impl NameSample {
     /// Counts a name, and keeps it if `first` is not full. The caller must add each name only once.
-    pub(crate) fn add(&mut self, name: &str) {
+    pub fn add(&mut self, name: &str) {
         self.count += 1;
         if self.first.len() < NAMES_MAX {
             self.first.push(shortened(name.to_owned()));
@@ -57,7 +57,7 @@ impl NameSample {
     }
 
     /// Formats the list as `a, b` or `a, b and 3 more`.
-    pub(crate) fn listed(&self) -> String {
+    pub fn listed(&self) -> String {
         let names = self.first.join(", ");
         match self.count - self.first.len() {
             0 => names,
@@ -66,10 +66,7 @@ impl NameSample {
     }
 
     /// Collects the `topics` that do not exist.
-    pub(in crate::state::coordinator) fn missing<'a>(
-        topics: impl Iterator<Item = &'a str>,
-        image: &MetadataImage,
-    ) -> Self {
+    pub(in crate::coordinator) fn missing<'a>(topics: impl Iterator<Item = &'a str>, image: &MetadataImage) -> Self {
         topics.filter(|name| image.topic(name).is_none()).collect()
     }
 }
@@ -86,7 +83,7 @@ impl<'a> FromIterator<&'a str> for NameSample {
 
 impl ClassicConsumers {
     /// Takes the client id and host of each member, and the group's subscribed topics.
-    pub(in crate::state::coordinator) fn new<'a>(
+    pub(in crate::coordinator) fn new<'a>(
         clients: impl Iterator<Item = (&'a String, &'a String)>,
         topics: impl Iterator<Item = &'a str>,
         image: &MetadataImage,

@@ -7,9 +7,10 @@
 
 use std::collections::VecDeque;
 
-use crate::protocol::{any_of, shortened};
-use crate::state::coordinator::{GroupError, Input, TimerKey};
-use crate::types::{ErrorCode, MemberId, TimestampMs};
+use streamkeeper_base::types::{ErrorCode, MemberId, TimestampMs};
+use streamkeeper_protocol::{any_of, shortened};
+
+use crate::coordinator::{GroupError, Input, TimerKey};
 
 /// The maximum number of history entries per group.
 const DECISIONS_MAX: usize = 64;
@@ -18,29 +19,29 @@ const MEMBER_ID_BYTES_MAX: usize = 1_000;
 
 /// The most recent decisions about a group.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct History {
+pub struct History {
     /// Oldest first.
-    pub(crate) decisions: VecDeque<HistoryEntry>,
+    pub decisions: VecDeque<HistoryEntry>,
     /// The most recent rejected join.
-    pub(crate) rejected_join: Option<RejectedJoin>,
+    pub rejected_join: Option<RejectedJoin>,
     /// The number of entries added since the last [`History::take_new`].
     pub(crate) new_count: usize,
 }
 
 /// A decision that affects the whole group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HistoryEntry {
-    pub(crate) at: TimestampMs,
+pub struct HistoryEntry {
+    pub at: TimestampMs,
     /// The group epoch after the decision. For a classic group, the generation at the time of the decision.
-    pub(crate) epoch: i32,
-    pub(crate) causes: Vec<Cause>,
+    pub epoch: i32,
+    pub causes: Vec<Cause>,
     /// Whether a new assignment was computed for the whole group.
-    pub(crate) is_assigned: bool,
+    pub is_assigned: bool,
 }
 
 /// The cause of a decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub enum Cause {
     /// A new member joined.
     Joined(MemberId),
     /// A static member rejoined with this member id.
@@ -84,11 +85,11 @@ pub(crate) enum Cause {
 
 /// A join that the coordinator rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RejectedJoin {
-    pub(crate) at: TimestampMs,
+pub struct RejectedJoin {
+    pub at: TimestampMs,
     /// The member id, or the client id if the member has no member id yet.
-    pub(crate) member_id: MemberId,
-    pub(crate) reason: String,
+    pub member_id: MemberId,
+    pub reason: String,
     /// Whether the error only makes the client wait and retry.
     pub(crate) is_deferred: bool,
 }
@@ -96,7 +97,7 @@ pub(crate) struct RejectedJoin {
 /// The kind of input that triggered a decision. The decision's records alone do not show this: a leave and a session
 /// timeout, for example, write the same records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator) enum Trigger {
+pub(in crate::coordinator) enum Trigger {
     /// A heartbeat, or the result of an assignment that a heartbeat requested.
     Heartbeat,
     SessionTimeout,
@@ -109,7 +110,7 @@ pub(in crate::state::coordinator) enum Trigger {
 impl Trigger {
     /// The trigger for an input, or `None` if no history entry is derived from its records.
     #[allow(clippy::unnested_or_patterns, reason = "`any_of!` expands to an or-pattern")]
-    pub(in crate::state::coordinator) fn of(input: &Input) -> Option<Self> {
+    pub(in crate::coordinator) fn of(input: &Input) -> Option<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(_)
             | Input::StreamsGroupHeartbeat(_)
@@ -163,7 +164,7 @@ impl Cause {
 
 impl History {
     /// Appends an entry, and drops the oldest one if the history is full.
-    pub(in crate::state::coordinator) fn push(&mut self, entry: HistoryEntry) {
+    pub(in crate::coordinator) fn push(&mut self, entry: HistoryEntry) {
         if self.decisions.len() == DECISIONS_MAX {
             self.decisions.pop_front();
         }
@@ -172,7 +173,7 @@ impl History {
     }
 
     /// The memory that the history takes.
-    pub(in crate::state::coordinator) fn bytes(&self) -> usize {
+    pub(in crate::coordinator) fn bytes(&self) -> usize {
         let causes = self.decisions.iter().flat_map(|entry| &entry.causes);
         let cause_bytes: usize = causes.map(|cause| size_of::<Cause>() + cause.text().len()).sum();
         let rejection_bytes = self.rejected_join.as_ref().map_or(0, |join| join.member_id.len() + join.reason.len());
@@ -180,14 +181,14 @@ impl History {
     }
 
     /// The entries added since the last call.
-    pub(in crate::state::coordinator) fn take_new(&mut self) -> impl Iterator<Item = &HistoryEntry> {
+    pub(in crate::coordinator) fn take_new(&mut self) -> impl Iterator<Item = &HistoryEntry> {
         let new_count = std::mem::take(&mut self.new_count);
         let first_new_index = self.decisions.len().saturating_sub(new_count);
         self.decisions.range(first_new_index..)
     }
 
     /// Corrects the new entries after a test has expired a member's session.
-    pub(in crate::state::coordinator) fn record_injected_fence(&mut self, member_id: &MemberId) {
+    pub(in crate::coordinator) fn record_injected_fence(&mut self, member_id: &MemberId) {
         let new_entries = self.decisions.iter_mut().rev().take(self.new_count);
         for cause in new_entries.flat_map(|entry| &mut entry.causes) {
             if *cause == Cause::SessionTimedOut(truncated_id(member_id)) {
@@ -197,7 +198,7 @@ impl History {
     }
 
     /// Records the reason a join was rejected.
-    pub(in crate::state::coordinator) fn record_rejected_join(
+    pub(in crate::coordinator) fn record_rejected_join(
         &mut self,
         at: TimestampMs,
         member_id: &str,
@@ -212,7 +213,7 @@ impl History {
 /// Derives the cause of a decision from the member metadata records that it removes and writes. A decision that both
 /// removes and writes such a record replaces a static member. `was_member` returns whether `written_member` was already
 /// in the group.
-pub(in crate::state::coordinator) fn member_cause(
+pub(in crate::coordinator) fn member_cause(
     trigger: Trigger,
     removed_member: Option<&MemberId>,
     written_member: Option<&MemberId>,
@@ -232,6 +233,6 @@ pub(in crate::state::coordinator) fn member_cause(
 }
 
 /// Truncates an excessively long member id, because the history keeps the id after the member has left.
-pub(in crate::state::coordinator) fn truncated_id(member_id: &MemberId) -> MemberId {
+pub(in crate::coordinator) fn truncated_id(member_id: &MemberId) -> MemberId {
     if member_id.len() <= MEMBER_ID_BYTES_MAX { member_id.clone() } else { shortened(member_id.to_string()).into() }
 }

@@ -10,7 +10,7 @@ use super::partitions::PartitionKey;
 
 /// The holders of each partition. A holder appears once per claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator) struct Holders<K, H>(BTreeMap<K, BTreeMap<i32, Vec<H>>>);
+pub(in crate::coordinator) struct Holders<K, H>(BTreeMap<K, BTreeMap<i32, Vec<H>>>);
 
 impl<K, H> Default for Holders<K, H> {
     fn default() -> Self {
@@ -20,17 +20,17 @@ impl<K, H> Default for Holders<K, H> {
 
 impl<K: PartitionKey, H: Ord + Clone> Holders<K, H> {
     /// The holders of a partition.
-    pub(in crate::state::coordinator) fn of(&self, key: &K::Borrowed, partition: i32) -> &[H] {
+    pub(in crate::coordinator) fn of(&self, key: &K::Borrowed, partition: i32) -> &[H] {
         self.0.get(key).and_then(|partitions| partitions.get(&partition)).map_or(&[], Vec::as_slice)
     }
 
     /// The total number of claims.
-    pub(in crate::state::coordinator) fn count(&self) -> usize {
+    pub(in crate::coordinator) fn count(&self) -> usize {
         self.0.values().flat_map(BTreeMap::values).map(Vec::len).sum()
     }
 
     /// Adds a claim. Holders are kept sorted so that equal sets of claims compare equal.
-    pub(in crate::state::coordinator) fn add(&mut self, key: &K, partition: i32, holder: &H) {
+    pub(in crate::coordinator) fn add(&mut self, key: &K, partition: i32, holder: &H) {
         if !self.0.contains_key(key.borrow()) {
             self.0.insert(key.clone(), BTreeMap::new());
         }
@@ -41,7 +41,7 @@ impl<K: PartitionKey, H: Ord + Clone> Holders<K, H> {
     }
 
     /// Removes a claim that was added before.
-    pub(in crate::state::coordinator) fn remove(&mut self, key: &K, partition: i32, holder: &H) {
+    pub(in crate::coordinator) fn remove(&mut self, key: &K, partition: i32, holder: &H) {
         let partitions = self.0.get_mut(key.borrow()).expect("the key has claims");
         let holders = partitions.get_mut(&partition).expect("the partition has claims");
         let index = holders.binary_search(holder).expect("the holder has a claim");

@@ -2,28 +2,29 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::MemberId;
+
 use super::Holders;
 use super::partitions::{PartitionEpochs, PartitionKey};
-use crate::types::MemberId;
 
 /// The rule that a group breaks.
-pub(in crate::state::coordinator) type Violation = &'static str;
+pub(in crate::coordinator) type Violation = &'static str;
 
 /// Fails with `rule` unless it `holds`.
-pub(in crate::state::coordinator) const fn require(holds: bool, rule: Violation) -> Result<(), Violation> {
+pub(in crate::coordinator) const fn require(holds: bool, rule: Violation) -> Result<(), Violation> {
     if holds { Ok(()) } else { Err(rule) }
 }
 
 /// The epochs that one decision writes.
 #[derive(Clone, Copy, Default)]
-pub(in crate::state::coordinator) struct EpochChanges {
-    pub(in crate::state::coordinator) group: Option<i32>,
-    pub(in crate::state::coordinator) assignment: Option<i32>,
+pub(in crate::coordinator) struct EpochChanges {
+    pub(in crate::coordinator) group: Option<i32>,
+    pub(in crate::coordinator) assignment: Option<i32>,
 }
 
 impl EpochChanges {
     /// Checks the changes against the stored group epoch.
-    pub(in crate::state::coordinator) fn check(self, stored_epoch: i32) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check(self, stored_epoch: i32) -> Result<(), Violation> {
         let group_epoch = self.group.unwrap_or(stored_epoch);
         require(group_epoch >= stored_epoch, "the group epoch never decreases")?;
         require(self.assignment.is_none_or(|epoch| epoch == group_epoch), "a new target assignment has the group epoch")
@@ -31,12 +32,12 @@ impl EpochChanges {
 }
 
 /// What a member holds: the partitions or active tasks that are assigned to it, and those pending revocation.
-pub(in crate::state::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
+pub(in crate::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
 
 /// Checks that no partition or task gains a second owner when members drop the `released` claims and make the
 /// `acquired` claims. A partition that already has two owners is tolerated, because the leader of a classic group may
 /// have assigned it twice before the group was upgraded.
-pub(in crate::state::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: Ord + Clone>(
+pub(in crate::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: Ord + Clone>(
     holders: &Holders<K, H>,
     released: impl Iterator<Item = Claims<'a, K>>,
     acquired: impl Iterator<Item = Claims<'a, K>>,
@@ -58,7 +59,7 @@ pub(in crate::state::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: O
 }
 
 /// Checks that every entry of `assignments` belongs to a member.
-pub(in crate::state::coordinator) fn check_no_orphans<M, A>(
+pub(in crate::coordinator) fn check_no_orphans<M, A>(
     members: &BTreeMap<MemberId, M>,
     assignments: &BTreeMap<MemberId, A>,
 ) -> Result<(), Violation> {

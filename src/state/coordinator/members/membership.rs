@@ -1,18 +1,18 @@
 //! The statistics about members that groups of all types have.
 
-use crate::types::TimestampMs;
+use streamkeeper_base::types::TimestampMs;
 
 /// The membership statistics that every group type provides.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Membership {
-    pub(crate) member_count: usize,
+pub struct Membership {
+    pub member_count: usize,
     /// The wall-clock time of the last assignment, if known.
-    pub(crate) assigned_at: Option<TimestampMs>,
+    pub assigned_at: Option<TimestampMs>,
 }
 
 impl Membership {
     /// `assigned_at` is the stored timestamp, where 0 means never.
-    pub(in crate::state::coordinator) fn new(member_count: usize, assigned_at: TimestampMs) -> Self {
+    pub(in crate::coordinator) fn new(member_count: usize, assigned_at: TimestampMs) -> Self {
         let was_assigned = assigned_at.0 > 0;
         Self { member_count, assigned_at: was_assigned.then_some(assigned_at) }
     }

@@ -1,15 +1,15 @@
 //! The progress of an assignment that is computed on a background thread (see `coordinator::offload`).
 
-use crate::types::TimestampMs;
+use streamkeeper_base::types::TimestampMs;
 
 /// The back-off after a failed assignment, in milliseconds. A new group epoch or another assignor ends it early.
 const RETRY_BACKOFF_MS: i64 = 10_000;
 
 /// The state of a group's offloaded assignment.
 #[derive(Debug, Default)]
-pub(in crate::state::coordinator) struct Offload {
+pub(in crate::coordinator) struct Offload {
     /// The name of the assignor of the latest computation.
-    pub(in crate::state::coordinator) assignor: String,
+    pub(in crate::coordinator) assignor: String,
     /// The group epoch of the assignment that is being computed.
     in_flight: Option<i32>,
     /// Set if the last computation failed.
@@ -25,12 +25,7 @@ struct Failure {
 
 impl Offload {
     /// Returns the reason not to request an assignment for `epoch` from `assignor` now, if there is one.
-    pub(in crate::state::coordinator) fn delay_reason(
-        &self,
-        assignor: &str,
-        epoch: i32,
-        now: TimestampMs,
-    ) -> Option<String> {
+    pub(in crate::coordinator) fn delay_reason(&self, assignor: &str, epoch: i32, now: TimestampMs) -> Option<String> {
         if self.in_flight.is_some() {
             return Some("the computation is in progress".to_owned());
         }
@@ -42,23 +37,23 @@ impl Offload {
     }
 
     /// Whether the assignment for `epoch` is being computed.
-    pub(in crate::state::coordinator) fn is_in_flight(&self, epoch: i32) -> bool {
+    pub(in crate::coordinator) fn is_in_flight(&self, epoch: i32) -> bool {
         self.in_flight == Some(epoch)
     }
 
-    pub(in crate::state::coordinator) fn begin(&mut self, assignor: &str, epoch: i32) {
+    pub(in crate::coordinator) fn begin(&mut self, assignor: &str, epoch: i32) {
         assignor.clone_into(&mut self.assignor);
         self.in_flight = Some(epoch);
     }
 
     /// Ends the computation, and forgets any earlier failure.
-    pub(in crate::state::coordinator) fn finish(&mut self) {
+    pub(in crate::coordinator) fn finish(&mut self) {
         self.in_flight = None;
         self.failure = None;
     }
 
     /// Starts the back-off after a failed computation.
-    pub(in crate::state::coordinator) fn record_failure(&mut self, epoch: i32, text: String, now: TimestampMs) {
+    pub(in crate::coordinator) fn record_failure(&mut self, epoch: i32, text: String, now: TimestampMs) {
         self.failure = Some(Failure { epoch, text, retry_at: now.plus_ms(RETRY_BACKOFF_MS) });
     }
 }

@@ -1,8 +1,9 @@
 //! Validates the member id and member epoch of offset commits and fetches in consumer and streams groups. Kafka's
 //! counterparts are `validateOffsetCommit` and `validateOffsetFetch` in `ConsumerGroup` and `StreamsGroup`.
 
-use crate::state::coordinator::GroupError;
-use crate::types::ErrorCode;
+use streamkeeper_base::types::ErrorCode;
+
+use crate::coordinator::GroupError;
 
 /// The first version of `OffsetCommit` that carries member epochs, and so supports non-classic groups.
 const COMMIT_MEMBER_EPOCH_SINCE: i16 = 9;
@@ -12,29 +13,29 @@ const TXN_COMMIT_MEMBER_EPOCH_SINCE: i16 = 6;
 const NO_EPOCH: i32 = -1;
 
 /// The sender of an `OffsetCommit` or `TxnOffsetCommit` request.
-pub(in crate::state::coordinator) struct Committer<'a> {
-    pub(in crate::state::coordinator) member_id: &'a str,
-    pub(in crate::state::coordinator) instance_id: Option<&'a str>,
+pub(in crate::coordinator) struct Committer<'a> {
+    pub(in crate::coordinator) member_id: &'a str,
+    pub(in crate::coordinator) instance_id: Option<&'a str>,
     /// The generation id for a classic group, otherwise the member epoch.
-    pub(in crate::state::coordinator) epoch: i32,
+    pub(in crate::coordinator) epoch: i32,
     /// The request's API version.
-    pub(in crate::state::coordinator) version: i16,
+    pub(in crate::coordinator) version: i16,
     /// Whether the request is a `TxnOffsetCommit`.
-    pub(in crate::state::coordinator) is_transactional: bool,
+    pub(in crate::coordinator) is_transactional: bool,
 }
 
 /// What the group has stored about the sender of a request.
 #[derive(Clone, Copy)]
-pub(in crate::state::coordinator) struct StoredMember {
-    pub(in crate::state::coordinator) epoch: i32,
+pub(in crate::coordinator) struct StoredMember {
+    pub(in crate::coordinator) epoch: i32,
     /// Whether the member uses the classic protocol.
-    pub(in crate::state::coordinator) is_classic: bool,
+    pub(in crate::coordinator) is_classic: bool,
 }
 
 impl Committer<'_> {
     /// Whether the request's version has the error codes that came with member epochs. Older versions get
     /// `ILLEGAL_GENERATION` instead.
-    pub(in crate::state::coordinator) const fn supports_member_epochs(&self) -> bool {
+    pub(in crate::coordinator) const fn supports_member_epochs(&self) -> bool {
         if self.is_transactional {
             self.version >= TXN_COMMIT_MEMBER_EPOCH_SINCE
         } else {
@@ -43,7 +44,7 @@ impl Committer<'_> {
     }
 
     /// Whether the commit is accepted although it does not come from a member.
-    pub(in crate::state::coordinator) const fn needs_no_member(&self, is_group_empty: bool) -> bool {
+    pub(in crate::coordinator) const fn needs_no_member(&self, is_group_empty: bool) -> bool {
         // An admin client, or a consumer that assigns its partitions manually, may commit if the group is empty.
         if self.epoch < 0 && is_group_empty {
             return true;
@@ -55,7 +56,7 @@ impl Committer<'_> {
     /// Validates a member's commit. The member's current epoch is always accepted. An older epoch is accepted if
     /// `has_held_partitions` confirms that the member has held all of the request's partitions since that epoch.
     /// `group_type` is only used in an error message.
-    pub(in crate::state::coordinator) fn validate_member(
+    pub(in crate::coordinator) fn validate_member(
         &self,
         group_type: &str,
         member: Option<StoredMember>,
@@ -82,7 +83,7 @@ impl Committer<'_> {
 
 /// Validates an offset fetch. A request with no member id and a negative epoch, as sent by an admin client, is always
 /// accepted. A request with a member id must carry that member's current epoch.
-pub(in crate::state::coordinator) fn validate_fetch(
+pub(in crate::coordinator) fn validate_fetch(
     member_id: Option<&str>,
     member_epoch: i32,
     find_member: impl FnOnce(&str) -> Option<StoredMember>,

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::types::{MetadataImage, TopicId, TopicImage};
 
 use super::shared_map::SharedMap;
-use crate::types::{MetadataImage, TopicId, TopicImage};
 
 /// The key that partitions are grouped by: a topic id or a subtopology id.
 pub trait PartitionKey: Ord + Clone + Borrow<Self::Borrowed> {
@@ -32,7 +32,7 @@ pub struct PartitionSet<K: PartitionKey>(SharedMap<K, BTreeSet<i32>>);
 /// A set of partitions, each with the target assignment epoch at which it was assigned to its member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct PartitionEpochs<K: PartitionKey>(SharedMap<K, BTreeMap<i32, i32>>);
+pub struct PartitionEpochs<K: PartitionKey>(SharedMap<K, BTreeMap<i32, i32>>);
 
 impl<K: PartitionKey> Default for PartitionSet<K> {
     fn default() -> Self {
@@ -176,14 +176,14 @@ impl<K: PartitionKey> FromIterator<(K, i32)> for PartitionSet<K> {
 
 impl<K: PartitionKey> PartitionEpochs<K> {
     /// Builds a set in which all partitions have the same epoch.
-    pub(crate) fn at_epoch(partitions: &PartitionSet<K>, epoch: i32) -> Self {
+    pub fn at_epoch(partitions: &PartitionSet<K>, epoch: i32) -> Self {
         let with_epoch = |(key, partitions): (&K, &BTreeSet<i32>)| {
             (key.clone(), partitions.iter().map(|partition| (*partition, epoch)).collect())
         };
         Self(partitions.0.iter().map(with_epoch).collect())
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
@@ -193,7 +193,7 @@ impl<K: PartitionKey> PartitionEpochs<K> {
     }
 
     /// Adds a partition, or updates its epoch if it is already present.
-    pub(crate) fn insert(&mut self, key: &K, partition: i32, epoch: i32) {
+    pub fn insert(&mut self, key: &K, partition: i32, epoch: i32) {
         self.0.to_mut().entry(key.clone()).or_default().insert(partition, epoch);
     }
 
@@ -233,7 +233,7 @@ impl<K: PartitionKey> PartitionEpochs<K> {
     }
 
     /// Iterates over `(key, partition, epoch)`, ordered by key and partition number.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, i32, i32)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&K, i32, i32)> {
         self.0
             .iter()
             .flat_map(|(key, partitions)| partitions.iter().map(move |(partition, epoch)| (key, *partition, *epoch)))

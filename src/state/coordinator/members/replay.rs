@@ -3,11 +3,7 @@
 use std::collections::BTreeMap;
 
 /// Inserts the value, or removes the key if the value is `None` (a tombstone).
-pub(in crate::state::coordinator) fn put<K: Ord + Clone, V: Clone>(
-    values: &mut BTreeMap<K, V>,
-    key: &K,
-    value: Option<&V>,
-) {
+pub(in crate::coordinator) fn put<K: Ord + Clone, V: Clone>(values: &mut BTreeMap<K, V>, key: &K, value: Option<&V>) {
     if let Some(value) = value {
         values.insert(key.clone(), value.clone());
     } else {

@@ -3,16 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::state::coordinator::GroupError;
-use crate::types::{ErrorCode, InstanceId, MemberId};
+use streamkeeper_base::types::{ErrorCode, InstanceId, MemberId};
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
+
+use crate::coordinator::GroupError;
 
 /// The member that owns each instance id.
-pub(in crate::state::coordinator) type StaticMembers = BTreeMap<InstanceId, MemberId>;
+pub(in crate::coordinator) type StaticMembers = BTreeMap<InstanceId, MemberId>;
 
 /// Returns the member that a joining static member replaces, or `None` if the instance id is unused. Fails with
 /// `UNRELEASED_INSTANCE_ID` unless the current owner has left temporarily. `epoch_of` returns a member's epoch.
-pub(in crate::state::coordinator) fn member_to_replace<'a>(
+pub(in crate::coordinator) fn member_to_replace<'a>(
     instances: &'a StaticMembers,
     instance_id: &str,
     member_id: &str,
@@ -29,7 +30,7 @@ pub(in crate::state::coordinator) fn member_to_replace<'a>(
 }
 
 /// Checks that the member owns the instance id it sent, and fences it with `FENCED_INSTANCE_ID` if another member does.
-pub(in crate::state::coordinator) fn check_not_fenced<'a>(
+pub(in crate::coordinator) fn check_not_fenced<'a>(
     instances: &'a StaticMembers,
     instance_id: &str,
     member_id: &str,
@@ -45,7 +46,7 @@ pub(in crate::state::coordinator) fn check_not_fenced<'a>(
 }
 
 /// Registers the member as the owner of its instance id, if it has one.
-pub(in crate::state::coordinator) fn link(
+pub(in crate::coordinator) fn link(
     instances: &mut StaticMembers,
     instance_id: Option<&InstanceId>,
     member_id: &MemberId,
@@ -56,7 +57,7 @@ pub(in crate::state::coordinator) fn link(
 }
 
 /// Releases the instance id if the member still owns it.
-pub(in crate::state::coordinator) fn unlink(
+pub(in crate::coordinator) fn unlink(
     instances: &mut StaticMembers,
     instance_id: Option<&InstanceId>,
     member_id: &MemberId,

@@ -1,18 +1,19 @@
 //! The two timers of a member: the session timeout for heartbeats and the rebalance timeout for revocations. Timers are
 //! soft state and restart in full after a load.
 
-use crate::state::Timers;
-use crate::state::coordinator::TimerKey;
-use crate::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+
+use crate::Timers;
+use crate::coordinator::TimerKey;
 
 /// A member is reported as overdue after this many heartbeat intervals without a heartbeat.
 const MISSED_HEARTBEATS: i64 = 2;
 /// The assumed number of heartbeats per session timeout for a classic client. Such clients choose their own heartbeat
 /// interval, and Kafka recommends at most a third of the session timeout.
-pub(in crate::state::coordinator) const CLASSIC_HEARTBEATS_PER_SESSION: i32 = 3;
+pub(in crate::coordinator) const CLASSIC_HEARTBEATS_PER_SESSION: i32 = 3;
 
 /// Returns the time of the member's last heartbeat if the member is overdue. Its session expires at `fenced_at`.
-pub(in crate::state::coordinator) fn last_heartbeat_if_overdue(
+pub(in crate::coordinator) fn last_heartbeat_if_overdue(
     now: TimestampMs,
     fenced_at: TimestampMs,
     session_timeout_ms: i32,
@@ -26,7 +27,7 @@ pub(in crate::state::coordinator) fn last_heartbeat_if_overdue(
 
 /// If a member of a consumer, share or streams group is overdue, returns when its session was last renewed and when it
 /// expires.
-pub(in crate::state::coordinator) fn missed_heartbeats(
+pub(in crate::coordinator) fn missed_heartbeats(
     timers: &Timers<TimerKey>,
     key: &TimerKey,
     now: TimestampMs,
@@ -37,7 +38,7 @@ pub(in crate::state::coordinator) fn missed_heartbeats(
 }
 
 /// Counts the overdue members of a consumer, share or streams group.
-pub(in crate::state::coordinator) fn overdue_count<'a>(
+pub(in crate::coordinator) fn overdue_count<'a>(
     timers: &Timers<TimerKey>,
     group_id: &GroupId,
     members: impl Iterator<Item = &'a MemberId>,
@@ -47,31 +48,22 @@ pub(in crate::state::coordinator) fn overdue_count<'a>(
 }
 
 /// The key of a member's session timer.
-pub(in crate::state::coordinator) fn session(group_id: &GroupId, member_id: &MemberId) -> TimerKey {
+pub(in crate::coordinator) fn session(group_id: &GroupId, member_id: &MemberId) -> TimerKey {
     TimerKey::Session(group_id.clone(), member_id.clone())
 }
 
 /// The key of a member's rebalance timer.
-pub(in crate::state::coordinator) fn rebalance(group_id: &GroupId, member_id: &MemberId) -> TimerKey {
+pub(in crate::coordinator) fn rebalance(group_id: &GroupId, member_id: &MemberId) -> TimerKey {
     TimerKey::Rebalance(group_id.clone(), member_id.clone())
 }
 
 /// Sets a timer to fire `timeout_ms` after `now`.
-pub(in crate::state::coordinator) fn arm(
-    timers: &mut Timers<TimerKey>,
-    key: TimerKey,
-    now: TimestampMs,
-    timeout_ms: i32,
-) {
+pub(in crate::coordinator) fn arm(timers: &mut Timers<TimerKey>, key: TimerKey, now: TimestampMs, timeout_ms: i32) {
     timers.set(key, now.plus_ms(i64::from(timeout_ms)));
 }
 
 /// Cancels both timers of a member.
-pub(in crate::state::coordinator) fn cancel_member(
-    timers: &mut Timers<TimerKey>,
-    group_id: &GroupId,
-    member_id: &MemberId,
-) {
+pub(in crate::coordinator) fn cancel_member(timers: &mut Timers<TimerKey>, group_id: &GroupId, member_id: &MemberId) {
     timers.cancel(&session(group_id, member_id));
     timers.cancel(&rebalance(group_id, member_id));
 }

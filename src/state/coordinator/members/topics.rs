@@ -4,10 +4,10 @@
 //! purpose. The value is internal, but it must not change between releases, or every group would rebalance after an
 //! upgrade.
 
-use crate::types::TopicImage;
+use streamkeeper_base::types::TopicImage;
 
 /// Hashes the id, name and partition count of each topic, in the given order. Returns 0 if there are no topics.
-pub(in crate::state::coordinator) fn metadata_hash<'a>(topics: impl IntoIterator<Item = &'a TopicImage>) -> i64 {
+pub(in crate::coordinator) fn metadata_hash<'a>(topics: impl IntoIterator<Item = &'a TopicImage>) -> i64 {
     let mut topics = topics.into_iter().peekable();
     if topics.peek().is_none() {
         return 0;

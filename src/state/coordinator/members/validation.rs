@@ -1,17 +1,17 @@
 //! The stateless checks that the heartbeat requests of all group types have in common.
 
-use crate::state::coordinator::GroupError;
+use crate::coordinator::GroupError;
 
 /// The rebalance timeout of a request that omits it.
-pub(in crate::state::coordinator) const NO_REBALANCE_TIMEOUT: i32 = -1;
+pub(in crate::coordinator) const NO_REBALANCE_TIMEOUT: i32 = -1;
 
 /// Whether the text is empty or has only whitespace.
-pub(in crate::state::coordinator) fn is_blank(text: &str) -> bool {
+pub(in crate::coordinator) fn is_blank(text: &str) -> bool {
     text.trim().is_empty()
 }
 
 /// Rejects the request if `text` is blank. `field` is the field's name in Kafka's schema.
-pub(in crate::state::coordinator) fn check_not_blank(field: &str, text: &str) -> Result<(), GroupError> {
+pub(in crate::coordinator) fn check_not_blank(field: &str, text: &str) -> Result<(), GroupError> {
     if is_blank(text) {
         return invalid(format!("{field} can't be empty."));
     }
@@ -19,10 +19,7 @@ pub(in crate::state::coordinator) fn check_not_blank(field: &str, text: &str) ->
 }
 
 /// Rejects the request if `text` is blank. A null field is accepted.
-pub(in crate::state::coordinator) fn check_null_or_not_blank(
-    field: &str,
-    text: Option<&str>,
-) -> Result<(), GroupError> {
+pub(in crate::coordinator) fn check_null_or_not_blank(field: &str, text: Option<&str>) -> Result<(), GroupError> {
     match text {
         Some(text) => check_not_blank(field, text),
         None => Ok(()),
@@ -31,6 +28,6 @@ pub(in crate::state::coordinator) fn check_null_or_not_blank(
 
 /// Fails with `INVALID_REQUEST`.
 #[cold]
-pub(in crate::state::coordinator) fn invalid<T>(text: impl Into<String>) -> Result<T, GroupError> {
+pub(in crate::coordinator) fn invalid<T>(text: impl Into<String>) -> Result<T, GroupError> {
     Err(GroupError::invalid_request(text))
 }

@@ -5,16 +5,19 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{ErrorCode, GroupId, TopicImage, TopicName};
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
+use streamkeeper_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
+use streamkeeper_protocol::{message, topic_id};
+
 use super::group_rules;
 use super::topic_lookup::{TopicLookup, check_partition};
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
-use crate::protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
-use crate::protocol::{message, topic_id};
-use crate::state::coordinator::members::offset_rules::Committer;
-use crate::state::coordinator::{Coordinator, OffsetCommitValue, Record, Soft, classic};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, TopicImage, TopicName};
+use crate::coordinator::members::offset_rules::Committer;
+use crate::coordinator::{Coordinator, OffsetCommitValue, Record, Soft, classic};
+use crate::{Decision, Env, RequestContext};
 
 /// The `retention_time_ms` value that means "use the broker's retention".
 const NO_RETENTION_TIME_MS: i64 = -1;

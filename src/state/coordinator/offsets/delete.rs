@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{ErrorCode, GroupId, MetadataImage, TopicId, TopicName};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::offset_delete_request::OffsetDeleteRequestTopic;
+use streamkeeper_protocol::messages::offset_delete_response::{
+    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
+};
+use streamkeeper_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+
 use super::group_rules;
 use super::topic_lookup::{TopicLookup, check_partition};
-use crate::protocol::message;
-use crate::protocol::messages::offset_delete_request::OffsetDeleteRequestTopic;
-use crate::protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
-use crate::protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
-use crate::state::coordinator::classic::LiveGroup;
-use crate::state::coordinator::{Coordinator, Group, Record, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MetadataImage, TopicId, TopicName};
+use crate::coordinator::classic::LiveGroup;
+use crate::coordinator::{Coordinator, Group, Record, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// Handles an `OffsetDelete` request.
 pub(crate) fn decide(

@@ -3,10 +3,11 @@
 //! Kafka keeps such a group until the next offset expiration check, so it can still be listed and deleted. We do the
 //! same, but only in memory, so a restart drops the group sooner.
 
+use streamkeeper_base::types::GroupId;
+
 use super::step::Step;
-use crate::state::coordinator::{Coordinator, Group, Record};
-use crate::state::{Env, Evictable};
-use crate::types::GroupId;
+use crate::coordinator::{Coordinator, Group, Record};
+use crate::{Env, Evictable};
 
 /// The ids of drained groups (soft state).
 #[derive(Debug, Default)]

@@ -6,14 +6,15 @@
 
 use std::ops::Bound;
 
+use streamkeeper_base::types::{GroupId, MetadataImage, TimestampMs};
+
 use super::group_rules;
 use super::state::{Position, TopicKey};
 use super::step::Step;
 use super::topic_offsets::CommittedOffset;
-use crate::state::coordinator::classic::LiveGroup;
-use crate::state::coordinator::{Coordinator, Group, Record, Soft, TimerKey};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MetadataImage, TimestampMs};
+use crate::coordinator::classic::LiveGroup;
+use crate::coordinator::{Coordinator, Group, Record, Soft, TimerKey};
+use crate::{Decision, Env};
 
 const MS_PER_MINUTE: i64 = 60_000;
 /// The pause between two steps of a sweep.
@@ -79,7 +80,7 @@ pub(crate) fn decide(coordinator: &Coordinator, soft: &mut Soft, env: &Env) -> D
 }
 
 /// Whether a sweep would remove an offset now. This scans all groups without yielding, so only the test clock uses it.
-pub(crate) fn has_expired_offsets(coordinator: &Coordinator, soft: &Soft, env: &Env) -> bool {
+pub fn has_expired_offsets(coordinator: &Coordinator, soft: &Soft, env: &Env) -> bool {
     let sweep = Sweep::new(env);
     for (id, group) in &coordinator.groups {
         let mut before = None;

@@ -6,20 +6,21 @@
 
 use std::borrow::Cow;
 
-use super::group_rules;
-use super::topic_lookup::TopicLookup;
-use super::topic_offsets::CommittedOffset;
-use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::offset_fetch_response::{
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicImage};
+use streamkeeper_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use streamkeeper_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
-use crate::protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
-use crate::protocol::versions::OFFSET_FETCH_BATCHED_SINCE;
-use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id, wire_uuid};
-use crate::state::coordinator::{Coordinator, Group};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, MetadataImage, TopicImage};
+use streamkeeper_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
+use streamkeeper_protocol::versions::OFFSET_FETCH_BATCHED_SINCE;
+use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id, wire_uuid};
+
+use super::group_rules;
+use super::topic_lookup::TopicLookup;
+use super::topic_offsets::CommittedOffset;
+use crate::coordinator::{Coordinator, Group};
+use crate::{Decision, Env, RequestContext};
 
 /// The first version with a top-level error code.
 const FIRST_VERSION_WITH_TOP_LEVEL_ERROR: i16 = 2;

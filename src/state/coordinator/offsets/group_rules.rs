@@ -2,11 +2,12 @@
 //!
 //! The `live` parameters hold a classic group's in-memory membership state, if it has any.
 
-use crate::state::coordinator::classic::{LiveGroup, offset_rules};
-use crate::state::coordinator::error::GroupError;
-use crate::state::coordinator::members::offset_rules::Committer;
-use crate::state::coordinator::{Group, GroupKind};
-use crate::types::{ErrorCode, TimestampMs, TopicImage};
+use streamkeeper_base::types::{ErrorCode, TimestampMs, TopicImage};
+
+use crate::coordinator::classic::{LiveGroup, offset_rules};
+use crate::coordinator::error::GroupError;
+use crate::coordinator::members::offset_rules::Committer;
+use crate::coordinator::{Group, GroupKind};
 
 /// Checks that the committer may commit offsets for these partitions in this group.
 pub(super) fn validate_commit<'a>(

@@ -6,7 +6,7 @@
 pub(crate) mod commit;
 pub(crate) mod delete;
 mod drained_groups;
-pub(crate) mod expiry;
+pub mod expiry;
 pub(crate) mod fetch;
 mod group_rules;
 mod pending;
@@ -15,7 +15,7 @@ mod step;
 pub(crate) mod topic_deletion;
 mod topic_lookup;
 mod topic_offsets;
-pub(crate) mod txn_commit;
+pub mod txn_commit;
 
 #[cfg(test)]
 mod testing;
@@ -28,8 +28,9 @@ pub(super) use state::offset_bytes;
 pub(crate) use state::{GroupOffsets, OffsetIndex, TopicKey};
 pub(crate) use topic_offsets::CommittedOffset;
 
+use streamkeeper_base::types::{GroupId, Lsn, ProducerId, TopicName};
+
 use super::{Coordinator, OffsetCommitValue};
-use crate::types::{GroupId, Lsn, ProducerId, TopicName};
 
 /// Replays [`Record::OffsetCommit`](super::Record::OffsetCommit). An offset for an unknown group creates a simple
 /// group. Deleting a simple group's last offset removes the group, although [`DrainedGroups`] keeps its id for a while.

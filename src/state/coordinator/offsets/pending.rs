@@ -6,11 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::memory::overflow_bytes;
-use crate::state::Limits;
-use crate::state::coordinator::members::Counts;
-use crate::state::coordinator::{Coordinator, Group, OffsetCommitValue, Record};
-use crate::types::{GroupId, Lsn, MetadataImage, ProducerId, TopicImage, TopicName};
+use streamkeeper_base::memory::overflow_bytes;
+use streamkeeper_base::types::{GroupId, Lsn, MetadataImage, ProducerId, TopicImage, TopicName};
+
+use crate::Limits;
+use crate::coordinator::members::Counts;
+use crate::coordinator::{Coordinator, Group, OffsetCommitValue, Record};
 
 /// The pending offsets of one group.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -37,7 +38,7 @@ impl PendingOffsets {
     }
 
     /// The estimated memory of all pending offsets.
-    pub(in crate::state::coordinator) fn memory_bytes(&self) -> usize {
+    pub(in crate::coordinator) fn memory_bytes(&self) -> usize {
         self.bytes
     }
 
@@ -48,7 +49,7 @@ impl PendingOffsets {
     }
 
     /// Whether the partition has a pending offset under this topic name, for any topic id.
-    pub(in crate::state::coordinator) fn contains_by_name(&self, topic: &TopicName, partition: i32) -> bool {
+    pub(in crate::coordinator) fn contains_by_name(&self, topic: &TopicName, partition: i32) -> bool {
         self.by_partition.contains_key(&(topic.clone(), partition))
     }
 
@@ -152,18 +153,13 @@ fn completion_bytes(group: &GroupId, topic: &TopicName, value: &OffsetCommitValu
 
 impl Coordinator {
     /// Whether the producer has pending offsets in any group.
-    pub(crate) fn has_pending_offsets(&self, producer_id: ProducerId) -> bool {
+    pub fn has_pending_offsets(&self, producer_id: ProducerId) -> bool {
         self.open_transactions.0.contains_key(&producer_id)
     }
 
     /// Returns the records that commit or abort a producer's pending offsets in all groups. `image` must be the latest
     /// metadata image, because offsets of deleted topics are dropped.
-    pub(crate) fn end_transaction(
-        &self,
-        image: &MetadataImage,
-        producer_id: ProducerId,
-        is_commit: bool,
-    ) -> Vec<Record> {
+    pub fn end_transaction(&self, image: &MetadataImage, producer_id: ProducerId, is_commit: bool) -> Vec<Record> {
         let Some(transaction) = self.open_transactions.0.get(&producer_id) else { return Vec::new() };
         let mut records = Vec::new();
         for group_id in transaction.groups.keys() {

@@ -6,17 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, Range};
 
+use streamkeeper_base::memory::overflow_bytes;
+use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicImage, TopicName};
+
 use super::topic_offsets::{CommittedOffset, TopicOffsets, capacity_increment};
-use crate::memory::overflow_bytes;
-use crate::state::coordinator::OffsetCommitValue;
-use crate::state::coordinator::members::invariants::{Violation, require};
-use crate::types::{GroupId, Lsn, TopicId, TopicImage, TopicName};
+use crate::coordinator::OffsetCommitValue;
+use crate::coordinator::members::invariants::{Violation, require};
 
 /// The memory of a group's entry for one topic, including the index, but without the offsets.
 const TOPIC_BYTES: usize = 192;
 
 /// The memory of a committed offset, including spare capacity and the allocator's overhead.
-pub(in crate::state::coordinator) fn offset_bytes(group: &str, topic: &str, metadata: &str) -> usize {
+pub(in crate::coordinator) fn offset_bytes(group: &str, topic: &str, metadata: &str) -> usize {
     let bytes = if metadata.is_empty() { 64 } else { 96 + metadata.len() };
     bytes + overflow_bytes(group, topic.len(), metadata.len())
 }
@@ -38,7 +39,7 @@ impl TopicKey {
 }
 
 /// Group, topic and partition.
-pub(in crate::state::coordinator) type OffsetKey<'a> = (&'a GroupId, &'a TopicName, i32);
+pub(in crate::coordinator) type OffsetKey<'a> = (&'a GroupId, &'a TopicName, i32);
 
 /// One group's committed offsets, sorted by topic and partition. The topics are not in a map, because most groups
 /// consume so few that a B-tree's first node would be larger than the data.
@@ -68,12 +69,12 @@ impl GroupOffsets {
     }
 
     /// The estimated memory of all offsets.
-    pub(in crate::state::coordinator) fn memory_bytes(&self) -> usize {
+    pub(in crate::coordinator) fn memory_bytes(&self) -> usize {
         self.bytes + self.topics.len() * TOPIC_BYTES
     }
 
     /// The estimated memory of the partition's offset under this topic name, or 0 if it has none.
-    pub(in crate::state::coordinator) fn bytes_of(&self, (group, name, partition): OffsetKey<'_>) -> usize {
+    pub(in crate::coordinator) fn bytes_of(&self, (group, name, partition): OffsetKey<'_>) -> usize {
         let committed_offsets = self.by_name(name).filter_map(|(_, offsets)| offsets.get(partition));
         committed_offsets.map(|offset| offset_bytes(group, name, offset.metadata())).sum()
     }
@@ -91,7 +92,7 @@ impl GroupOffsets {
     }
 
     /// Whether the partition has an offset under this topic name, for any topic id.
-    pub(in crate::state::coordinator) fn contains(&self, name: &TopicName, partition: i32) -> bool {
+    pub(in crate::coordinator) fn contains(&self, name: &TopicName, partition: i32) -> bool {
         self.by_name(name).any(|(_, offsets)| offsets.get(partition).is_some())
     }
 
@@ -101,7 +102,7 @@ impl GroupOffsets {
     }
 
     /// Iterates over the offsets in topic and partition order, beginning at `first`.
-    pub(in crate::state::coordinator) fn iter_from<'a>(
+    pub(in crate::coordinator) fn iter_from<'a>(
         &'a self,
         first: Option<&'a (TopicKey, i32)>,
     ) -> impl Iterator<Item = (&'a TopicKey, &'a CommittedOffset)> {
@@ -140,7 +141,7 @@ impl GroupOffsets {
     }
 
     /// Checks the order of the topics, the count and the group's entries in `index`.
-    pub(in crate::state::coordinator) fn check(&self, group: &GroupId, index: &OffsetIndex) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check(&self, group: &GroupId, index: &OffsetIndex) -> Result<(), Violation> {
         require(self.topics.iter().is_sorted_by(|(key, _), (next, _)| key < next), "the topics are sorted")?;
         let (mut count, mut bytes) = (0, 0);
         for (key, offsets) in &self.topics {

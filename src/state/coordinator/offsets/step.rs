@@ -1,9 +1,10 @@
 //! Limits the work that a sweep does in one step. Writing all of a sweep's tombstones at once has broken other
 //! implementations: once the write exceeds a size limit, it fails on every retry.
 
-use crate::state::coordinator::Record;
-use crate::state::{Allowance, Env, StoredSize};
-use crate::types::{GroupId, TopicName};
+use streamkeeper_base::types::{GroupId, TopicName};
+
+use crate::coordinator::Record;
+use crate::{Allowance, Env, StoredSize};
 
 /// The work budget of one step. Visiting an offset costs one unit, and removing it costs about ten.
 pub(super) const STEP_WORK_MAX: usize = 10_000;

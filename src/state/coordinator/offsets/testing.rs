@@ -4,22 +4,23 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use crate::config::Config;
-use crate::protocol::apis::{Header, Numbering};
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use crate::protocol::messages::offset_fetch_request::{
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{ErrorCode, Lsn, TopicId, TopicName};
+use streamkeeper_protocol::apis::{Header, Numbering};
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
+use streamkeeper_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest,
     OffsetFetchResponse,
 };
-use crate::protocol::{Request, Response, message, topic_id, wire_uuid};
-use crate::state::coordinator::harness::{Harness, InputResult};
-use crate::state::coordinator::{Coordinator, Effect, Input, OffsetCommitValue, Record};
-use crate::state::{RequestContext, StateMachine};
-use crate::types::{ErrorCode, Lsn, TopicId, TopicName};
+use streamkeeper_protocol::{Request, Response, message, topic_id, wire_uuid};
+
+use crate::coordinator::harness::{Harness, InputResult};
+use crate::coordinator::{Coordinator, Effect, Input, OffsetCommitValue, Record};
+use crate::{RequestContext, StateMachine};
 
 pub(super) const MINUTE: i64 = 60_000;
 pub(super) const DAY: i64 = 24 * 60 * MINUTE;

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{GroupId, MetadataImage, TopicId, TopicName};
+
 use super::step::Step;
-use crate::state::coordinator::{Coordinator, Effect, Input};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MetadataImage, TopicId, TopicName};
+use crate::coordinator::{Coordinator, Effect, Input};
+use crate::{Decision, Env};
 
 /// Runs one step of the sweep, starting at the last entry of `topics` and the first group after `after`. If work
 /// remains, the decision has an effect that schedules the next step.
@@ -60,7 +61,7 @@ fn sweep_group(
 
 impl Coordinator {
     /// Returns the input that resumes any sweeps interrupted by a restart. Called after loading.
-    pub(crate) fn interrupted_topic_deletions(&self, image: &MetadataImage) -> Option<Input> {
+    pub fn interrupted_topic_deletions(&self, image: &MetadataImage) -> Option<Input> {
         let keys = self.groups.values().flat_map(|group| group.offsets.iter()).map(|(key, _)| key);
         let deleted = keys.filter(|key| !key.id.is_zero() && image.topic_by_id(key.id).is_none());
         let topics: BTreeSet<_> = deleted.map(|key| (key.id, key.name.clone())).collect();

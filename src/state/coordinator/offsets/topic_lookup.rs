@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use crate::protocol::StrBytes;
-use crate::protocol::versions::OFFSET_IDS_SINCE;
-use crate::types::{ErrorCode, MetadataImage, TopicId, TopicImage};
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicId, TopicImage};
+use streamkeeper_protocol::StrBytes;
+use streamkeeper_protocol::versions::OFFSET_IDS_SINCE;
 
 /// How a request identifies its topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,9 @@
 //! A million offsets must fit in memory and load quickly, so each topic's offsets are a sorted vector of fixed-size
 //! entries. Loading reads them in key order and therefore only appends.
 
-use crate::state::coordinator::OffsetCommitValue;
-use crate::types::{Lsn, TimestampMs};
+use streamkeeper_base::types::{Lsn, TimestampMs};
+
+use crate::coordinator::OffsetCommitValue;
 
 /// One committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +37,7 @@ struct Expiring {
 
 impl CommittedOffset {
     /// Converts a stored value. The topic id is left out because it is kept once per topic.
-    pub(in crate::state::coordinator) fn new(lsn: Lsn, partition: i32, value: &OffsetCommitValue) -> Self {
+    pub(in crate::coordinator) fn new(lsn: Lsn, partition: i32, value: &OffsetCommitValue) -> Self {
         let metadata = Box::from(value.metadata.as_str());
         let extra = match value.expire_timestamp {
             None => Extra::Metadata(metadata),
@@ -159,8 +160,9 @@ pub(super) fn capacity_increment(len: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::TopicId;
+
     use super::*;
-    use crate::types::TopicId;
 
     fn value(offset: i64) -> OffsetCommitValue {
         OffsetCommitValue {

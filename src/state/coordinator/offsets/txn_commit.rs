@@ -3,23 +3,24 @@
 //!
 //! It differs from `OffsetCommit` mainly in the records it writes, so the request is converted and shares that code.
 
-use super::commit::CommitHandler;
-use super::topic_lookup::TopicLookup;
-use crate::protocol::message;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::txn_offset_commit_response::{
+use streamkeeper_base::types::{ErrorCode, GroupId, ProducerId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
-use crate::protocol::versions::TXN_OFFSET_IDS_SINCE;
-use crate::state::coordinator::{Coordinator, Record, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, ProducerId};
+use streamkeeper_protocol::versions::TXN_OFFSET_IDS_SINCE;
+
+use super::commit::CommitHandler;
+use super::topic_lookup::TopicLookup;
+use crate::coordinator::{Coordinator, Record, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// Whether the transaction must be verified first: the request has a group id and at least one existing partition.
-pub(crate) fn needs_txn_verification(env: &Env, context: &RequestContext<TxnOffsetCommitRequest>) -> bool {
+pub fn needs_txn_verification(env: &Env, context: &RequestContext<TxnOffsetCommitRequest>) -> bool {
     !context.request.group_id.is_empty()
         && commit_handler(env, context.version, &to_offset_commit(&context.request)).has_known_partition()
 }

@@ -6,8 +6,8 @@
 
 use bytes::{Buf, BufMut};
 
-use crate::state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
-use crate::state::coordinator::offsets::CommittedOffset;
+use crate::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
+use crate::coordinator::offsets::CommittedOffset;
 
 /// The record types, with which keys start.
 const OFFSET_COMMIT: i16 = 1;

@@ -7,22 +7,23 @@ mod format;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use streamkeeper_base::types::topic_names::offsets_partition_of;
+use streamkeeper_base::types::{GroupId, Lsn, TimestampMs};
+use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
+
 use super::classic::records::GroupMetadataValue;
 use super::offsets::{CommittedOffset, TopicKey};
 use super::{Coordinator, Group, GroupKind, GroupType, Record};
-use crate::protocol::batch::{BatchBuilder, NewRecord};
-use crate::types::topic_names::offsets_partition_of;
-use crate::types::{GroupId, Lsn, TimestampMs};
 use format::Key;
 
 /// A page is full once its keys and values have this size.
-pub(crate) const PAGE_BYTES: usize = 512 * 1024;
+pub const PAGE_BYTES: usize = 512 * 1024;
 /// The maximum number of groups that one page of the state visits, including those that it skips.
 const PAGE_GROUPS_MAX: usize = 10_000;
 
 /// The records for one journal entry, as a batch for each partition of the topic.
 #[derive(Debug)]
-pub(crate) struct Page {
+pub struct Page {
     partition_count: i32,
     timestamp: TimestampMs,
     batches: BTreeMap<i32, BatchBuilder>,
@@ -31,7 +32,7 @@ pub(crate) struct Page {
 
 /// Where the next page of the state begins.
 #[derive(Clone, Debug)]
-pub(crate) struct Cursor {
+pub struct Cursor {
     group: GroupId,
     /// The first offset of the group that remains. `None` if the whole group remains, including its metadata.
     offset: Option<(TopicKey, i32)>,
@@ -39,7 +40,7 @@ pub(crate) struct Cursor {
 
 /// The keys read from a range of one partition. A key needs a tombstone if the coordinator no longer has it.
 #[derive(Debug, Default)]
-pub(crate) struct SeenKeys {
+pub struct SeenKeys {
     /// The keys whose last record has a value.
     with_value: BTreeSet<Vec<u8>>,
     /// The groups that have had an offset record since their last group tombstone. Readers of the topic learn of a
@@ -51,7 +52,7 @@ pub(crate) struct SeenKeys {
 
 impl SeenKeys {
     /// Takes note of the next record.
-    pub(crate) fn add(&mut self, encoded: &[u8], is_tombstone: bool) {
+    pub fn add(&mut self, encoded: &[u8], is_tombstone: bool) {
         let Some(key) = Key::decode(encoded) else { return };
         if is_tombstone {
             let had_value = self.with_value.remove(encoded);
@@ -76,23 +77,23 @@ impl SeenKeys {
     }
 
     /// Whether the tombstones of these keys could fill a page.
-    pub(crate) const fn is_full(&self) -> bool {
+    pub const fn is_full(&self) -> bool {
         self.bytes >= PAGE_BYTES
     }
 }
 
 impl Page {
-    pub(crate) const fn new(partition_count: i32, timestamp: TimestampMs) -> Self {
+    pub const fn new(partition_count: i32, timestamp: TimestampMs) -> Self {
         Self { partition_count, timestamp, batches: BTreeMap::new(), bytes: 0 }
     }
 
     /// Each partition that has records, with its batch.
-    pub(crate) fn into_batches(self) -> BTreeMap<i32, BatchBuilder> {
+    pub fn into_batches(self) -> BTreeMap<i32, BatchBuilder> {
         self.batches
     }
 
     /// Whether a change may need tombstones in the topic.
-    pub(crate) const fn is_deletion(record: &Record) -> bool {
+    pub const fn is_deletion(record: &Record) -> bool {
         matches!(
             record,
             Record::OffsetCommit { value: None, .. }
@@ -102,7 +103,7 @@ impl Page {
     }
 
     /// Adds the records for a change that `coordinator` is about to replay. Returns `false` if they do not all fit.
-    pub(crate) fn add_change(&mut self, coordinator: &Coordinator, record: &Record) -> bool {
+    pub fn add_change(&mut self, coordinator: &Coordinator, record: &Record) -> bool {
         match record {
             Record::OffsetCommit { group, topic, partition, value: Some(value) } => {
                 self.add_offset(group, topic, &CommittedOffset::new(Lsn(0), *partition, value))
@@ -122,12 +123,7 @@ impl Page {
 
     /// Adds the state of the groups that last changed at or after `since`, beginning at `cursor`. Returns where to
     /// continue if the page does not reach the end.
-    pub(crate) fn add_state(
-        &mut self,
-        coordinator: &Coordinator,
-        since: Lsn,
-        cursor: Option<&Cursor>,
-    ) -> Option<Cursor> {
+    pub fn add_state(&mut self, coordinator: &Coordinator, since: Lsn, cursor: Option<&Cursor>) -> Option<Cursor> {
         let start = cursor.map_or(Bound::Unbounded, |cursor| Bound::Included(&cursor.group));
         for (visited, (id, group)) in coordinator.groups.range::<GroupId, _>((start, Bound::Unbounded)).enumerate() {
             if visited == PAGE_GROUPS_MAX || self.is_full() {
@@ -158,7 +154,7 @@ impl Page {
 
     /// Adds the tombstones that `partition` lacks for the `keys` read from it. A key gets a tombstone if it has been
     /// deleted or if its group has moved to another partition. Offsets come first, because their keys sort first.
-    pub(crate) fn add_missed_tombstones(&mut self, coordinator: &Coordinator, partition: i32, keys: SeenKeys) {
+    pub fn add_missed_tombstones(&mut self, coordinator: &Coordinator, partition: i32, keys: SeenKeys) {
         let mut candidates = keys.with_value;
         let deleted_groups = keys.groups.iter().filter(|id| !coordinator.groups.contains_key(*id));
         candidates.extend(deleted_groups.filter_map(|id| Key::Group(id).encode()));

@@ -7,9 +7,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{MemberId, MetadataImage, TopicId};
+
 use super::group::{Subscriptions, subscribed_topics};
 use super::{Partitions, ShareGroup};
-use crate::types::{MemberId, MetadataImage, TopicId};
 
 /// The assignor name in `ShareGroupDescribe` responses.
 pub(super) const NAME: &str = "simple";

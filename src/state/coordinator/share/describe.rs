@@ -1,12 +1,15 @@
 //! Builds a share group's entry in the `ShareGroupDescribe` response.
 
+use streamkeeper_base::types::MetadataImage;
+use streamkeeper_protocol::messages::share_group_describe_response::{
+    Assignment, DescribedGroup, Member, TopicPartitions,
+};
+use streamkeeper_protocol::{message, wire_uuid};
+
 use super::{ShareGroup, assignor};
-use crate::protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
-use crate::protocol::{message, wire_uuid};
-use crate::types::MetadataImage;
 
 /// Describes a group. The caller fills in the group id and the authorized operations.
-pub(in crate::state::coordinator) fn group(group: &ShareGroup, image: &MetadataImage) -> DescribedGroup {
+pub(in crate::coordinator) fn group(group: &ShareGroup, image: &MetadataImage) -> DescribedGroup {
     let members = group.members.iter().map(|(member_id, metadata)| {
         let current = group.current.get(member_id);
         let topics = current.into_iter().flat_map(|current| current.assigned_partitions.with_topics(image));

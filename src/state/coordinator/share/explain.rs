@@ -2,53 +2,54 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{GroupId, MemberId, ShareProgress, TimestampMs, TopicName};
+
 use super::group::subscribed_topics;
 use super::{ShareGroup, ShareGroupState};
-use crate::state::Env;
-use crate::state::coordinator::Soft;
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::findings::{Findings, NameSample};
-use crate::state::coordinator::members::history::History;
-use crate::state::coordinator::members::membership::Membership;
-use crate::state::coordinator::members::timers;
-use crate::types::{GroupId, MemberId, ShareProgress, TimestampMs, TopicName};
+use crate::Env;
+use crate::coordinator::Soft;
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::findings::{Findings, NameSample};
+use crate::coordinator::members::history::History;
+use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::timers;
 
 /// The explanation of a share group.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedShareGroup {
-    pub(crate) state: ShareGroupState,
+pub struct ExplainedShareGroup {
+    pub state: ShareGroupState,
     /// Whether members or topics have changed since the last target assignment.
-    pub(crate) is_assignment_due: bool,
+    pub is_assignment_due: bool,
     /// Subscribed topics that do not exist.
-    pub(crate) missing_topics: BTreeSet<TopicName>,
+    pub missing_topics: BTreeSet<TopicName>,
     /// The group's `share.auto.offset.reset`.
-    pub(crate) offset_reset: String,
-    pub(crate) members: Vec<ExplainedShareMember>,
+    pub offset_reset: String,
+    pub members: Vec<ExplainedShareMember>,
     /// Filled in by the runtime from the share partitions.
-    pub(crate) progress: Vec<ShareProgress>,
-    pub(crate) history: History,
+    pub progress: Vec<ShareProgress>,
+    pub history: History,
     /// A session that was renewed no later than this may have been renewed by a load.
-    pub(crate) loaded_at: Option<TimestampMs>,
+    pub loaded_at: Option<TimestampMs>,
 }
 
 /// The explanation of one member.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedShareMember {
-    pub(crate) member_id: MemberId,
-    pub(crate) client_id: String,
-    pub(crate) client_host: String,
-    pub(crate) epoch: i32,
-    pub(crate) partitions: Vec<(TopicName, Vec<i32>)>,
+pub struct ExplainedShareMember {
+    pub member_id: MemberId,
+    pub client_id: String,
+    pub client_host: String,
+    pub epoch: i32,
+    pub partitions: Vec<(TopicName, Vec<i32>)>,
     /// Whether the member has not yet received the latest assignment.
-    pub(crate) is_behind: bool,
+    pub is_behind: bool,
     /// If the member has missed heartbeats, the time of its last heartbeat and the time it will be fenced.
-    pub(crate) missed_heartbeats: Option<(TimestampMs, TimestampMs)>,
+    pub missed_heartbeats: Option<(TimestampMs, TimestampMs)>,
 }
 
 impl ExplainedShareGroup {
     /// Whether a record produced now would be delivered: every member has its latest assignment, and every partition of
     /// an assigned topic has a start offset.
-    pub(crate) fn is_ready(&self) -> bool {
+    pub fn is_ready(&self) -> bool {
         let assigned_topics: BTreeSet<_> =
             self.members.iter().flat_map(|member| &member.partitions).map(|(name, _)| name).collect();
         let is_any_behind = self.members.iter().any(|member| member.is_behind);
@@ -59,17 +60,12 @@ impl ExplainedShareGroup {
 }
 
 /// The group's member count and last assignment time.
-pub(in crate::state::coordinator) fn membership(group: &ShareGroup) -> Membership {
+pub(in crate::coordinator) fn membership(group: &ShareGroup) -> Membership {
     Membership::new(group.members.len(), group.target.assignment_timestamp)
 }
 
 /// Reports missing topics and overdue members. Members share partitions, so none is idle.
-pub(in crate::state::coordinator) fn findings(
-    group_id: &GroupId,
-    group: &ShareGroup,
-    soft: &Soft,
-    env: &Env,
-) -> Findings {
+pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &ShareGroup, soft: &Soft, env: &Env) -> Findings {
     let topics = group.members.values().flat_map(|member| &member.subscribed_topic_names);
     let topics: BTreeSet<&str> = topics.map(TopicName::as_str).collect();
     Findings {
@@ -80,12 +76,7 @@ pub(in crate::state::coordinator) fn findings(
 }
 
 /// Explains a group.
-pub(in crate::state::coordinator) fn group(
-    id: &GroupId,
-    group: &ShareGroup,
-    soft: &Soft,
-    env: &Env,
-) -> ExplainedShareGroup {
+pub(in crate::coordinator) fn group(id: &GroupId, group: &ShareGroup, soft: &Soft, env: &Env) -> ExplainedShareGroup {
     let config = group_config(env, id);
     let (epoch, assignment_epoch) = group.epochs();
     let members = group.members.iter().map(|(member_id, metadata)| {

@@ -2,21 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicId, TopicImage, TopicName};
+
 use super::Partitions;
 use super::records::{
     ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue,
     ShareGroupStatePartitionMetadataValue, ShareGroupTargetAssignmentMemberValue,
     ShareGroupTargetAssignmentMetadataValue,
 };
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::epochs::FIRST_EPOCH;
-use crate::state::coordinator::members::replay::put;
-use crate::state::coordinator::members::topics::metadata_hash;
-use crate::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicId, TopicImage, TopicName};
+use crate::coordinator::Record;
+use crate::coordinator::members::epochs::FIRST_EPOCH;
+use crate::coordinator::members::replay::put;
+use crate::coordinator::members::topics::metadata_hash;
 
 /// The state of a share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ShareGroupState {
+pub enum ShareGroupState {
     Empty,
     /// The group has members, whether or not they have been assigned partitions.
     Stable,
@@ -24,7 +25,7 @@ pub(crate) enum ShareGroupState {
 
 impl ShareGroupState {
     /// The name on the wire.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::Stable => "Stable",
@@ -62,7 +63,7 @@ impl Default for ShareGroup {
 
 impl ShareGroup {
     /// Applies a share group record.
-    pub(in crate::state::coordinator) fn apply(&mut self, record: &Record) {
+    pub(in crate::coordinator) fn apply(&mut self, record: &Record) {
         match record {
             Record::ShareGroupMetadata { value: Some(value), .. } => self.metadata = *value,
             Record::ShareGroupTargetAssignmentMetadata { value: Some(value), .. } => self.target = *value,
@@ -84,11 +85,11 @@ impl ShareGroup {
         self.members.is_empty()
     }
 
-    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
+    pub(in crate::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
         self.members.keys()
     }
 
-    pub(in crate::state::coordinator) fn has_initialized(&self, topic: TopicId) -> bool {
+    pub(in crate::coordinator) fn has_initialized(&self, topic: TopicId) -> bool {
         !self.initialized.of_key(&topic).is_empty()
     }
 
@@ -96,12 +97,12 @@ impl ShareGroup {
         if self.is_empty() { ShareGroupState::Empty } else { ShareGroupState::Stable }
     }
 
-    pub(in crate::state::coordinator) fn has_member(&self, member_id: &str) -> bool {
+    pub(in crate::coordinator) fn has_member(&self, member_id: &str) -> bool {
         self.members.contains_key(member_id)
     }
 
     /// The group epoch and the target assignment epoch.
-    pub(in crate::state::coordinator) fn epochs(&self) -> (i32, i32) {
+    pub(in crate::coordinator) fn epochs(&self) -> (i32, i32) {
         (self.metadata.epoch, self.target.assignment_epoch)
     }
 

@@ -1,28 +1,29 @@
 //! Handles `ShareGroupHeartbeat`. All validation comes first. An accepted heartbeat then updates, in order, the member
 //! metadata, the group epoch, the target assignment and the member's current assignment.
 
+use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, TopicName};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
+use streamkeeper_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
+use streamkeeper_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use streamkeeper_protocol::{is_share_member_id, message, wire_uuid};
+
 use super::group::{Subscriptions, subscribed_topics};
 use super::records::{
     ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue,
     ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
 };
 use super::{HashCheck, Partitions, ShareGroup, assignor, find, find_existing, leave, offsets};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
-use crate::protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
-use crate::protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
-use crate::protocol::{is_share_member_id, message, wire_uuid};
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
-use crate::state::coordinator::members::history::{Cause, HistoryEntry};
-use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::members::timers;
-use crate::state::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MemberId, TopicName};
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
+use crate::coordinator::members::history::{Cause, HistoryEntry};
+use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::members::timers;
+use crate::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
+use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
+use crate::{Decision, Env, RequestContext};
 
 /// Handles a join, a regular heartbeat or a leave.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

@@ -1,12 +1,12 @@
 //! The invariants of a share group.
 
 use super::ShareGroup;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::invariants::{EpochChanges, Violation, check_no_orphans, require};
+use crate::coordinator::Record;
+use crate::coordinator::members::invariants::{EpochChanges, Violation, check_no_orphans, require};
 
 impl ShareGroup {
     /// Checks the records of one decision before they are replayed.
-    pub(in crate::state::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
         let mut epochs = EpochChanges::default();
         for record in records {
             match record {
@@ -21,7 +21,7 @@ impl ShareGroup {
     }
 
     /// Checks the whole group. This is slow.
-    pub(in crate::state::coordinator) fn check(&self) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check(&self) -> Result<(), Violation> {
         let assignment_epoch = self.target.assignment_epoch;
         require(assignment_epoch <= self.metadata.epoch, "the assignment epoch is at most the group epoch")?;
         check_no_orphans(&self.members, &self.member_targets)?;

@@ -1,18 +1,19 @@
 //! Removes members that leave or time out. A removed member keeps its acquired records until its share session ends or
 //! its acquisition locks expire.
 
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+
 use super::ShareGroup;
 use super::group::subscribed_topics;
 use super::records::{ShareGroupMetadataValue, ShareGroupTargetAssignmentMetadataValue};
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::history::{Cause, HistoryEntry};
-use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{Coordinator, Record, Soft};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId, TimestampMs};
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::history::{Cause, HistoryEntry};
+use crate::coordinator::members::timers;
+use crate::coordinator::{Coordinator, Record, Soft};
+use crate::{Decision, Env};
 
 /// Starts the session timers of a group that was just loaded.
-pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ShareGroup) {
+pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ShareGroup) {
     let config = group_config(env, group_id);
     for member_id in group.members.keys() {
         let session = timers::session(group_id, member_id);
@@ -21,7 +22,7 @@ pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_i
 }
 
 /// Fences a member whose session has expired.
-pub(in crate::state::coordinator) fn session_expired(
+pub(in crate::coordinator) fn session_expired(
     group: &ShareGroup,
     soft: &mut Soft,
     env: &Env,

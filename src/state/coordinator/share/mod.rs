@@ -9,26 +9,28 @@
 
 mod assignor;
 pub(super) mod describe;
-pub(crate) mod explain;
+pub mod explain;
 mod group;
 pub(super) mod heartbeat;
 mod invariants;
 pub(super) mod leave;
 pub(super) mod offsets;
-pub(crate) mod records;
+pub mod records;
 
 #[cfg(test)]
 mod tests;
 
-pub(crate) use group::{ShareGroup, ShareGroupState};
+pub(crate) use group::ShareGroup;
+pub use group::ShareGroupState;
+
+use streamkeeper_base::types::TopicId;
 
 use super::members::history::History;
 use super::members::partitions::PartitionSet;
 use super::{Coordinator, GroupError, GroupKind, GroupType, Soft};
-use crate::types::TopicId;
 
 /// Partitions by topic.
-pub(crate) type Partitions = PartitionSet<TopicId>;
+pub type Partitions = PartitionSet<TopicId>;
 
 /// A share group's soft state.
 #[derive(Debug, Default)]

@@ -3,19 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Partitions, ShareGroup, find, find_existing};
-use crate::protocol::messages::alter_share_group_offsets_response::{
+use streamkeeper_base::types::{ErrorCode, GroupId, MetadataImage, TopicId, TopicImage, TopicPartition};
+use streamkeeper_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition, AlterShareGroupOffsetsResponseTopic,
 };
-use crate::protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
+use streamkeeper_protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse,
 };
-use crate::protocol::{ErrorMessages, message, wire_uuid};
-use crate::state::coordinator::{Coordinator, Effect, GroupError, Record, Soft};
-use crate::state::{Decision, Env, RequestContext, StoredSize};
-use crate::types::{ErrorCode, GroupId, MetadataImage, TopicId, TopicImage, TopicPartition};
+use streamkeeper_protocol::{ErrorMessages, message, wire_uuid};
+
+use super::{Partitions, ShareGroup, find, find_existing};
+use crate::coordinator::{Coordinator, Effect, GroupError, Record, Soft};
+use crate::{Decision, Env, RequestContext, StoredSize};
 
 /// The special start offset that makes a share partition apply `share.auto.offset.reset`.
 const AUTO_OFFSET_RESET: i64 = -1;
@@ -73,7 +74,7 @@ pub(super) fn initialize(
 }
 
 /// Handles `AlterShareGroupOffsets`, which creates the group if it does not exist.
-pub(in crate::state::coordinator) fn alter(
+pub(in crate::coordinator) fn alter(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,
@@ -163,7 +164,7 @@ fn store_start_offsets(
 }
 
 /// Handles `DeleteShareGroupOffsets`.
-pub(in crate::state::coordinator) fn delete(
+pub(in crate::coordinator) fn delete(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocol::messages::ShareGroupHeartbeatRequest;
-use crate::protocol::{Response, message};
-use crate::state::coordinator::harness::{Harness, config};
-use crate::state::coordinator::{Effect, Input};
-use crate::types::{CollectMap, ErrorCode};
+use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_protocol::messages::ShareGroupHeartbeatRequest;
+use streamkeeper_protocol::{Response, message};
+
+use crate::coordinator::harness::{Harness, config};
+use crate::coordinator::{Effect, Input};
 
 fn harness(settings: &[(&str, &str)]) -> Harness {
     Harness::new(config(&[&[("group.share.assignment.interval.ms", "0")], settings].concat()))

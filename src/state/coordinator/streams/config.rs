@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::{GroupConfig, STICKY};
+
 use super::StreamsGroup;
 use super::assignor::{AssignmentSettings, BuiltIn};
-use crate::config::{GroupConfig, STICKY};
-use crate::state::Env;
-pub(super) use crate::state::coordinator::members::config::group_config;
+use crate::Env;
+pub(super) use crate::coordinator::members::config::group_config;
 
 /// Key of the standby replica count in `last_assignment_configs`.
 const NUM_STANDBY_REPLICAS: &str = "num.standby.replicas";

@@ -1,19 +1,20 @@
 //! Builds the `StreamsGroupDescribe` response for a group.
 
+use streamkeeper_base::types::{MemberId, TopicName};
+use streamkeeper_protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
+use streamkeeper_protocol::{StrBytes, message};
+
 use super::configure::{ConfiguredSubtopology, ConfiguredTopology};
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use super::soft::{self, SoftGroup, SoftMember};
 use super::tasks::{SubtopologyId, Tasks};
 use super::{StreamsGroup, config, wire};
-use crate::protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
-use crate::protocol::{StrBytes, message};
-use crate::state::Env;
-use crate::state::coordinator::InternalTopic;
-use crate::types::{MemberId, TopicName};
+use crate::Env;
+use crate::coordinator::InternalTopic;
 
 /// Describes a group. The caller fills in the group id and the authorized operations.
-pub(in crate::state::coordinator) fn group(
+pub(in crate::coordinator) fn group(
     group_id: &str,
     group: &StreamsGroup,
     soft: Option<&SoftGroup>,

@@ -11,51 +11,52 @@ use super::moves::{self, ExplainedMoves};
 use super::reconcile::MemberState;
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
 use super::soft::configured;
-pub(crate) use super::soft::topology_changes::{Outcome, TopologyChange};
+pub use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
 use super::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
 use super::topology::diff::mismatched_topics;
-pub(crate) use super::topology::diff::{Bounded, Difference};
-pub(crate) use super::topology::hazards::HazardKind;
+pub use super::topology::diff::{Bounded, Difference};
+pub use super::topology::hazards::HazardKind;
+use streamkeeper_base::config::{GroupConfig, TopologyUpdates};
+use streamkeeper_base::types::{CollectMap, GroupId, MemberId, TimestampMs, TopicName};
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
+
 use super::{StreamsGroup, StreamsGroupState, config};
-use crate::config::{GroupConfig, TopologyUpdates};
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{Soft, TimerKey};
-use crate::state::{Env, Timers};
-use crate::types::{CollectMap, GroupId, MemberId, TimestampMs, TopicName};
+use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::members::timers;
+use crate::coordinator::{Soft, TimerKey};
+use crate::{Env, Timers};
 
 /// The explanation of a streams group.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedGroup {
-    pub(crate) state: StreamsGroupState,
+pub struct ExplainedGroup {
+    pub state: StreamsGroupState,
     /// The group epoch.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The epoch of the target assignment.
-    pub(crate) assignment_epoch: i32,
+    pub assignment_epoch: i32,
     /// The conditions that the group as a whole is waiting for.
-    pub(crate) waits: Vec<StreamsGroupWait>,
-    pub(crate) moves: ExplainedMoves,
-    pub(crate) members: Vec<ExplainedMember>,
+    pub waits: Vec<StreamsGroupWait>,
+    pub moves: ExplainedMoves,
+    pub members: Vec<ExplainedMember>,
     /// The input topics of each subtopology.
-    pub(crate) sources: BTreeMap<SubtopologyId, Vec<TopicName>>,
-    pub(crate) history: History,
+    pub sources: BTreeMap<SubtopologyId, Vec<TopicName>>,
+    pub history: History,
     /// A session that was renewed no later than this may have been renewed by a load.
-    pub(crate) loaded_at: Option<TimestampMs>,
+    pub loaded_at: Option<TimestampMs>,
     /// The recent attempts to change the topology, newest first.
-    pub(crate) topology_changes: Vec<Arc<TopologyChange>>,
+    pub topology_changes: Vec<Arc<TopologyChange>>,
     /// Whether the existing topics allow the stored topology to run.
-    pub(crate) can_run: bool,
+    pub can_run: bool,
     /// The internal topics whose partition counts no longer match those of the source topics.
-    pub(crate) mismatched_topics: Option<Bounded<Difference>>,
-    pub(crate) topology_updates: TopologyUpdates,
-    pub(crate) session_timeout_ms: i32,
+    pub mismatched_topics: Option<Bounded<Difference>>,
+    pub topology_updates: TopologyUpdates,
+    pub session_timeout_ms: i32,
 }
 
 /// A condition that a group is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum StreamsGroupWait {
+pub enum StreamsGroupWait {
     /// Topics are missing or incorrectly partitioned. Holds the status detail that members receive.
     Topics(String),
     /// The initial rebalance delay is running, to let more members join.
@@ -73,20 +74,20 @@ pub(crate) enum StreamsGroupWait {
 
 /// The explanation of one member.
 #[derive(Clone, Debug)]
-pub(crate) struct ExplainedMember {
-    pub(crate) member_id: MemberId,
-    pub(crate) client_id: String,
-    pub(crate) client_host: String,
+pub struct ExplainedMember {
+    pub member_id: MemberId,
+    pub client_id: String,
+    pub client_host: String,
     /// The member epoch, or -2 for a static member that has left temporarily.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The assigned tasks, with the assignment epoch of each active task.
-    pub(crate) tasks: AssignedTasks,
-    pub(crate) waits: Vec<MemberWait>,
+    pub tasks: AssignedTasks,
+    pub waits: Vec<MemberWait>,
 }
 
 /// A condition that a member is waiting for, or that makes the group wait for the member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum MemberWait {
+pub enum MemberWait {
     /// The member has not yet acknowledged the revocation of `tasks`. It is fenced at `fenced_at` if it has not done so
     /// by then.
     Revocation { tasks: TaskSet, fenced_at: Option<TimestampMs> },
@@ -104,7 +105,7 @@ pub(crate) enum MemberWait {
     MissedHeartbeats { last_heartbeat_at: TimestampMs, fenced_at: TimestampMs },
 }
 
-pub(in crate::state::coordinator) fn group(
+pub(in crate::coordinator) fn group(
     group_id: &GroupId,
     group: &StreamsGroup,
     soft: &Soft,

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{MemberId, TimestampMs, TopicName};
+
 use super::ownership::Ownership;
 use super::reconcile::MemberState;
 use super::records::{
@@ -14,11 +16,10 @@ use super::records::{
 };
 use super::state::StreamsGroupState;
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
-use crate::state::coordinator::members::Counts;
-use crate::state::coordinator::members::epochs::FIRST_EPOCH;
-use crate::state::coordinator::members::schedule;
-use crate::state::coordinator::members::static_members::StaticMembers;
-use crate::types::{MemberId, TimestampMs, TopicName};
+use crate::coordinator::members::Counts;
+use crate::coordinator::members::epochs::FIRST_EPOCH;
+use crate::coordinator::members::schedule;
+use crate::coordinator::members::static_members::StaticMembers;
 
 /// The topology epoch that means "no topology".
 pub(super) const NO_TOPOLOGY_EPOCH: i32 = -1;
@@ -28,11 +29,11 @@ pub(super) const NO_TOPOLOGY_EPOCH: i32 = -1;
 /// A member exists while it has an entry in `members`. Target and current assignments for other member ids are kept but
 /// have no effect until that entry is replayed.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct StreamsGroup {
+pub struct StreamsGroup {
     /// The group epoch and related metadata (record type 17).
     pub(super) metadata: Option<StreamsGroupMetadataValue>,
     /// The topology (record type 23).
-    pub(in crate::state::coordinator) topology: Option<StreamsGroupTopologyValue>,
+    pub(in crate::coordinator) topology: Option<StreamsGroupTopologyValue>,
     /// The topology description (record type 145).
     pub(super) topology_description: Option<StreamsGroupTopologyDescriptionValue>,
     /// The metadata of each member (record type 19).
@@ -84,7 +85,7 @@ impl StreamsGroup {
         self.members.is_empty()
     }
 
-    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
+    pub(in crate::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
         self.members.keys()
     }
 
@@ -115,7 +116,7 @@ impl StreamsGroup {
     }
 
     /// When the last member left, or 0 if the group has had an assignment since.
-    pub(in crate::state::coordinator) fn emptied_at(&self) -> TimestampMs {
+    pub(in crate::coordinator) fn emptied_at(&self) -> TimestampMs {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
     }
 
@@ -158,7 +159,7 @@ impl StreamsGroup {
     }
 
     /// Derives the group state from the records.
-    pub(crate) fn state(&self) -> StreamsGroupState {
+    pub fn state(&self) -> StreamsGroupState {
         if self.is_empty() {
             return StreamsGroupState::Empty;
         }
@@ -174,14 +175,14 @@ impl StreamsGroup {
     }
 
     /// The changelogs that existed at the last heartbeat. An empty group has none, because it may have been reset.
-    pub(crate) fn changelogs_in_use(&self) -> impl Iterator<Item = &str> {
+    pub fn changelogs_in_use(&self) -> impl Iterator<Item = &str> {
         let running = self.topology.as_ref().filter(|topology| !self.is_empty() && self.has_validated(topology));
         let subtopologies = running.into_iter().flat_map(|topology| &topology.subtopologies);
         subtopologies.flat_map(|subtopology| &subtopology.state_changelog_topics).map(|topic| topic.name.as_str())
     }
 
     /// Whether all of the group's records have been deleted, so that the group no longer exists.
-    pub(in crate::state::coordinator) fn has_no_records(&self) -> bool {
+    pub(in crate::coordinator) fn has_no_records(&self) -> bool {
         self.metadata.is_none()
             && self.topology.is_none()
             && self.topology_description.is_none()

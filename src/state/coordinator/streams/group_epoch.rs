@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::GroupConfig;
+
 use super::configure::ConfiguredTopology;
 use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
 use super::records::StreamsGroupMetadataValue;
 use super::{StreamsGroup, config};
-use crate::config::GroupConfig;
 
 /// The stored group metadata, and the values that a new group epoch would have.
 pub(super) struct NextMetadata<'a> {

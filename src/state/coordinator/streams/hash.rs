@@ -1,9 +1,10 @@
 //! The metadata hash of a topology's topics, which is stored in the group metadata record.
 
+use streamkeeper_base::types::MetadataImage;
+
 use super::records::StreamsGroupTopologyValue;
 use super::topology::required_topics;
-use crate::state::coordinator::members::topics;
-use crate::types::MetadataImage;
+use crate::coordinator::members::topics;
 
 /// Hashes the id, name and partition count of each required topic that exists. Returns 0 if none exists.
 pub(crate) fn metadata_hash(topology: &StreamsGroupTopologyValue, image: &MetadataImage) -> i64 {
@@ -13,9 +14,10 @@ pub(crate) fn metadata_hash(topology: &StreamsGroupTopologyValue, image: &Metada
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::{TopicId, TopicImage};
+
     use super::super::configure::testing::{image, topology};
     use super::*;
-    use crate::types::{TopicId, TopicImage};
 
     #[test]
     fn the_hash_is_0_while_none_of_the_topics_exists() {

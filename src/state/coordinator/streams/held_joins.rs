@@ -12,15 +12,16 @@ use std::sync::Arc;
 
 use super::heartbeat::{self, Origin};
 use super::soft::held_joins::HeldJoin;
-pub(in crate::state::coordinator) use super::soft::held_joins::HeldJoins;
+pub use super::soft::held_joins::HeldJoins;
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+
 use super::timers;
 use super::wire::NO_ENDPOINT_EPOCH;
-use crate::protocol::message;
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
-use crate::state::coordinator::{Coordinator, Soft, TimerKey};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{GroupId, MemberId, TimestampMs};
+use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
+use crate::coordinator::{Coordinator, Soft, TimerKey};
+use crate::{Decision, Env, RequestContext};
 
 /// The longest time for which a response is held. If the broker's initial rebalance delay is longer, no response is
 /// held.
@@ -29,7 +30,7 @@ const HOLD_MS_MAX: i64 = 500;
 const HELD_JOIN_BYTES: usize = 2048;
 
 /// Handles a join whose sender can wait for the response.
-pub(in crate::state::coordinator) fn join(
+pub(in crate::coordinator) fn join(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
@@ -83,7 +84,7 @@ fn hold_deadline(soft: &Soft, env: &Env, group_id: &GroupId) -> Option<Timestamp
 }
 
 /// Responds to a held join when the initial rebalance delay has ended.
-pub(in crate::state::coordinator) fn release(
+pub(in crate::coordinator) fn release(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

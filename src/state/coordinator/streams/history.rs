@@ -1,18 +1,20 @@
 //! Derives a streams group's rebalance history from the records of each decision (see [`super::explain`]).
 
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::StreamsGroupMetadataValue;
 use super::{StreamsGroup, topology};
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-pub(crate) use crate::state::coordinator::members::history::{Cause, History, HistoryEntry};
-use crate::state::coordinator::members::history::{Trigger, truncated_id};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, members};
-use crate::types::{GroupId, TimestampMs};
+pub(crate) use crate::coordinator::members::history::{Cause, History, HistoryEntry};
+use streamkeeper_base::types::{GroupId, TimestampMs};
+
+use crate::coordinator::members::history::{Trigger, truncated_id};
+use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, members};
 
 /// Adds a decision to the group's history if it affects the whole group. Must be called before the records are
 /// replayed.
-pub(in crate::state::coordinator) fn record_decision(
+pub(in crate::coordinator) fn record_decision(
     coordinator: &Coordinator,
     soft: &mut Soft,
     now: TimestampMs,

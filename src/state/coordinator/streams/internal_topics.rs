@@ -7,11 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use streamkeeper_base::types::{Authorizer, GroupId, TimestampMs, TopicName};
+use streamkeeper_protocol::shortened;
+
 use super::config;
-use crate::protocol::shortened;
-use crate::state::Env;
-use crate::state::coordinator::{Coordinator, Effect, InternalTopic, Soft};
-use crate::types::{Authorizer, GroupId, TimestampMs, TopicName};
+use crate::Env;
+use crate::coordinator::{Coordinator, Effect, InternalTopic, Soft};
 
 /// The maximum number of failed topics listed in a status detail.
 const LISTED_FAILURES_MAX: usize = 3;
@@ -105,7 +106,7 @@ impl Coordinator {
     /// Whether a streams group creates this topic when it is missing, with the partition count and configs it needs.
     ///
     /// Kafka Streams starts each such name with the group id and a hyphen, so no other group has to be searched.
-    pub(crate) fn creates_topic(&self, name: &TopicName) -> bool {
+    pub fn creates_topic(&self, name: &TopicName) -> bool {
         let group_ids = name.as_str().match_indices('-').filter_map(|(end, _)| name.as_str().get(..end));
         let topologies = group_ids.filter_map(|group_id| self.streams_group(group_id)?.topology.as_ref());
         topologies.flat_map(|topology| &topology.subtopologies).any(|subtopology| {
@@ -116,7 +117,7 @@ impl Coordinator {
 
 /// Records the result of [`Effect::CreateInternalTopics`]. The group's next heartbeat either finds the topics or
 /// reports why they are still missing.
-pub(in crate::state::coordinator) fn on_created(
+pub(in crate::coordinator) fn on_created(
     soft: &mut Soft,
     env: &Env,
     group_id: &GroupId,

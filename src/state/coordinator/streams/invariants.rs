@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 
 use super::StreamsGroup;
 use super::reconcile::{MemberState, pending_revocation};
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::invariants::{
-    EpochChanges, Violation, check_claims, check_no_orphans, require,
-};
+use crate::coordinator::Record;
+use crate::coordinator::members::invariants::{EpochChanges, Violation, check_claims, check_no_orphans, require};
 
 impl StreamsGroup {
     /// Checks the records of one decision before they are replayed.
-    pub(in crate::state::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
         let mut epochs = EpochChanges::default();
         let mut next_assignments = BTreeMap::new();
         for record in records {
@@ -39,7 +37,7 @@ impl StreamsGroup {
     }
 
     /// Checks the whole group. This is slow.
-    pub(in crate::state::coordinator) fn check(&self) -> Result<(), Violation> {
+    pub(in crate::coordinator) fn check(&self) -> Result<(), Violation> {
         require(self.assignment_epoch() <= self.epoch(), "the assignment epoch is at most the group epoch")?;
         check_no_orphans(&self.members, &self.member_targets)?;
         check_no_orphans(&self.members, &self.current)?;

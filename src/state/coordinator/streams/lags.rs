@@ -2,22 +2,23 @@
 
 use std::ops::Range;
 
+use streamkeeper_base::types::{MetadataImage, TopicPartition};
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::config::{self, AssignorKind};
 use super::configure::ConfiguredSubtopology;
 use super::soft::configured;
 use super::soft::restores::ChangelogEnds;
 use super::tasks::SubtopologyId;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::Env;
-use crate::state::coordinator::{Coordinator, Soft};
-use crate::types::{MetadataImage, TopicPartition};
+use crate::Env;
+use crate::coordinator::{Coordinator, Soft};
 
 impl Coordinator {
     /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. A runtime that has the logs calls
     /// this before it passes the heartbeat on. It needs no soft state, so it covers the first heartbeat after a restart.
     ///
     /// `offsets_of` returns the range of a partition's records, and its log end offset.
-    pub(crate) fn read_changelog_ends(
+    pub fn read_changelog_ends(
         &self,
         soft: &mut Soft,
         env: &Env,

@@ -1,6 +1,11 @@
 //! Handles members that leave, permanently or temporarily, and fences members whose session or rebalance timeout has
 //! expired.
 
+use streamkeeper_base::types::{GroupId, MemberId};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+
 use super::group::initial_assignment;
 use super::member::tombstones;
 use super::reconcile::MemberState;
@@ -10,14 +15,10 @@ use super::records::{
 use super::soft::steps::Steps;
 use super::tasks::{ActiveTasks, TaskSet};
 use super::{StreamsGroup, group};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::message;
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::members::epochs::unknown_member;
-use crate::state::coordinator::members::{schedule, static_members, timers};
-use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::members::epochs::unknown_member;
+use crate::coordinator::members::{schedule, static_members, timers};
+use crate::coordinator::{Coordinator, GroupError, Record, Soft};
+use crate::{Decision, Env};
 
 /// Handles a heartbeat with member epoch -1 (leave) or -2 (temporary leave of a static member).
 pub(super) fn handle(

@@ -3,14 +3,15 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{CollectMap, GroupId, MemberId, ProcessId};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::group::{NO_TOPOLOGY_EPOCH, StreamsGroup};
 use super::records::{Endpoint, StreamsGroupMemberMetadataValue};
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::RequestContext;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
-use crate::types::{CollectMap, GroupId, MemberId, ProcessId};
+use crate::RequestContext;
+use crate::coordinator::Record;
+use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 
 /// Returns the metadata of a new member before its first heartbeat is applied.
 pub(super) fn initial_metadata() -> StreamsGroupMemberMetadataValue {

@@ -7,12 +7,12 @@
 //! `leave::fence_member` removes a member that leaves or whose session or rebalance timeout expires (see `timers`).
 //! `heartbeat::lookup` rejects a heartbeat that has a fenced member epoch or instance id.
 
-pub(crate) mod assignor;
+pub mod assignor;
 pub(crate) mod config;
 pub(crate) mod configure;
 pub(super) mod describe;
 pub(super) mod draft;
-pub(crate) mod explain;
+pub mod explain;
 mod group;
 mod group_epoch;
 mod hash;
@@ -24,33 +24,36 @@ mod invariants;
 mod lags;
 mod leave;
 mod member;
-pub(crate) mod moves;
+pub mod moves;
 pub(super) mod offload;
 mod offset_rules;
 mod ownership;
 mod reconcile;
-pub(crate) mod records;
+pub mod records;
 pub(super) mod replay;
 mod soft;
 mod source_regex;
 mod state;
-pub(crate) mod stats;
+pub mod stats;
 pub(crate) mod status;
 mod target;
-pub(crate) mod tasks;
+pub mod tasks;
 pub(super) mod timers;
 mod topology;
 pub(super) mod topology_description;
 mod topology_update;
 mod wire;
 
+#[cfg(any(test, feature = "test-support"))]
+pub mod test_support;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub(crate) use group::StreamsGroup;
+pub use group::StreamsGroup;
 pub(crate) use soft::SoftGroup;
 pub(super) use soft::account_task_offsets;
-pub(crate) use state::StreamsGroupState;
+pub use state::StreamsGroupState;
 pub(crate) use target::AssignorInput;
-pub(crate) use topology::topic_offsets::TopicOffsets;
-pub(crate) use topology::{all_topic_names, required_topics};
+pub use topology::all_topic_names;
+pub(crate) use topology::required_topics;
+pub use topology::topic_offsets::TopicOffsets;

@@ -1,45 +1,46 @@
 //! Collects the task moves of a streams group that are under way, and what each waits for (see [`super::explain`]).
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{MemberId, TimestampMs};
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
+
 use super::StreamsGroup;
 use super::assignor::lag;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{Role, SubtopologyId};
-use crate::config::GroupConfig;
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use crate::types::{MemberId, TimestampMs};
 
 /// The most moves that are listed. The rest are only counted.
 const LISTED_MAX: usize = 20;
 
 /// The moves that the group will make although nothing about it changes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ExplainedMoves {
+pub struct ExplainedMoves {
     /// The first moves that wait for a replica to catch up.
-    pub(crate) under_way: Vec<Move>,
+    pub under_way: Vec<Move>,
     /// The number of further such moves.
-    pub(crate) unlisted_count: usize,
+    pub unlisted_count: usize,
     /// The number of moves that wait for others.
-    pub(crate) queued_count: usize,
+    pub queued_count: usize,
     /// The number of moves to processes that cannot warm up.
-    pub(crate) blocked_count: usize,
+    pub blocked_count: usize,
     /// The value of `streams.num.warmup.replicas`.
-    pub(crate) warmup_limit: i32,
+    pub warmup_limit: i32,
 }
 
 /// A move that waits for a standby or warm-up task.
 #[derive(Clone, Debug)]
-pub(crate) struct Move {
-    pub(crate) member_id: MemberId,
-    pub(crate) task: (SubtopologyId, i32),
-    pub(crate) role: Role,
+pub struct Move {
+    pub member_id: MemberId,
+    pub task: (SubtopologyId, i32),
+    pub role: Role,
     /// The role that the replica gets when it has caught up, if the assignor tells.
-    pub(crate) next_role: Option<Role>,
-    pub(crate) lag: Lag,
+    pub next_role: Option<Role>,
+    pub lag: Lag,
 }
 
 /// What a member has reported about a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lag {
+pub enum Lag {
     Records(i64),
     Acceptable,
     /// The replica has not started, because the member has yet to revoke the same task as an active one.
@@ -53,7 +54,7 @@ pub(crate) enum Lag {
 }
 
 impl ExplainedMoves {
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.under_way.len() + self.unlisted_count + self.queued_count + self.blocked_count
     }
 }

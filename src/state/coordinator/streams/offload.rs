@@ -7,12 +7,13 @@
 //! If the group epoch has changed by then, the result is discarded and the next heartbeat requests a new assignment. A
 //! heartbeat also requests a new one after a restart, because the in-flight request is soft state.
 
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+
 use super::assignor::{Assignment, Plan};
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::{StreamsGroup, target};
-use crate::state::coordinator::{AssignmentTask, Coordinator, Effect, Record, Soft, capacity};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId, TimestampMs};
+use crate::coordinator::{AssignmentTask, Coordinator, Effect, Record, Soft, capacity};
+use crate::{Decision, Env};
 
 /// Marks the assignment as in flight and returns the effect that computes it.
 pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>) -> Effect {
@@ -21,7 +22,7 @@ pub(super) fn begin(soft: &mut Soft, task: Box<AssignmentTask>) -> Effect {
 }
 
 /// Handles the result of [`Effect::ComputeAssignment`]. Members receive the assignment with their next heartbeats.
-pub(in crate::state::coordinator) fn on_computed(
+pub(in crate::coordinator) fn on_computed(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

@@ -3,8 +3,8 @@
 
 use super::StreamsGroup;
 use super::tasks::SubtopologyId;
-use crate::state::coordinator::members::offset_rules::{self, Committer, StoredMember};
-use crate::state::coordinator::{GroupError, GroupType};
+use crate::coordinator::members::offset_rules::{self, Committer, StoredMember};
+use crate::coordinator::{GroupError, GroupType};
 
 impl StreamsGroup {
     /// Validates an offset commit. If any partition fails the check, the whole commit is rejected.
@@ -12,7 +12,7 @@ impl StreamsGroup {
     /// With its current epoch, a member may commit any partition, even one it does not own. With an older epoch, it may
     /// commit only partitions of active tasks that it already had at that epoch (KAFKA-19779). Those tasks must still
     /// be assigned to the member or pending revocation.
-    pub(in crate::state::coordinator) fn validate_offset_commit<'a>(
+    pub(in crate::coordinator) fn validate_offset_commit<'a>(
         &self,
         committer: &Committer<'_>,
         mut partitions: impl Iterator<Item = (&'a str, i32)>,

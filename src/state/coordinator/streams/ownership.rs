@@ -2,10 +2,11 @@
 //! Kafka's counterparts are `StreamsGroup.currentActiveTaskToProcessId` and the equivalent maps for standby and warm-up
 //! tasks.
 
+use streamkeeper_base::types::ProcessId;
+
 use super::records::StreamsGroupCurrentMemberAssignmentValue;
 use super::tasks::SubtopologyId;
-use crate::state::coordinator::members;
-use crate::types::ProcessId;
+use crate::coordinator::members;
 
 /// The processes that hold each task, by role. A task pending revocation still counts as held.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,7 +62,7 @@ impl Holders {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, TaskSet};
+    use crate::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, TaskSet};
 
     fn tasks(partitions: &[i32]) -> TaskSet {
         partitions.iter().map(|partition| (SubtopologyId::from("0"), *partition)).collect()

@@ -1,151 +1,151 @@
 //! The record values of streams groups: types 17 and 19 to 23, which follow Kafka's `StreamsGroup*Value.json` schemas,
 //! and the Streamkeeper-specific type 145.
 //!
-//! These structs are written to disk, so the compatibility rule on [`crate::state::coordinator::Record`] applies. In
+//! These structs are written to disk, so the compatibility rule on [`crate::coordinator::Record`] applies. In
 //! text output the fields have Kafka's names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::types::{InstanceId, ProcessId, TimestampMs, TopicName};
 
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
-use crate::types::{InstanceId, ProcessId, TimestampMs, TopicName};
 
 /// The group's metadata (record type 17).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupMetadataValue {
+pub struct StreamsGroupMetadataValue {
     /// The group epoch.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// A hash of the topology's required topics that exist. Only compared for equality.
-    pub(crate) metadata_hash: i64,
+    pub metadata_hash: i64,
     /// The topology epoch whose topics were found ready, or -1.
-    pub(crate) validated_topology_epoch: i32,
+    pub validated_topology_epoch: i32,
     /// The assignment configs as of this group epoch. A change to them bumps the epoch.
-    pub(crate) last_assignment_configs: BTreeMap<String, String>,
+    pub last_assignment_configs: BTreeMap<String, String>,
     /// The topology epoch whose description is stored, or -1 if there is none (KIP-1331). Kafka also uses -2 for an
     /// uncertain plugin state, which Streamkeeper never writes.
-    pub(crate) stored_description_topology_epoch: i32,
+    pub stored_description_topology_epoch: i32,
     /// The highest topology epoch whose description was rejected, or -1 if there is none (KIP-1331).
-    pub(crate) failed_description_topology_epoch: i32,
+    pub failed_description_topology_epoch: i32,
 }
 
 /// A member's metadata (record type 19).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupMemberMetadataValue {
+pub struct StreamsGroupMemberMetadataValue {
     /// Set for a static member.
-    pub(crate) instance_id: Option<InstanceId>,
+    pub instance_id: Option<InstanceId>,
     /// The rack, if the member reported one.
-    pub(crate) rack_id: Option<String>,
-    pub(crate) client_id: String,
+    pub rack_id: Option<String>,
+    pub client_id: String,
     /// The client's address, for example `/127.0.0.1`.
-    pub(crate) client_host: String,
+    pub client_host: String,
     /// The time the member has to revoke tasks.
-    pub(crate) rebalance_timeout_ms: i32,
+    pub rebalance_timeout_ms: i32,
     /// The epoch of the member's topology. It is -1 if the member uses the draft dialect and its topology id differs
     /// from the group's. Such a member gets no tasks.
-    pub(crate) topology_epoch: i32,
+    pub topology_epoch: i32,
     /// The id of the member's topology. Only set in the KIP-1071 draft dialect.
-    pub(crate) topology_id: Option<String>,
+    pub topology_id: Option<String>,
     /// The process the member belongs to.
-    pub(crate) process_id: ProcessId,
+    pub process_id: ProcessId,
     /// The endpoint at which the process serves interactive queries.
-    pub(crate) user_endpoint: Option<Endpoint>,
+    pub user_endpoint: Option<Endpoint>,
     /// The tags for rack-aware standby assignment.
-    pub(crate) client_tags: BTreeMap<String, String>,
+    pub client_tags: BTreeMap<String, String>,
 }
 
 /// An endpoint for interactive queries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Endpoint {
-    pub(crate) host: String,
-    pub(crate) port: u16,
+pub struct Endpoint {
+    pub host: String,
+    pub port: u16,
 }
 
 /// The metadata of the target assignment (record type 20).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupTargetAssignmentMetadataValue {
+pub struct StreamsGroupTargetAssignmentMetadataValue {
     /// The group epoch that the target assignment was computed for.
-    pub(crate) assignment_epoch: i32,
+    pub assignment_epoch: i32,
     /// When the target assignment was computed. If there is none, the negated time at which the group became empty, or 0.
-    pub(crate) assignment_timestamp: TimestampMs,
+    pub assignment_timestamp: TimestampMs,
 }
 
 /// A member's target assignment (record type 21).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupTargetAssignmentMemberValue {
+pub struct StreamsGroupTargetAssignmentMemberValue {
     /// The tasks that the member will own once it has reconciled.
-    pub(crate) tasks: Tasks,
+    pub tasks: Tasks,
 }
 
 /// A member's current assignment (record type 22).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupCurrentMemberAssignmentValue {
+pub struct StreamsGroupCurrentMemberAssignmentValue {
     /// The member epoch, or -2 for a static member that has left temporarily.
-    pub(crate) member_epoch: i32,
-    pub(crate) previous_member_epoch: i32,
+    pub member_epoch: i32,
+    pub previous_member_epoch: i32,
     /// The reconciliation state, encoded like Kafka's `MemberState`.
-    pub(crate) state: i8,
+    pub state: i8,
     /// The tasks assigned to the member.
-    pub(crate) assigned: AssignedTasks,
+    pub assigned: AssignedTasks,
     /// The active tasks that the member must revoke, with their assignment epochs.
     #[serde(rename = "activeTasksPendingRevocation")]
-    pub(crate) active_pending_revocation: ActiveTasks,
+    pub active_pending_revocation: ActiveTasks,
     /// The standby tasks that the member must revoke.
     #[serde(rename = "standbyTasksPendingRevocation")]
-    pub(crate) standby_pending_revocation: TaskSet,
+    pub standby_pending_revocation: TaskSet,
     /// The warm-up tasks that the member must revoke.
     #[serde(rename = "warmupTasksPendingRevocation")]
-    pub(crate) warmup_pending_revocation: TaskSet,
+    pub warmup_pending_revocation: TaskSet,
 }
 
 /// The topology as the client sent it (record type 23).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupTopologyValue {
+pub struct StreamsGroupTopologyValue {
     /// The topology epoch.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The topology id. Set once a member using the KIP-1071 draft dialect has initialized or confirmed the topology.
-    pub(crate) topology_id: Option<String>,
+    pub topology_id: Option<String>,
     /// The subtopologies, sorted by id. The order in which they were sent is not significant.
-    pub(crate) subtopologies: Vec<Subtopology>,
+    pub subtopologies: Vec<Subtopology>,
 }
 
 /// A connected component of the processor graph.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[allow(clippy::struct_field_names, reason = "the field name matches Kafka's schema")]
-pub(crate) struct Subtopology {
-    pub(crate) subtopology_id: SubtopologyId,
+pub struct Subtopology {
+    pub subtopology_id: SubtopologyId,
     /// The external source topics.
-    pub(crate) source_topics: Vec<TopicName>,
+    pub source_topics: Vec<TopicName>,
     /// The source topic regexes. Always empty in the released protocol.
-    pub(crate) source_topic_regex: Vec<String>,
+    pub source_topic_regex: Vec<String>,
     /// The topics that matched the regexes when they were last resolved.
-    pub(crate) matched_topics: Vec<TopicName>,
+    pub matched_topics: Vec<TopicName>,
     /// The changelog topics of the subtopology's state stores.
-    pub(crate) state_changelog_topics: Vec<TopicInfo>,
+    pub state_changelog_topics: Vec<TopicInfo>,
     /// The repartition topics that the subtopology writes.
-    pub(crate) repartition_sink_topics: Vec<TopicName>,
+    pub repartition_sink_topics: Vec<TopicName>,
     /// The repartition topics that the subtopology reads.
-    pub(crate) repartition_source_topics: Vec<TopicInfo>,
+    pub repartition_source_topics: Vec<TopicInfo>,
     /// Sets of topics that must have equal partition counts.
-    pub(crate) copartition_groups: Vec<CopartitionGroup>,
+    pub copartition_groups: Vec<CopartitionGroup>,
 }
 
 impl Subtopology {
     /// Returns all external source topics, whether listed by name or matched by a regex.
-    pub(crate) fn sources(&self) -> impl Iterator<Item = &TopicName> {
+    pub fn sources(&self) -> impl Iterator<Item = &TopicName> {
         self.source_topics.iter().chain(&self.matched_topics)
     }
 
     /// Returns all topics that the subtopology reads: its external source topics, then its repartition source topics.
-    pub(crate) fn inputs(&self) -> impl Iterator<Item = &TopicName> {
+    pub fn inputs(&self) -> impl Iterator<Item = &TopicName> {
         self.sources().chain(self.repartition_source_topics.iter().map(|topic| &topic.name))
     }
 
@@ -167,68 +167,68 @@ impl Subtopology {
 /// An internal topic as the client describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct TopicInfo {
-    pub(crate) name: TopicName,
+pub struct TopicInfo {
+    pub name: TopicName,
     /// The partition count, or 0 to let the coordinator compute it.
-    pub(crate) partitions: i32,
+    pub partitions: i32,
     /// The replication factor, or 0 for the broker's default.
-    pub(crate) replication_factor: i16,
+    pub replication_factor: i16,
     /// The topic configs, in the order sent.
-    pub(crate) topic_configs: Vec<(String, String)>,
+    pub topic_configs: Vec<(String, String)>,
 }
 
 /// A set of copartitioned topics, given as indexes into the subtopology's topic lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct CopartitionGroup {
+pub struct CopartitionGroup {
     /// Indexes into `source_topics`.
-    pub(crate) source_topics: Vec<i16>,
+    pub source_topics: Vec<i16>,
     /// Indexes into `source_topic_regex`.
-    pub(crate) source_topic_regex: Vec<i16>,
+    pub source_topic_regex: Vec<i16>,
     /// Indexes into `repartition_source_topics`.
-    pub(crate) repartition_source_topics: Vec<i16>,
+    pub repartition_source_topics: Vec<i16>,
 }
 
 /// The human-readable topology description sent by the application (KIP-1331, record type 145).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct StreamsGroupTopologyDescriptionValue {
+pub struct StreamsGroupTopologyDescriptionValue {
     /// The subtopologies, in the order sent.
-    pub(crate) subtopologies: Vec<SubtopologyDescription>,
-    pub(crate) global_stores: Vec<GlobalStoreDescription>,
+    pub subtopologies: Vec<SubtopologyDescription>,
+    pub global_stores: Vec<GlobalStoreDescription>,
 }
 
 /// The description of one subtopology.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct SubtopologyDescription {
-    pub(crate) subtopology_id: String,
-    pub(crate) nodes: Vec<NodeDescription>,
+pub struct SubtopologyDescription {
+    pub subtopology_id: String,
+    pub nodes: Vec<NodeDescription>,
 }
 
 /// A global state store, of which every application instance has a full copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct GlobalStoreDescription {
+pub struct GlobalStoreDescription {
     /// The source node that reads the store's topic.
-    pub(crate) source: NodeDescription,
+    pub source: NodeDescription,
     /// The processor node that updates the store.
-    pub(crate) processor: NodeDescription,
+    pub processor: NodeDescription,
 }
 
 /// A node of the processor graph.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct NodeDescription {
-    pub(crate) name: String,
+pub struct NodeDescription {
+    pub name: String,
     /// The node type: 1 for a source, 2 for a processor, 3 for a sink.
-    pub(crate) node_type: i8,
+    pub node_type: i8,
     /// The topics that a source reads.
-    pub(crate) source_topics: Vec<String>,
+    pub source_topics: Vec<String>,
     /// The topic that a sink writes, unless it is chosen dynamically.
-    pub(crate) sink_topic: Option<String>,
+    pub sink_topic: Option<String>,
     /// The stores that a processor uses.
-    pub(crate) stores: Vec<String>,
+    pub stores: Vec<String>,
     /// The names of the downstream nodes.
-    pub(crate) successors: Vec<String>,
+    pub successors: Vec<String>,
 }

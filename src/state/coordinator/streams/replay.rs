@@ -5,18 +5,19 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{MemberId, TopicName};
+
 use super::group::{StreamsGroup, initial_assignment};
 use super::reconcile::MemberState;
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyValue};
 use super::tasks::SubtopologyId;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::members::replay::put;
-use crate::state::coordinator::members::static_members;
-use crate::types::{MemberId, TopicName};
+use crate::coordinator::Record;
+use crate::coordinator::members::replay::put;
+use crate::coordinator::members::static_members;
 
 impl StreamsGroup {
     /// Applies one record to the group.
-    pub(in crate::state::coordinator) fn apply(&mut self, record: &Record) {
+    pub(in crate::coordinator) fn apply(&mut self, record: &Record) {
         match record {
             Record::StreamsGroupMetadata { value, .. } => self.metadata.clone_from(value),
             Record::StreamsGroupTargetAssignmentMetadata { value, .. } => self.target.clone_from(value),

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use regex::{Regex, RegexBuilder};
+use streamkeeper_base::types::{Authorizer, ErrorCode, MetadataImage, TopicName};
 
 use super::records::{StreamsGroupTopologyValue, Subtopology};
-use crate::state::coordinator::GroupError;
-use crate::types::{Authorizer, ErrorCode, MetadataImage, TopicName};
+use crate::coordinator::GroupError;
 
 /// The maximum size of a compiled regex, in bytes.
 const PATTERN_BYTES_MAX: usize = 64 * 1024;

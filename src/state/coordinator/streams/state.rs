@@ -3,7 +3,7 @@
 
 /// The state of a streams group, derived from its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum StreamsGroupState {
+pub enum StreamsGroupState {
     /// No members.
     Empty,
     /// The group has members but no topology yet. Reported as `NotReady` on the wire.
@@ -21,7 +21,7 @@ pub(crate) enum StreamsGroupState {
 }
 
 impl StreamsGroupState {
-    pub(crate) const ALL: &[Self] = &[
+    pub const ALL: &[Self] = &[
         Self::Empty,
         Self::Initializing,
         Self::NotReady,
@@ -32,7 +32,7 @@ impl StreamsGroupState {
     ];
 
     /// The name on the wire.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::Initializing | Self::NotReady => "NotReady",
@@ -44,7 +44,7 @@ impl StreamsGroupState {
     }
 
     /// The value of the `state` label in metrics.
-    pub(crate) const fn label(self) -> &'static str {
+    pub const fn label(self) -> &'static str {
         match self {
             Self::Empty => "empty",
             Self::Initializing => "initializing",

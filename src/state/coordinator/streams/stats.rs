@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use streamkeeper_base::types::{CollectMap, GroupId, MemberId, ProcessId, TopicName};
+
 use super::reconcile::pending_revocation;
 use super::records::{
     StreamsGroupMemberMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue, Subtopology,
@@ -12,29 +14,28 @@ use super::soft::{SoftGroup, SoftMember, configured};
 use super::status::Status;
 use super::tasks::{AssignedTasks, Role, SubtopologyId, Tasks};
 use super::{StreamsGroup, StreamsGroupState, assignor, config};
-use crate::state::Env;
-use crate::state::coordinator::Soft;
-use crate::state::coordinator::members::findings::{Findings, NameSample};
-use crate::state::coordinator::members::membership::Membership;
-use crate::state::coordinator::members::timers;
-use crate::types::{CollectMap, GroupId, MemberId, ProcessId, TopicName};
+use crate::Env;
+use crate::coordinator::Soft;
+use crate::coordinator::members::findings::{Findings, NameSample};
+use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::timers;
 
 /// How long a rejected join counts as recent, in milliseconds.
 const RECENT_REJECTION_MS: i64 = 300_000;
 
 /// The health indicators of a streams group.
 #[derive(Debug, Default)]
-pub(crate) struct Health {
+pub struct Health {
     /// The reason the group is not ready, as a metric label value.
-    pub(crate) not_ready: Option<&'static str>,
+    pub not_ready: Option<&'static str>,
     /// The number of members whose topology epoch is behind the group's.
-    pub(crate) stale_member_count: usize,
+    pub stale_member_count: usize,
     /// Whether a join was rejected recently, for example because the application's topology changed.
-    pub(crate) has_rejected_join: bool,
+    pub has_rejected_join: bool,
     /// Whether that join only has to wait and retry.
-    pub(crate) is_join_deferred: bool,
+    pub is_join_deferred: bool,
     /// Whether the assignor has further steps to take.
-    pub(crate) has_pending_moves: bool,
+    pub has_pending_moves: bool,
     reports: Vec<Report>,
 }
 
@@ -49,52 +50,47 @@ struct Report {
 
 /// A member's last reported progress in restoring an assigned task from its changelogs.
 #[derive(Debug)]
-pub(crate) struct Restore<'a> {
-    pub(crate) subtopology: &'a SubtopologyId,
-    pub(crate) partition: i32,
-    pub(crate) role: Role,
-    pub(crate) process_id: &'a ProcessId,
-    pub(crate) end_offset: i64,
-    pub(crate) lag: i64,
+pub struct Restore<'a> {
+    pub subtopology: &'a SubtopologyId,
+    pub partition: i32,
+    pub role: Role,
+    pub process_id: &'a ProcessId,
+    pub end_offset: i64,
+    pub lag: i64,
 }
 
 /// The data for the web UI's detail view of a streams group.
 #[derive(Debug)]
-pub(crate) struct StreamsDetails {
-    pub(crate) topology_epoch: Option<i32>,
-    pub(crate) subtopologies: Vec<Subtopology>,
+pub struct StreamsDetails {
+    pub topology_epoch: Option<i32>,
+    pub subtopologies: Vec<Subtopology>,
     /// Empty while source topics are missing or topics are incorrectly partitioned.
-    pub(crate) task_counts: BTreeMap<SubtopologyId, i32>,
-    pub(crate) description: Option<StreamsGroupTopologyDescriptionValue>,
-    pub(crate) members: Vec<StreamsMemberDetails>,
+    pub task_counts: BTreeMap<SubtopologyId, i32>,
+    pub description: Option<StreamsGroupTopologyDescriptionValue>,
+    pub members: Vec<StreamsMemberDetails>,
     /// The interval at which members report task offsets.
-    pub(crate) task_offset_interval_ms: i32,
+    pub task_offset_interval_ms: i32,
     /// The client tags by which standby tasks are spread.
-    pub(crate) rack_aware_tags: Vec<String>,
+    pub rack_aware_tags: Vec<String>,
 }
 
 /// A member with its tasks.
 #[derive(Debug)]
-pub(crate) struct StreamsMemberDetails {
-    pub(crate) id: MemberId,
-    pub(crate) metadata: StreamsGroupMemberMetadataValue,
-    pub(crate) assigned: Tasks,
+pub struct StreamsMemberDetails {
+    pub id: MemberId,
+    pub metadata: StreamsGroupMemberMetadataValue,
+    pub assigned: Tasks,
     /// The tasks pending revocation.
-    pub(crate) revoking: Tasks,
-    pub(crate) target: Tasks,
+    pub revoking: Tasks,
+    pub target: Tasks,
 }
 
-pub(in crate::state::coordinator) fn membership(group: &StreamsGroup) -> Membership {
+pub(in crate::coordinator) fn membership(group: &StreamsGroup) -> Membership {
     Membership::new(group.members.len(), group.assignment_timestamp())
 }
 
 /// Finds missing source topics, overdue members, and members that have no tasks in any role.
-pub(in crate::state::coordinator) fn findings(
-    group_id: &GroupId,
-    group: &StreamsGroup,
-    soft: &Soft,
-    env: &Env,
-) -> Findings {
+pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &StreamsGroup, soft: &Soft, env: &Env) -> Findings {
     let mut findings = Findings {
         overdue_count: timers::overdue_count(&soft.timers, group_id, group.members.keys(), env.now),
         ..Findings::default()
@@ -116,12 +112,7 @@ pub(in crate::state::coordinator) fn findings(
     findings
 }
 
-pub(in crate::state::coordinator) fn health(
-    group_id: &GroupId,
-    group: &StreamsGroup,
-    soft: &Soft,
-    env: &Env,
-) -> Health {
+pub(in crate::coordinator) fn health(group_id: &GroupId, group: &StreamsGroup, soft: &Soft, env: &Env) -> Health {
     let soft = soft.streams.get(group_id);
     let Some(topology) = &group.topology else {
         let not_ready = if group.is_empty() { None } else { Some("missing_topology") };
@@ -171,7 +162,7 @@ fn not_ready_reason(soft: Option<&SoftGroup>, topology: &StreamsGroupTopologyVal
 
 impl Health {
     /// The restoration progress that members have reported.
-    pub(crate) fn restores(&self) -> impl Iterator<Item = Restore<'_>> {
+    pub fn restores(&self) -> impl Iterator<Item = Restore<'_>> {
         self.reports.iter().flat_map(|Report { process_id, assigned, progress }| {
             progress.task_end_offsets.keys().filter_map(move |task| {
                 let (subtopology, partition) = task;
@@ -189,7 +180,7 @@ impl Health {
     }
 }
 
-pub(in crate::state::coordinator) fn details(
+pub(in crate::coordinator) fn details(
     group_id: &GroupId,
     group: &StreamsGroup,
     soft: &Soft,

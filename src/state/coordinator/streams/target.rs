@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
+
 use super::assignor::{Assignment, BuiltIn, GroupSpec, MemberSpec, Plan, SubtopologySpec, TaskOffsets, validate};
 use super::config::AssignorKind;
 use super::configure::ConfiguredTopology;
@@ -15,9 +18,7 @@ use super::soft::restores::Restores;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{ActiveTasks, SubtopologyId, TaskSet, Tasks};
 use super::{StreamsGroup, config};
-use crate::config::GroupConfig;
-use crate::state::coordinator::{GroupError, Record};
-use crate::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
+use crate::coordinator::{GroupError, Record};
 
 /// The highest cost at which a built-in assignor runs on the sequencer, which it then holds for a few milliseconds. The
 /// unit is the work of `sticky` for one replica or one reported offset.
@@ -57,7 +58,7 @@ pub(super) struct Candidate<'a> {
 /// The input of an assignor before the active tasks and reported offsets are copied into it. They are most of a large
 /// group's input, so the thread that runs the assignor copies them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AssignorInput {
+pub struct AssignorInput {
     spec: GroupSpec,
     /// In the order of the members of `spec`.
     uncopied: Vec<Uncopied>,

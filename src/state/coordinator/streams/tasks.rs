@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::state::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
+use crate::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
 
 /// A subtopology id: an opaque string chosen by the client.
 pub type SubtopologyId = Arc<str>;
@@ -15,11 +15,11 @@ pub type SubtopologyId = Arc<str>;
 pub type TaskSet = PartitionSet<SubtopologyId>;
 
 /// Active tasks, each with the epoch at which it was assigned to its member.
-pub(crate) type ActiveTasks = PartitionEpochs<SubtopologyId>;
+pub type ActiveTasks = PartitionEpochs<SubtopologyId>;
 
 /// The role in which a member holds a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Role {
+pub enum Role {
     Active,
     Standby,
     Warmup,
@@ -41,21 +41,21 @@ pub struct Tasks {
 
 /// The tasks assigned to a member, with the assignment epoch of each active task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AssignedTasks {
+pub struct AssignedTasks {
     /// Tasks that process records.
     #[serde(rename = "activeTasks")]
-    pub(crate) active: ActiveTasks,
+    pub active: ActiveTasks,
     /// Replicas that keep a copy of an active task's state up to date.
     #[serde(rename = "standbyTasks")]
-    pub(crate) standby: TaskSet,
+    pub standby: TaskSet,
     /// Replicas that restore a task's state before the task moves to this member.
     #[serde(rename = "warmupTasks")]
-    pub(crate) warmup: TaskSet,
+    pub warmup: TaskSet,
 }
 
 impl Role {
     /// The role's name in metrics and in the web UI.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Active => "active",
             Self::Standby => "standby",

@@ -4,16 +4,17 @@
 //! Timers are soft state. After a restart, the session and rebalance timeouts start again in full, and the initial
 //! delay is skipped.
 
+use streamkeeper_base::types::{GroupId, MemberId};
+
 use super::reconcile::MemberState;
 use super::soft::SoftGroup;
 use super::{StreamsGroup, config, leave, target};
-use crate::state::coordinator::members::timers::{arm, rebalance, session};
-use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
-use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::members::timers::{arm, rebalance, session};
+use crate::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
+use crate::{Decision, Env};
 
 /// Arms the timers of a group that was just loaded.
-pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {
+pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {
     let config = config::group_config(env, group_id);
     for (member_id, metadata) in &group.members {
         let key = session(group_id, member_id);
@@ -33,14 +34,14 @@ pub(super) fn initial_delay_is_running(soft: &Soft, group_id: &GroupId) -> bool 
 }
 
 /// Drops the timer and soft state of a deleted group, which has no members.
-pub(in crate::state::coordinator) fn clear_group(soft: &mut Soft, group_id: &GroupId) {
+pub(in crate::coordinator) fn clear_group(soft: &mut Soft, group_id: &GroupId) {
     soft.timers.cancel(&TimerKey::StreamsInitialRebalance(group_id.clone()));
     soft.streams.remove(group_id);
 }
 
 /// Fences a member whose session has timed out, or that did not revoke its tasks within the rebalance timeout. A rebalance
 /// timeout is ignored if the member's epoch has changed since the timer was armed.
-pub(in crate::state::coordinator) fn fence_on_timeout(
+pub(in crate::coordinator) fn fence_on_timeout(
     soft: &mut Soft,
     env: &Env,
     group: &StreamsGroup,
@@ -65,7 +66,7 @@ pub(in crate::state::coordinator) fn fence_on_timeout(
 }
 
 /// Computes the first assignment when the initial rebalance delay ends. Members receive it with their next heartbeats.
-pub(in crate::state::coordinator) fn initial_delay_expired(
+pub(in crate::coordinator) fn initial_delay_expired(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,

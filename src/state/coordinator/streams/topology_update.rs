@@ -17,6 +17,12 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::config::{TopicConfig, TopologyUpdates};
+use streamkeeper_base::types::{Authorizer, ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::shortened;
+
 use super::configure::configure;
 use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
 use super::member::tombstones;
@@ -28,14 +34,9 @@ use super::status::Status;
 use super::topology::diff::TopologyDiff;
 use super::topology::hazards::{Hazard, HazardKind};
 use super::{StreamsGroup, TopicOffsets, config, topology};
-use crate::config::{TopicConfig, TopologyUpdates};
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::protocol::shortened;
-use crate::state::Env;
-use crate::state::coordinator::members::timers;
-use crate::state::coordinator::{Coordinator, Effect, GroupError, InternalTopic, Record, Soft, capacity};
-use crate::types::{Authorizer, ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
+use crate::Env;
+use crate::coordinator::members::timers;
+use crate::coordinator::{Coordinator, Effect, GroupError, InternalTopic, Record, Soft, capacity};
 
 /// The topology of a request, compared with that of the group.
 pub(super) enum OfferedTopology {

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::assignor::TaskOffsets;
-use super::tasks::{SubtopologyId, TaskSet, Tasks};
-use crate::protocol::message;
-use crate::protocol::messages::{
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{
     StreamsGroupHeartbeatRequest, streams_group_describe_response as describe,
     streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
 };
-use crate::state::coordinator::GroupError;
+
+use super::assignor::TaskOffsets;
+use super::tasks::{SubtopologyId, TaskSet, Tasks};
+use crate::coordinator::GroupError;
 
 /// The first `StreamsGroupHeartbeat` version whose response has the 64-bit `acceptable_recovery_lag` field.
 pub(super) const FIRST_VERSION_WITH_LAG: i16 = 1;

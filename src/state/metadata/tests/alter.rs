@@ -1,7 +1,8 @@
 //! Tests for `IncrementalAlterConfigs`. Expected error codes and messages were observed on Kafka 4.4.0.
 
+use streamkeeper_base::types::ErrorCode::{self, InvalidConfig, InvalidRequest, UnknownTopicOrPartition};
+
 use super::*;
-use crate::types::ErrorCode::{self, InvalidConfig, InvalidRequest, UnknownTopicOrPartition};
 
 /// Alters one resource and returns its error code and message.
 fn alter_one(fixture: &mut Fixture, resource_type: i8, name: &str, changes: &[AlterableConfig]) -> (i16, String) {

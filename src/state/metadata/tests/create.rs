@@ -1,11 +1,12 @@
 //! Tests for `CreateTopics`, `CreatePartitions` and automatic topic creation. Expected error codes and messages were
 //! observed on Kafka 4.4.0.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
+use streamkeeper_protocol::messages::create_topics_request::CreatableReplicaAssignment;
+use streamkeeper_protocol::topic_id;
+
 use super::*;
-use crate::protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
-use crate::protocol::messages::create_topics_request::CreatableReplicaAssignment;
-use crate::protocol::topic_id;
-use crate::types::ErrorCode;
 
 /// Creates one topic and returns its error code and message.
 fn create_one(fixture: &mut Fixture, topic: CreatableTopic) -> (i16, String) {

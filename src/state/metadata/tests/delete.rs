@@ -1,10 +1,11 @@
 //! Tests for `DeleteTopics`. Expected error codes and messages were observed on Kafka 4.4.0.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::delete_topics_request::DeleteTopicState;
+use streamkeeper_protocol::messages::delete_topics_response::DeletableTopicResult;
+use streamkeeper_protocol::{topic_id, wire_uuid};
+
 use super::*;
-use crate::protocol::messages::delete_topics_request::DeleteTopicState;
-use crate::protocol::messages::delete_topics_response::DeletableTopicResult;
-use crate::protocol::{topic_id, wire_uuid};
-use crate::types::ErrorCode;
 
 fn by_name(name: &str) -> DeleteTopicState {
     message!(DeleteTopicState { name: Some(name.into()) })

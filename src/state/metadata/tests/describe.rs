@@ -1,12 +1,15 @@
 //! Tests for `DescribeConfigs` and `ListConfigResources`. Expected values, sources and messages were observed on Kafka
 //! 4.4.0.
 
+use streamkeeper_base::config::{BROKER_KEYS, KNOWN_WITHOUT_EFFECT, SECURITY_KEYS};
+use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use streamkeeper_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
+use streamkeeper_protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
+
 use super::*;
-use crate::config::{BROKER_KEYS, KNOWN_WITHOUT_EFFECT, SECURITY_KEYS};
-use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
-use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
-use crate::protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
-use crate::types::{CollectMap, ErrorCode};
 
 fn query(resource_type: i8, name: &str, keys: &[&str]) -> DescribeConfigsResource {
     let keys = if keys.is_empty() { None } else { Some(keys.iter().map(|key| (*key).into()).collect()) };
@@ -291,7 +294,7 @@ fn group_override_has_group_config_source() {
 fn broker_configs_report_value_source_and_read_only() {
     let mut fixture = Fixture::with_config(&[("num.partitions", "3")]);
     let configs = describe(&fixture, BROKER, "1", &[]);
-    let hidden = |keys: &[crate::config::Key]| keys.iter().filter(|key| key.is_internal).count();
+    let hidden = |keys: &[streamkeeper_base::config::Key]| keys.iter().filter(|key| key.is_internal).count();
     let expected = BROKER_KEYS.len() + KNOWN_WITHOUT_EFFECT.len() - hidden(BROKER_KEYS) - hidden(KNOWN_WITHOUT_EFFECT);
     assert_eq!(configs.len(), expected + SECURITY_KEYS.len() - hidden(SECURITY_KEYS));
     assert_eq!(

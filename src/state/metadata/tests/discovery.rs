@@ -1,15 +1,16 @@
 //! Tests for `Metadata`, `DescribeTopicPartitions` and `DescribeCluster`. Expected responses were observed on Kafka
 //! 4.4.0.
 
-use super::*;
-use crate::protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
-use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-use crate::protocol::messages::{
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper_protocol::messages::{
     DescribeClusterRequest, DescribeClusterResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     MetadataRequest, MetadataResponse,
 };
-use crate::protocol::{topic_id, wire_uuid};
-use crate::types::ErrorCode;
+use streamkeeper_protocol::{topic_id, wire_uuid};
+
+use super::*;
 
 const ADVERTISED: (&str, u16) = ("broker.example", 9092);
 const UNKNOWN_ID: TopicId = TopicId::from_bytes([5; 16]);
@@ -186,8 +187,12 @@ fn page(fixture: &Fixture, names: &[&str], limit: i32, from: Option<(&str, i32)>
         response_partition_limit: limit,
         cursor: cursor,
     });
-    let response =
-        describe_topic_partitions(fixture.image(), fixture.config(), &crate::types::Authorizer::default(), &request);
+    let response = describe_topic_partitions(
+        fixture.image(),
+        fixture.config(),
+        &streamkeeper_base::types::Authorizer::default(),
+        &request,
+    );
     Response::from(response.clone()).encode(0, 1).expect("response encodes in its version");
     response
 }

@@ -1,8 +1,9 @@
 //! Tests for legacy `AlterConfigs`. Expected error codes and messages were observed on Kafka 4.4.0.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
+
 use super::*;
-use crate::protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::types::ErrorCode;
 
 fn legacy_resource(resource_type: i8, name: &str, configs: &[(&str, Option<&str>)]) -> AlterConfigsResource {
     let configs = configs

@@ -11,13 +11,14 @@ mod replicas;
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{Authorizer, CollectMap, Rng, TimestampMs};
+use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::create_topics_response::CreatableTopicResult;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::{Response, message};
+
 use super::*;
-use crate::config::Config;
-use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use crate::protocol::messages::create_topics_response::CreatableTopicResult;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::{Response, message};
-use crate::types::{Authorizer, CollectMap, Rng, TimestampMs};
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;

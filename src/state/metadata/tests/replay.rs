@@ -1,9 +1,9 @@
 //! Tests that loading the stored records reproduces the live metadata image, in any key order.
 
 use proptest::prelude::*;
+use streamkeeper_base::types::CollectMap;
 
 use super::*;
-use crate::types::CollectMap;
 
 fn topic(id: u8, name: &str, partition_count: i32) -> Record {
     let value = TopicValue { name: name.into(), partition_count, configs: BTreeMap::new() };
@@ -154,7 +154,7 @@ fn input(step: &Step) -> Input {
             Input::DeleteTopics(request_context(5, message!(DeleteTopicsRequest { topic_names: names })))
         }
         Step::CreatePartitions { name, count } => {
-            use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
+            use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
             let topic =
                 message!(CreatePartitionsTopic { name: name.as_str().into(), count: *count, assignments: None });
             Input::CreatePartitions(request_context(3, message!(CreatePartitionsRequest { topics: vec![topic] })))
@@ -202,7 +202,7 @@ fn compacted(history: &[Record]) -> Vec<Record> {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(200))]
+    #![proptest_config(streamkeeper_base::seeded!(200))]
 
     /// After any sequence of requests, a reload yields the live state, and every response can be encoded.
     #[test]

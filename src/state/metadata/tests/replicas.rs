@@ -1,11 +1,14 @@
 //! Tests for partition reassignment and leader election. Expected error codes and messages were observed on Kafka
 //! 4.4.0.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
+use streamkeeper_protocol::messages::elect_leaders_request::TopicPartitions;
+use streamkeeper_protocol::messages::{AlterPartitionReassignmentsRequest, ElectLeadersRequest};
+
 use super::*;
-use crate::protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-use crate::protocol::messages::elect_leaders_request::TopicPartitions;
-use crate::protocol::messages::{AlterPartitionReassignmentsRequest, ElectLeadersRequest};
-use crate::types::ErrorCode;
 
 fn reassign(fixture: &Fixture, topic: &str, partitions: &[(i32, Option<&[i32]>)]) -> Vec<(i16, Option<String>)> {
     let partitions = partitions.iter().map(|(index, replicas)| {

@@ -6,12 +6,12 @@ mod epochs;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{MetadataImage, ProducerEpoch, Rng, TopicImage, TopicName};
+use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, NewRecord, add_to_sequence};
 
 use super::*;
-use crate::config::Config;
-use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, add_to_sequence};
-use crate::state::partitions::records::ProducerBatch;
-use crate::types::{MetadataImage, ProducerEpoch, Rng, TopicImage, TopicName};
+use crate::partitions::records::ProducerBatch;
 
 const WORDS: TopicId = TopicId::from_bytes([1; 16]);
 const COUNTS: TopicId = TopicId::from_bytes([2; 16]);

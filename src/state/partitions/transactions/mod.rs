@@ -4,10 +4,13 @@
 //! takes up one offset (Kafka's `ProducerAppendInfo.appendEndTxnMarker`). All offsets below the first open transaction
 //! are stable. Aborted transactions are indexed separately for `read_committed` consumers.
 
+use streamkeeper_base::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
+use streamkeeper_protocol::batch::{
+    BatchBuilder, BatchError, BatchHeader, BatchMeta, NewRecord, transaction_marker_key,
+};
+
 use super::{AbortedTransactionValue, NO_OFFSET, PartitionStates, ProducerState, Record, Reply, STORED_EPOCH, reject};
-use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, NewRecord, transaction_marker_key};
-use crate::state::{Decision, Env, ReplyTo};
-use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
+use crate::{Decision, Env, ReplyTo};
 
 /// How many partitions of a transaction get a marker although its producer has never written to them.
 const UNUSED_PARTITIONS_MAX: usize = 1_000;
@@ -16,19 +19,19 @@ const END_SEARCH_STEPS_MAX: usize = 100;
 
 /// A commit or abort marker, written to each partition of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TxnMarker {
-    pub(crate) producer_id: ProducerId,
+pub struct TxnMarker {
+    pub producer_id: ProducerId,
     /// The producer's epoch in the partition from this marker on.
-    pub(crate) producer_epoch: ProducerEpoch,
+    pub producer_epoch: ProducerEpoch,
     /// `true` for a commit, `false` for an abort.
-    pub(crate) is_commit: bool,
+    pub is_commit: bool,
     /// The transaction coordinator's epoch. 0 unless a `WriteTxnMarkers` request supplies another.
-    pub(crate) coordinator_epoch: i32,
+    pub coordinator_epoch: i32,
 }
 
 impl TxnMarker {
     /// Builds the control batch. Its key and value follow Kafka's `EndTransactionMarker`, version 0.
-    pub(crate) fn batch(&self, now: TimestampMs, base_offset: Offset) -> Result<(BatchMeta, bytes::Bytes), BatchError> {
+    pub fn batch(&self, now: TimestampMs, base_offset: Offset) -> Result<(BatchMeta, bytes::Bytes), BatchError> {
         let key = transaction_marker_key(self.is_commit);
         // The value is the version in two bytes, and the coordinator epoch in four.
         let mut value = [0; 6];
@@ -51,7 +54,7 @@ impl TxnMarker {
 impl PartitionStates {
     /// Returns the first offset of the earliest open transaction, but at least the log start offset. Returns the log
     /// end offset if no transaction is open.
-    pub(crate) fn last_stable_offset(&self, partition: TopicPartition) -> Offset {
+    pub fn last_stable_offset(&self, partition: TopicPartition) -> Offset {
         let state = self.partition_state(partition);
         let first_open = self.first_unstable_offset(partition, None);
         first_open.map_or(state.log_end_offset, |offset| offset.max(state.log_start_offset))
@@ -59,7 +62,7 @@ impl PartitionStates {
 
     /// Returns the log end offset without the aborted transactions and the commit marker at the end of the log. This is an
     /// estimate for a partition with one producer at a time, such as a changelog.
-    pub(crate) fn end_of_records(&self, partition: TopicPartition) -> Offset {
+    pub fn end_of_records(&self, partition: TopicPartition) -> Offset {
         let mut end = self.partition_state(partition).log_end_offset;
         for _ in 0..END_SEARCH_STEPS_MAX {
             let Some(aborted) = self.aborted.get(&(partition, Offset(end.0 - 1))) else { break };
@@ -85,7 +88,7 @@ impl PartitionStates {
     ///
     /// A marker has no effect on the records of a partition that the producer has never written to, but it can create the
     /// partition's files and state. Such partitions get a marker, as in Kafka, only while they are few and fit in memory.
-    pub(crate) fn end_transaction_in_all(
+    pub fn end_transaction_in_all(
         &self,
         env: &Env,
         partitions: impl IntoIterator<Item = TopicPartition>,
@@ -168,7 +171,7 @@ impl PartitionStates {
     }
 
     /// The aborted transactions of all partitions, each with the offset of its marker.
-    pub(crate) fn aborted(&self) -> impl Iterator<Item = (TopicPartition, Offset, &AbortedTransactionValue)> {
+    pub fn aborted(&self) -> impl Iterator<Item = (TopicPartition, Offset, &AbortedTransactionValue)> {
         self.aborted.iter().map(|((partition, last_offset), value)| (*partition, *last_offset, value))
     }
 

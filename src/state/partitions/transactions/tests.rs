@@ -4,15 +4,16 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_protocol::batch::{RecordIter, records};
 
 use super::*;
-use crate::protocol::batch::{RecordIter, records};
-use crate::state::StateMachine;
-use crate::state::partitions::tests::{Fixture, append, only_reply};
-use crate::state::partitions::{Input, LogStartOffsetValue};
-use crate::types::TimestampMs;
+use crate::StateMachine;
+use crate::partitions::tests::{Fixture, append, only_reply};
+use crate::partitions::{Input, LogStartOffsetValue};
 
-const P0: TopicPartition = TopicPartition { topic_id: crate::types::TopicId::from_bytes([1; 16]), partition: 0 };
+const P0: TopicPartition =
+    TopicPartition { topic_id: streamkeeper_base::types::TopicId::from_bytes([1; 16]), partition: 0 };
 
 fn txn_batch(producer: i64, epoch: i16, sequence: i32, count: i32) -> BatchMeta {
     BatchMeta {
@@ -131,11 +132,10 @@ fn with_an_epoch_per_transaction_each_transaction_starts_at_sequence_zero() {
 fn before_kip_890_sequences_span_transactions_and_unknown_producers_start_anywhere() {
     let mut fixture = Fixture::new();
     let legacy_append = |meta| {
-        let Input::Append(crate::state::partitions::Append { to, partition, meta, batch, .. }) = append(P0, meta)
-        else {
+        let Input::Append(crate::partitions::Append { to, partition, meta, batch, .. }) = append(P0, meta) else {
             unreachable!()
         };
-        Input::Append(crate::state::partitions::Append { to, partition, meta, batch, has_epoch_per_transaction: false })
+        Input::Append(crate::partitions::Append { to, partition, meta, batch, has_epoch_per_transaction: false })
     };
     let offset_of = |decision: &Decision<PartitionStates>| match only_reply(decision) {
         Reply::Appended { base_offset, .. } => base_offset.0,
@@ -252,7 +252,7 @@ fn read_committed_offsets(fixture: &Fixture, log: &BTreeMap<i64, Origin>) -> Vec
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(300))]
+    #![proptest_config(streamkeeper_base::seeded!(300))]
 
     #[test]
     fn read_committed_sees_exactly_the_committed_records(steps in prop::collection::vec(any_step(), 1..60)) {

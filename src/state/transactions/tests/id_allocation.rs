@@ -1,7 +1,8 @@
 //! Tests for producer id allocation.
 
+use streamkeeper_base::types::Authorizer;
+
 use super::*;
-use crate::types::Authorizer;
 
 fn idempotent_init_request() -> InitProducerIdRequest {
     message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 60_000 })

@@ -6,10 +6,13 @@ mod protocol_v2;
 
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{
+    Authorizer, ErrorCode, MetadataImage, ProducerEpoch, Rng, TopicId, TopicImage, TopicName,
+};
+use streamkeeper_protocol::{Response, message};
+
 use super::*;
-use crate::config::Config;
-use crate::protocol::{Response, message};
-use crate::types::{Authorizer, ErrorCode, MetadataImage, ProducerEpoch, Rng, TopicId, TopicImage, TopicName};
 
 const WORDS: TopicId = TopicId::from_bytes([1; 16]);
 

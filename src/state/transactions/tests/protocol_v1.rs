@@ -1,11 +1,12 @@
 //! Tests for the pre-KIP-890 protocol, used by librdkafka and aiokafka: clients add partitions and keep their epoch.
 
-use super::*;
-use crate::protocol::messages::AddPartitionsToTxnResponse;
-use crate::protocol::messages::add_partitions_to_txn_request::{
+use streamkeeper_protocol::messages::AddPartitionsToTxnResponse;
+use streamkeeper_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
-use crate::protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnTopicResult;
+use streamkeeper_protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnTopicResult;
+
+use super::*;
 
 fn topic(name: &str, partitions: &[i32]) -> AddPartitionsToTxnTopic {
     message!(AddPartitionsToTxnTopic { name: name.into(), partitions: partitions.to_vec() })

@@ -1,7 +1,8 @@
 //! Tests for transaction version 2 (KIP-890), used by the Java client and franz-go: every transaction bumps the epoch.
 
+use streamkeeper_protocol::messages::describe_transactions_response::TopicData;
+
 use super::*;
-use crate::protocol::messages::describe_transactions_response::TopicData;
 
 #[test]
 fn first_write_starts_transaction_and_end_bumps_epoch() {
@@ -240,7 +241,7 @@ fn transactions_are_listed_by_state_producer_duration_and_pattern() {
 #[test]
 fn listing_fails_if_its_pattern_takes_too_much_work() {
     let mut fixture = Fixture::new();
-    let mut rng = crate::types::Rng::from_seed(1);
+    let mut rng = streamkeeper_base::types::Rng::from_seed(1);
     let id: String = (0..30_000).map(|_| if rng.below(2) == 0 { 'a' } else { 'b' }).collect();
     fixture.init(&id);
     let mut list = |pattern: &str| {

@@ -2,11 +2,12 @@
 
 use std::io;
 
+use streamkeeper_base::platform::Os;
+use streamkeeper_base::types::TimestampMs;
+
 use super::namespace::NodeId;
 use super::{Fault, SimDisk};
-use crate::platform::Os;
-use crate::storage::disk::DiskFile;
-use crate::types::TimestampMs;
+use crate::disk::DiskFile;
 
 pub(super) struct SimFile {
     pub(super) disk: SimDisk,

@@ -15,6 +15,8 @@
 //! A disk can also follow the rules of macOS or Windows. Both systems ignore the case of names. The `windows`
 //! module has the other rules of Windows.
 
+#![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "only tests use this module")]
+
 mod dir_faults;
 mod file;
 mod namespace;
@@ -29,20 +31,18 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockWriteGuard};
+use streamkeeper_base::platform::Os;
+use streamkeeper_base::types::{CollectMap, Rng, TimestampMs};
 
-use crate::platform::Os;
-use crate::types::{CollectMap, Rng};
+use super::{DirEntry, Disk, DiskFile, OpenMode, Volume};
 use dir_faults::DirFaults;
 use file::SimFile;
 use namespace::{Namespace, NodeId};
 use pages::Pages;
 
-use super::{DirEntry, Disk, DiskFile, OpenMode, Volume};
-use crate::types::TimestampMs;
-
 /// A one-shot fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
     /// A write or length change fails and changes nothing.
     Write,
     /// A write stores the first half of its bytes, then fails.
@@ -63,7 +63,7 @@ pub(crate) enum Fault {
 
 /// A simulated disk. Clones share the same state.
 #[derive(Clone)]
-pub(crate) struct SimDisk {
+pub struct SimDisk {
     shared: Arc<Mutex<State>>,
     /// A test holds the write lock to block syncs.
     sync_gate: Arc<RwLock<()>>,
@@ -116,12 +116,12 @@ impl Default for SimDisk {
 
 impl SimDisk {
     /// An empty disk with the rules of Linux.
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self::of(Os::Linux)
     }
 
     /// An empty disk with the rules of the system that a test's seed selects.
-    pub(crate) fn for_seed(seed: u64) -> Self {
+    pub fn for_seed(seed: u64) -> Self {
         Self::of(match seed % 3 {
             0 => Os::Linux,
             1 => Os::Windows,
@@ -130,7 +130,7 @@ impl SimDisk {
     }
 
     /// An empty disk with the rules of `os`.
-    pub(crate) fn of(os: Os) -> Self {
+    pub fn of(os: Os) -> Self {
         Self::from_state(State {
             os,
             namespace: Namespace::new(os != Os::Linux),
@@ -158,7 +158,7 @@ impl SimDisk {
 
     /// Returns the disk as it would be after a power loss. Each unsynced change survives with a probability of
     /// `percent`. Injected faults are cleared, and handles to the old disk do not affect the new one.
-    pub(crate) fn power_loss(&self, seed: u64, percent: u64) -> Self {
+    pub fn power_loss(&self, seed: u64, percent: u64) -> Self {
         let state = self.state();
         let mut rng = Rng::from_seed(seed);
         let namespace = state.namespace.after_power_loss(&mut rng, percent);
@@ -173,7 +173,7 @@ impl SimDisk {
     }
 
     /// Returns the disk as it would be after the process is killed. All writes survive, synced or not.
-    pub(crate) fn process_kill(&self) -> Self {
+    pub fn process_kill(&self) -> Self {
         Self::from_state(Self::without_faults(&self.state()))
     }
 
@@ -188,30 +188,30 @@ impl SimDisk {
     }
 
     /// Injects `fault` into the `nth` matching operation from now, where 1 is the next.
-    pub(crate) fn fail(&self, fault: Fault, nth: u64) {
+    pub fn fail(&self, fault: Fault, nth: u64) {
         self.state().faults.push((fault, nth));
     }
 
     /// Makes every later change under `dir` fail with the error code `error`. With `TOO_MANY_FILES`, opening a file
     /// fails instead.
-    pub(crate) fn fail_dir(&self, dir: &Path, error: i32) {
+    pub fn fail_dir(&self, dir: &Path, error: i32) {
         self.state().dir_faults.add(dir, error);
     }
 
     /// Clears all pending one-shot faults and directory faults.
-    pub(crate) fn heal(&self) {
+    pub fn heal(&self) {
         let mut state = self.state();
         state.faults.clear();
         state.dir_faults = DirFaults::default();
     }
 
     /// Sets the clock used for modification times.
-    pub(crate) fn set_time(&self, time: TimestampMs) {
+    pub fn set_time(&self, time: TimestampMs) {
         self.state().time = time;
     }
 
     /// Makes a file unreadable, as a bad sector would, or readable again.
-    pub(crate) fn set_readable(&self, path: &Path, is_readable: bool) -> io::Result<()> {
+    pub fn set_readable(&self, path: &Path, is_readable: bool) -> io::Result<()> {
         let mut state = self.state();
         let node = state.namespace.find_file(path)?;
         if is_readable {
@@ -223,39 +223,39 @@ impl SimDisk {
     }
 
     /// Blocks all file syncs until the returned guard is dropped.
-    pub(crate) fn delay_syncs(&self) -> RwLockWriteGuard<'_, ()> {
+    pub fn delay_syncs(&self) -> RwLockWriteGuard<'_, ()> {
         self.sync_gate.write()
     }
 
     /// Kills the simulated process during change number `changes`, where 1 is the next one. That change and all later
     /// ones fail. If the interrupted change is a write, the first half of its bytes is stored.
-    pub(crate) fn die_at_change(&self, changes: u64) {
+    pub fn die_at_change(&self, changes: u64) {
         self.state().dies_after = Some(changes);
     }
 
     /// Sets the maximum total length of all files.
-    pub(crate) fn set_capacity(&self, bytes: u64) {
+    pub fn set_capacity(&self, bytes: u64) {
         self.state().capacity = bytes;
     }
 
     /// Sets the capacity so that exactly `bytes` are free.
-    pub(crate) fn set_free_bytes(&self, bytes: u64) {
+    pub fn set_free_bytes(&self, bytes: u64) {
         let mut state = self.state();
         state.capacity = state.used().saturating_add(bytes);
     }
 
     /// Whether a capacity has been set.
-    pub(crate) fn is_limited(&self) -> bool {
+    pub fn is_limited(&self) -> bool {
         self.state().capacity < u64::MAX
     }
 
     /// The number of changes (writes, syncs and directory operations) attempted so far.
-    pub(crate) fn change_count(&self) -> u64 {
+    pub fn change_count(&self) -> u64 {
         self.state().change_count
     }
 
     /// Durably modifies a file's bytes, bypassing the `Disk` interface.
-    pub(crate) fn corrupt(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) -> io::Result<()> {
+    pub fn corrupt(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) -> io::Result<()> {
         let mut state = self.state();
         let node = state.namespace.find_file(path)?;
         state.file(node).corrupt(change);
@@ -263,7 +263,7 @@ impl SimDisk {
     }
 
     /// Flips one bit of a file.
-    pub(crate) fn flip_bit(&self, path: &Path, byte: u64, bit: u8) -> io::Result<()> {
+    pub fn flip_bit(&self, path: &Path, byte: u64, bit: u8) -> io::Result<()> {
         self.corrupt(path, |bytes| {
             if let Some(target) = usize::try_from(byte).ok().and_then(|at| bytes.get_mut(at)) {
                 *target ^= 1 << (bit & 7);
@@ -272,7 +272,7 @@ impl SimDisk {
     }
 
     /// The current contents of all files, by the [`key_of`] their path.
-    pub(crate) fn contents(&self) -> BTreeMap<String, Vec<u8>> {
+    pub fn contents(&self) -> BTreeMap<String, Vec<u8>> {
         let state = self.state();
         let paths = state.namespace.file_paths();
         paths.into_iter().filter_map(|(path, node)| Some((path, state.files.get(&node)?.live().to_vec()))).collect_map()
@@ -280,7 +280,7 @@ impl SimDisk {
 }
 
 /// A path with `/` as its separator on every system.
-pub(crate) fn key_of(path: &Path) -> String {
+pub fn key_of(path: &Path) -> String {
     path.to_string_lossy().replace('\\', "/")
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
-use crate::types::Rng;
+use streamkeeper_base::types::Rng;
 
 /// Identifies a file or directory independently of its name, like an inode number.
 pub(super) type NodeId = u64;

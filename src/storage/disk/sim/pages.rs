@@ -1,6 +1,6 @@
 //! The contents of one simulated file: the durable bytes and the unsynced changes.
 
-use crate::types::Rng;
+use streamkeeper_base::types::Rng;
 
 const PAGE_BYTES: usize = 4096;
 const SECTOR_BYTES: usize = 512;

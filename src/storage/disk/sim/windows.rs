@@ -3,9 +3,10 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use streamkeeper_base::platform::Os;
+
 use super::State;
 use super::namespace::NodeId;
-use crate::platform::Os;
 
 const DEVICE_NAMES: [&str; 6] = ["AUX", "COM1", "CON", "LPT1", "NUL", "PRN"];
 

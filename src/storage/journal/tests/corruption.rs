@@ -166,7 +166,7 @@ fn missing_file_is_corruption() {
 /// Checksums normally catch corruption before decoding, but the decoder must not rely on them.
 #[test]
 fn mutated_payload_is_rejected_or_decoded_completely() {
-    use crate::storage::journal::frame::{Builder, Entries, HEADER_BYTES, Header, entry_bytes};
+    use crate::journal::frame::{Builder, Entries, HEADER_BYTES, Header, entry_bytes};
     let key = Bytes::from_static(b"key");
     let lsn = Lsn(1);
     let items = vec![
@@ -183,7 +183,7 @@ fn mutated_payload_is_rejected_or_decoded_completely() {
     frame.add(&entry);
     let frame = frame.finish();
     let mut decoded = 0;
-    for payload in crate::protocol::mutations::of(&frame[HEADER_BYTES..][..entry_bytes(&entry)], 1).take(20_000) {
+    for payload in streamkeeper_protocol::mutations::of(&frame[HEADER_BYTES..][..entry_bytes(&entry)], 1).take(20_000) {
         let Ok(entries) = Entries::new(&header, &payload).collect::<Result<Vec<_>, _>>() else { continue };
         assert_eq!(entries.iter().map(entry_bytes).sum::<usize>(), payload.len(), "{payload:?}");
         decoded += 1;

@@ -9,7 +9,7 @@ fn missing_journal_is_an_error_and_the_suggested_fix_works() {
     assert!(matches!(error, JournalError::Missing { durable: Lsn(40), .. }), "{error}");
     assert!(!disk.exists(Path::new(DIR)).unwrap());
     disk.create_dir_all(Path::new(DIR)).unwrap();
-    disk.open(&file_path(1), crate::storage::disk::OpenMode::CreateNew).unwrap();
+    disk.open(&file_path(1), crate::disk::OpenMode::CreateNew).unwrap();
     let (mut journal, _, _) = open(&options(&disk, FILE_BYTES), 40).unwrap();
     write(&mut journal, 41..=42);
     let (_, _, entries) = open(&options(&disk, FILE_BYTES), 40).unwrap();
@@ -75,7 +75,7 @@ fn files_with_other_names_are_ignored() {
     write(&mut journal, 1..=2);
     let others = ["1.journal", "+0000000000000000009.journal", "00000000000000000009.journal.copy", "9.spare"];
     for name in others {
-        disk.open(&Path::new(DIR).join(name), crate::storage::disk::OpenMode::CreateNew).unwrap();
+        disk.open(&Path::new(DIR).join(name), crate::disk::OpenMode::CreateNew).unwrap();
     }
     let (_, _, entries) = open(&options(&disk, FILE_BYTES), 0).unwrap();
     assert_eq!(lsns(&entries), [1, 2]);
@@ -122,7 +122,7 @@ fn skipped_file_numbers_are_corruption_only_if_entries_are_missing() {
     let disk = new_disk();
     let options = options(&disk, 2 * 4096);
     write(&mut open(&options, 0).unwrap().0, 1..=2);
-    disk.open(&file_path(7).with_extension("spare"), crate::storage::disk::OpenMode::CreateNew).unwrap();
+    disk.open(&file_path(7).with_extension("spare"), crate::disk::OpenMode::CreateNew).unwrap();
     write(&mut open(&options, 0).unwrap().0, 3..=5);
     let (_, _, entries) = open(&options, 0).unwrap();
     assert_eq!(lsns(&entries), [1, 2, 3, 4, 5]);
@@ -144,7 +144,7 @@ fn reused_spare_file_does_not_resurrect_old_frames() {
     }
     let Err(JournalError::Missing { empty_file, .. }) = open(&options(&disk, 2 * 4096), 7) else { panic!() };
     assert_eq!(empty_file, "00000000000000000003.journal");
-    disk.open(&Path::new(DIR).join(empty_file), crate::storage::disk::OpenMode::CreateNew).unwrap();
+    disk.open(&Path::new(DIR).join(empty_file), crate::disk::OpenMode::CreateNew).unwrap();
     let (mut journal, _, _) = open(&options(&disk, 2 * 4096), 7).unwrap();
     write(&mut journal, 8..=10);
     assert_eq!(file_names(&disk)[1..], ["00000000000000000003.journal", "00000000000000000004.journal"]);

@@ -1,7 +1,7 @@
 //! Tests of frame encoding and of decoding invalid frames.
 
 use super::*;
-use crate::storage::journal::frame::{Entries, HeaderProbe, MalformedPayload};
+use crate::journal::frame::{Entries, HeaderProbe, MalformedPayload};
 
 fn header(first: u64) -> Header {
     Header {

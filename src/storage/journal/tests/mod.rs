@@ -9,9 +9,10 @@ mod scenarios;
 
 use std::path::{Path, PathBuf};
 
+use streamkeeper_base::types::{Offset, Rng, TopicId};
+
 use super::*;
-use crate::storage::disk::sim::SimDisk;
-use crate::types::{Offset, Rng, TopicId};
+use crate::disk::sim::SimDisk;
 
 const DIR: &str = "/data/journal";
 const FILE_BYTES: u64 = 64 * 1024;

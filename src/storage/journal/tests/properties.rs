@@ -2,7 +2,7 @@
 //! failed syncs. Crashes can happen during any operation, including recovery.
 
 use super::*;
-use crate::storage::disk::sim::Fault;
+use crate::disk::sim::Fault;
 
 #[derive(Default, Debug)]
 struct Counts {

@@ -1,8 +1,8 @@
 //! Scenario tests of journal writes and recovery.
 
 use super::*;
-use crate::storage::disk::sim::Fault;
-use crate::storage::journal::recovery::TornTail;
+use crate::disk::sim::Fault;
+use crate::journal::recovery::TornTail;
 
 #[test]
 fn empty_directory_is_an_empty_journal() {
@@ -80,7 +80,7 @@ fn valid_frames_after_a_torn_frame_are_discarded_permanently() {
     );
     let disk = disk.power_loss(0, 0);
     assert!(
-        disk.contents()[&crate::storage::disk::sim::key_of(&file_path(1))][3 * 4096..].iter().all(|byte| *byte == 0),
+        disk.contents()[&crate::disk::sim::key_of(&file_path(1))][3 * 4096..].iter().all(|byte| *byte == 0),
         "cleared"
     );
     // New entries reuse the discarded LSNs, and the discarded frames must not reappear after them.
@@ -306,7 +306,7 @@ fn rejected_entry_aborts_recovery_and_changes_nothing() {
 fn the_journal_runs_on_the_real_disk() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options {
-        disk: Arc::new(crate::storage::disk::RealDisk::new()),
+        disk: Arc::new(crate::disk::RealDisk::new()),
         dir: dir.path().join("journal"),
         ..options(&new_disk(), FILE_BYTES)
     };

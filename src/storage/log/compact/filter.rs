@@ -1,10 +1,11 @@
 //! Removes the obsolete records from batches.
 
+use streamkeeper_protocol::batch::{BatchError, RecordStream, retain};
+
 use super::marks::{Marks, Ordinal};
 use super::{CompactionError, CompactionRun};
-use crate::protocol::batch::{BatchError, RecordStream, retain};
-use crate::storage::log::batch_reader::{Batch, BatchReader};
-use crate::storage::log::segment_info::SegmentInfo;
+use crate::log::batch_reader::{Batch, BatchReader};
+use crate::log::segment_info::SegmentInfo;
 
 /// The part of a batch that survives compaction.
 enum Retained {

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use super::output::{OutputSegment, TempFile};
 use super::{CompactionError, CompactionRun};
-use crate::storage::disk::OpenMode;
-use crate::storage::log::batch::{HeaderWalk, WALK_WINDOW_BYTES};
-use crate::storage::log::error::LogError;
-use crate::storage::log::index::{self, IndexEntry};
-use crate::storage::log::names::{FileKind, SegmentName};
-use crate::storage::log::segment::{Segment, write_index_file};
-use crate::storage::log::segment_info::SegmentInfo;
+use crate::disk::OpenMode;
+use crate::log::batch::{HeaderWalk, WALK_WINDOW_BYTES};
+use crate::log::error::LogError;
+use crate::log::index::{self, IndexEntry};
+use crate::log::names::{FileKind, SegmentName};
+use crate::log::segment::{Segment, write_index_file};
+use crate::log::segment_info::SegmentInfo;
 
 impl CompactionRun<'_> {
     /// Adds `output` to the log and returns the output's size. Without a `prefix`, the output replaces entire segments.

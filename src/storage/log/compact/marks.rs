@@ -6,8 +6,9 @@
 use std::collections::TryReserveError;
 use std::ops::Range;
 
-use crate::protocol::batch::BatchHeader;
-use crate::storage::log::segment_info::SegmentInfo;
+use streamkeeper_protocol::batch::BatchHeader;
+
+use crate::log::segment_info::SegmentInfo;
 
 const WORD_BITS: u64 = u64::BITS as u64;
 

@@ -37,7 +37,10 @@ use std::sync::Arc;
 use offset_map::OffsetMap;
 use output::OutputSegment;
 use rewrite::SegmentRewriter;
-pub(crate) use salvage::{Announce, SalvageSummary, salvage};
+pub use salvage::{Announce, SalvageSummary, salvage};
+use streamkeeper_base::memory::{Purpose, Reservation};
+use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_protocol::batch::BatchError;
 use txns::TxnTracker;
 
 use super::batch_reader::{Batch, BatchReader};
@@ -47,10 +50,7 @@ use super::names::FileKind;
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::SegmentInfo;
-use crate::memory::{Purpose, Reservation};
-use crate::protocol::batch::BatchError;
-use crate::storage::disk::Disk;
-use crate::types::{Offset, TimestampMs};
+use crate::disk::Disk;
 
 /// The memory reserved for segment read and write buffers.
 const BUFFER_BYTES: usize = 640 * 1024;
@@ -59,28 +59,28 @@ const REPORT_BYTES: u64 = 256 * 1024;
 
 /// The compaction settings of a topic. Apart from the memory limits, they are Kafka's settings of the same names.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct CompactionSettings {
+pub struct CompactionSettings {
     /// Small adjacent segments are merged up to this size.
-    pub(crate) segment_bytes: u64,
+    pub segment_bytes: u64,
     /// The number of log bytes between two entries of a newly built index.
-    pub(crate) index_interval_bytes: u32,
+    pub index_interval_bytes: u32,
     /// A log is compacted when its fraction of dirty bytes exceeds this ratio.
-    pub(crate) min_cleanable_dirty_ratio: f64,
+    pub min_cleanable_dirty_ratio: f64,
     /// A dirty segment that has a record younger than this is not compacted, and neither is any later segment.
-    pub(crate) min_compaction_lag_ms: i64,
+    pub min_compaction_lag_ms: i64,
     /// A dirty segment whose first batch is older than this triggers a compaction regardless of the dirty ratio.
-    pub(crate) max_compaction_lag_ms: i64,
+    pub max_compaction_lag_ms: i64,
     /// How long a tombstone or an unused transaction marker is retained after it has been compacted.
-    pub(crate) delete_retention_ms: i64,
+    pub delete_retention_ms: i64,
     /// The memory limit for the key map, the marks and the I/O buffers.
-    pub(crate) memory_bytes: usize,
+    pub memory_bytes: usize,
     /// Maximum size of the marks (about one bit per record), checked after each segment. Once it is reached, the
     /// remaining segments are left for another iteration of both phases.
-    pub(crate) marks_bytes_max: usize,
+    pub marks_bytes_max: usize,
 }
 
 /// The segments to compact, and the state that decides which of their records are obsolete.
-pub(crate) struct CompactionPlan {
+pub struct CompactionPlan {
     settings: CompactionSettings,
     /// Wall-clock time, for comparison with record timestamps.
     now: TimestampMs,
@@ -91,23 +91,23 @@ pub(crate) struct CompactionPlan {
 
 /// The result of a compaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CompactionSummary {
+pub struct CompactionSummary {
     /// The number of segments that were rewritten, or were dirty and had nothing to remove.
-    pub(crate) segments: u64,
+    pub segments: u64,
     /// The size of those segments before compaction.
-    pub(crate) bytes_before: u64,
+    pub bytes_before: u64,
     /// Their size after compaction.
     pub(crate) bytes_after: u64,
     /// The marker offsets of aborted transactions that already had no records left when the compaction began. The
     /// caller can remove these transactions from the partition state.
-    pub(crate) empty_aborts: Vec<Offset>,
+    pub empty_aborts: Vec<Offset>,
     /// The free disk space required to continue, if a segment could not be rewritten for lack of space.
-    pub(crate) space_needed: Option<u64>,
+    pub space_needed: Option<u64>,
 }
 
 /// The disk I/O, in bytes, that a compaction reports to its `proceed` callback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub enum Progress {
     /// Bytes about to be read. The callback may sleep, because the compaction holds no memory that other threads wait
     /// for.
     Read(usize),
@@ -118,7 +118,7 @@ pub(crate) enum Progress {
 
 /// The reason a compaction ended early. The log remains consistent in every case.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum CompactionError {
+pub enum CompactionError {
     /// A segment cannot be read or written.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -133,12 +133,12 @@ pub(crate) enum CompactionError {
 
 impl PartitionLog {
     /// Returns the dirty fraction of the cleanable bytes, from 0 to 1, or `None` if no compaction is due.
-    pub(crate) fn dirty_ratio(&self, settings: &CompactionSettings, now: TimestampMs) -> Option<f64> {
+    pub fn dirty_ratio(&self, settings: &CompactionSettings, now: TimestampMs) -> Option<f64> {
         self.dirty_ratio_below(self.checkpointed_end(), settings, now)
     }
 
     /// Whether a compaction is not due only because the last checkpoint does not cover enough segments.
-    pub(crate) fn needs_checkpoint_to_compact(&self, settings: &CompactionSettings, now: TimestampMs) -> bool {
+    pub fn needs_checkpoint_to_compact(&self, settings: &CompactionSettings, now: TimestampMs) -> bool {
         let end = self.bounds().last_stable_offset;
         end > self.checkpointed_end()
             && self.dirty_ratio_below(end, settings, now).is_some()
@@ -160,12 +160,12 @@ impl PartitionLog {
     }
 
     /// Whether every segment that starts below `offset` has been compacted.
-    pub(crate) fn is_compacted_below(&self, offset: Offset) -> bool {
+    pub fn is_compacted_below(&self, offset: Offset) -> bool {
         self.segment_infos().iter().all(|segment| segment.base_offset >= offset || segment.is_compacted())
     }
 
     /// Plans the compaction of all cleanable segments.
-    pub(crate) fn plan_compaction(&self, settings: &CompactionSettings, now: TimestampMs) -> CompactionPlan {
+    pub fn plan_compaction(&self, settings: &CompactionSettings, now: TimestampMs) -> CompactionPlan {
         let segments = self.cleanable(self.checkpointed_end(), settings, now);
         let txns = TxnTracker::new(self, &segments);
         CompactionPlan { settings: *settings, now, segments, txns, log_start: self.bounds().log_start }
@@ -178,7 +178,7 @@ impl PartitionLog {
     ///
     /// `proceed` is called periodically and aborts the compaction by returning `false`. It may sleep when it is called
     /// with `Progress::Read`.
-    pub(crate) fn run_compaction(
+    pub fn run_compaction(
         &self,
         plan: CompactionPlan,
         proceed: &dyn Fn(Progress) -> bool,

@@ -4,14 +4,15 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::protocol::batch::BatchBuilder;
-use crate::storage::disk::{Disk, DiskFile, OpenMode};
-use crate::storage::log::batch::BatchSpan;
-use crate::storage::log::error::LogError;
-use crate::storage::log::index::{self, IndexEntry};
-use crate::storage::log::names::unfinished_path;
-use crate::storage::log::segment_info::SegmentInfo;
-use crate::types::{Offset, TimestampMs};
+use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_protocol::batch::BatchBuilder;
+
+use crate::disk::{Disk, DiskFile, OpenMode};
+use crate::log::batch::BatchSpan;
+use crate::log::error::LogError;
+use crate::log::index::{self, IndexEntry};
+use crate::log::names::unfinished_path;
+use crate::log::segment_info::SegmentInfo;
 
 /// The size of the write buffer.
 const WRITE_BYTES: usize = 256 * 1024;

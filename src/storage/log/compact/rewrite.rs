@@ -8,9 +8,9 @@ use super::filter::{Filter, Horizons};
 use super::marks::{Marks, Ordinal, SourceSegment};
 use super::output::OutputSegment;
 use super::{CompactionError, CompactionRun, CompactionSummary, SpaceGuard};
-use crate::storage::log::batch::{BatchSpan, HEADER_BYTES};
-use crate::storage::log::index::{self, IndexEntry};
-use crate::storage::log::segment_info::SegmentInfo;
+use crate::log::batch::{BatchSpan, HEADER_BYTES};
+use crate::log::index::{self, IndexEntry};
+use crate::log::segment_info::SegmentInfo;
 
 /// A segment without marks is rewritten only if it is smaller than this, to merge it with its neighbours.
 const SMALL_SEGMENT_BYTES: u64 = 1024 * 1024;

@@ -15,18 +15,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use streamkeeper_base::types::Offset;
 
 use super::output::OutputSegment;
-use crate::storage::disk::{Disk, OpenMode};
-use crate::storage::log::batch::{HeaderWalk, WALK_WINDOW_BYTES, WalkError};
-use crate::storage::log::error::LogError;
-use crate::storage::log::index::DEFAULT_INTERVAL_BYTES;
-use crate::storage::log::intact::IntactBatches;
-use crate::storage::log::manifest::Slot;
-use crate::storage::log::names::{FileKind, SegmentName, dir_name, unfinished_path};
-use crate::storage::log::recovery::{RecoveredOffsets, SegmentFiles, quarantine_path};
-use crate::storage::log::segment_info::SegmentInfo;
-use crate::types::Offset;
+use crate::disk::{Disk, OpenMode};
+use crate::log::batch::{HeaderWalk, WALK_WINDOW_BYTES, WalkError};
+use crate::log::error::LogError;
+use crate::log::index::DEFAULT_INTERVAL_BYTES;
+use crate::log::intact::IntactBatches;
+use crate::log::manifest::Slot;
+use crate::log::names::{FileKind, SegmentName, dir_name, unfinished_path};
+use crate::log::recovery::{RecoveredOffsets, SegmentFiles, quarantine_path};
+use crate::log::segment_info::SegmentInfo;
 
 /// The maximum number of offsets in a segment.
 const SEGMENT_OFFSETS_MAX: i64 = i32::MAX as i64;
@@ -39,15 +39,15 @@ const INDEX_BYTES: u64 = 8 << 20;
 pub(crate) type AbortMarkers = BTreeMap<Offset, Bytes>;
 
 /// Receives the offsets that a repair is about to discard.
-pub(crate) type Announce<'a> = &'a mut dyn FnMut(&[Range<Offset>]);
+pub type Announce<'a> = &'a mut dyn FnMut(&[Range<Offset>]);
 
 /// The data loss that a repair caused.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct SalvageSummary {
+pub struct SalvageSummary {
     /// The offset ranges whose records are lost, in order. Empty if the log was intact.
-    pub(crate) lost: Vec<Range<Offset>>,
+    pub lost: Vec<Range<Offset>>,
     /// The directory that holds copies of the corrupt segments, if any of their files still existed.
-    pub(crate) quarantine_dir: Option<PathBuf>,
+    pub quarantine_dir: Option<PathBuf>,
 }
 
 impl SalvageSummary {
@@ -62,7 +62,7 @@ impl SalvageSummary {
 /// Repairs a partition's log up to its durable log end offset. `offsets` is the value that recovery would be
 /// given. `announce` gets the lost offsets of each segment before it is replaced, because a repair that is run again after
 /// a crash no longer sees that loss.
-pub(crate) fn salvage(
+pub fn salvage(
     disk: &Arc<dyn Disk>,
     dir: &Path,
     offsets: RecoveredOffsets,

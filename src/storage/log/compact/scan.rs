@@ -4,16 +4,17 @@
 //! Keys are collected in a hash map. If it fills up, they are spilled to disk, which keeps the work linear. If there is
 //! no disk space for that, the log is read in several passes, each for one slice of the hash space.
 
+use streamkeeper_protocol::batch::{BatchError, BatchHeader, FieldKind, RecordStream};
+
 use super::marks::{Marks, Ordinal, SourceSegment};
 use super::offset_map::{Entry, HashSlice, KeyHasher, OffsetMap};
 use super::spill::{ENTRY_BYTES, Spill};
 use super::txns::{BatchStatus, TxnTracker};
 use super::{BUFFER_BYTES, CompactionError, CompactionRun};
-use crate::protocol::batch::{BatchError, BatchHeader, FieldKind, RecordStream};
-use crate::storage::disk::is_out_of_space;
-use crate::storage::log::batch_reader::Batch;
-use crate::storage::log::error::LogError;
-use crate::storage::log::segment_info::SegmentInfo;
+use crate::disk::is_out_of_space;
+use crate::log::batch_reader::Batch;
+use crate::log::error::LogError;
+use crate::log::segment_info::SegmentInfo;
 
 /// If the records are well compressed, a spill file can be much larger than the log itself. Up to this many passes
 /// over the log are made to avoid such a file.

@@ -8,16 +8,16 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut};
+use streamkeeper_base::memory::Reservation;
+use streamkeeper_base::types::Offset;
 
 use super::marks::BitSet;
 use super::offset_map::{Entry, HashSlice, OffsetMap};
 use super::output::TempFile;
 use super::{CompactionError, CompactionRun, SpaceGuard};
-use crate::memory::Reservation;
-use crate::storage::disk::DiskFile;
-use crate::storage::log::error::LogError;
-use crate::storage::log::names::unfinished_path;
-use crate::types::Offset;
+use crate::disk::DiskFile;
+use crate::log::error::LogError;
+use crate::log::names::unfinished_path;
 
 /// An entry holds the 128-bit hash, the 39-bit record number and the expiry flag.
 pub(super) const ENTRY_BYTES: usize = 16 + TAG_BYTES;

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::protocol::batch::BatchHeader;
-use crate::storage::log::aborted::AbortedTxn;
-use crate::storage::log::partition::PartitionLog;
-use crate::storage::log::segment_info::SegmentInfo;
-use crate::types::{Offset, ProducerId};
+use streamkeeper_base::types::{Offset, ProducerId};
+use streamkeeper_protocol::batch::BatchHeader;
+
+use crate::log::aborted::AbortedTxn;
+use crate::log::partition::PartitionLog;
+use crate::log::segment_info::SegmentInfo;
 
 /// The transactional status of a batch, which determines how compaction treats it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

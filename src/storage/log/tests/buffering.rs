@@ -1,7 +1,7 @@
 //! Tests of write buffers and of syncing partitions between checkpoints.
 
 use super::*;
-use crate::storage::disk::sim::Fault;
+use crate::disk::sim::Fault;
 
 fn file_len(fixture: &Fixture) -> u64 {
     fixture.disk.open(&log_path(partition(0), 0), OpenMode::Read).unwrap().len().unwrap()

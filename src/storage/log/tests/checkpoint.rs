@@ -1,7 +1,7 @@
 //! Checkpoints: durability, failures and concurrent changes.
 
 use super::*;
-use crate::storage::disk::sim::Fault;
+use crate::disk::sim::Fault;
 
 /// Counts the files that recovery opens on a disk with one partition.
 fn count_opens(disk: SimDisk, lsn: Lsn, next_offset: i64) -> usize {

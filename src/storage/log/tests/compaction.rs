@@ -1,8 +1,9 @@
 //! Compaction scenarios.
 
+use streamkeeper_base::types::{ProducerEpoch, ProducerId};
+use streamkeeper_protocol::batch::{Compression, RecordIter, records, split};
+
 use super::*;
-use crate::protocol::batch::{Compression, RecordIter, records, split};
-use crate::types::{ProducerEpoch, ProducerId};
 
 pub(super) const COMPACTION: CompactionSettings = CompactionSettings {
     segment_bytes: 1_000_000,

@@ -2,12 +2,13 @@
 
 use std::cell::Cell;
 
+use streamkeeper_base::memory::{Budget, Purpose};
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::batch::Compression;
+
 use super::compaction::{COMPACTION, ConsumedRecord};
 use super::*;
-use crate::memory::{Budget, Purpose};
-use crate::protocol::batch::Compression;
-use crate::storage::disk::sim::Fault;
-use crate::types::CollectMap;
+use crate::disk::sim::Fault;
 
 /// With this much free space a piece holds about 1,000 bytes.
 const TIGHT_FREE_BYTES: u64 = 19_000;
@@ -278,7 +279,7 @@ fn batch_too_large_to_decode_is_kept_with_later_tombstones_and_not_reported_as_c
     }
     let error = fixture.log(partition(0)).offset_for_timestamp(TimestampMs(0), Offset(9)).unwrap_err();
     assert!(error.to_string().starts_with("not enough memory"), "{error}");
-    assert_eq!(error.code(), crate::types::ErrorCode::KafkaStorageError);
+    assert_eq!(error.code(), streamkeeper_base::types::ErrorCode::KafkaStorageError);
 }
 
 #[test]

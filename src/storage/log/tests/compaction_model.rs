@@ -7,13 +7,13 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use streamkeeper_base::types::{ProducerEpoch, ProducerId};
+use streamkeeper_protocol::batch::{Compression, split};
 
 use super::compaction::{COMPACTION, ConsumedRecord, build_batch, records_in};
 use super::*;
-use crate::protocol::batch::{Compression, split};
-use crate::storage::disk::sim::Fault;
-use crate::storage::log::segment_info::SegmentInfo;
-use crate::types::{ProducerEpoch, ProducerId};
+use crate::disk::sim::Fault;
+use crate::log::segment_info::SegmentInfo;
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -431,7 +431,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(80))]
+    #![proptest_config(streamkeeper_base::seeded!(80))]
 
     #[test]
     fn compacted_topic_restores_the_same_table_after_any_operations(

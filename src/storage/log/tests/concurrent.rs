@@ -2,10 +2,11 @@
 
 use std::sync::atomic::AtomicBool;
 
+use streamkeeper_base::types::CollectMap;
+
 use super::compaction::{COMPACTION, build_batch, records_in};
 use super::*;
-use crate::storage::log::timestamps::TimestampOffset;
-use crate::types::CollectMap;
+use crate::log::timestamps::TimestampOffset;
 
 const BATCHES: i64 = 3000;
 

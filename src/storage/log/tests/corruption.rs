@@ -100,7 +100,7 @@ fn a_flipped_bit_is_never_served() {
                 match read(&log, offset) {
                     Ok(batches) => assert_eq!(batches.bytes, good[usize::try_from(offset).unwrap()]),
                     Err(error) => {
-                        assert_eq!(error.code(), crate::types::ErrorCode::CorruptMessage);
+                        assert_eq!(error.code(), streamkeeper_base::types::ErrorCode::CorruptMessage);
                         detected_count += 1;
                     }
                 }
@@ -154,7 +154,7 @@ fn a_corrupt_length_is_reported_before_memory_is_requested_for_it() {
     let log = fixture.log(partition(0));
     let limit = ReadLimit { at_least_one: false, ..at_least_one(1000) };
     let error = log.read(Offset(0), limit, Offset(i64::MAX)).unwrap_err();
-    assert_eq!(error.code(), crate::types::ErrorCode::CorruptMessage);
+    assert_eq!(error.code(), streamkeeper_base::types::ErrorCode::CorruptMessage);
     assert_eq!(log.read(Offset(1), limit, Offset(i64::MAX)).unwrap().required_bytes, Some(batches[1].len()));
 }
 
@@ -257,7 +257,7 @@ fn verify_reports_a_batch_that_crosses_the_log_end_offset() {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(256))]
+    #![proptest_config(streamkeeper_base::seeded!(256))]
 
     #[test]
     fn arbitrary_corruption_of_any_file_never_panics(

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::CollectMap;
+
 use super::compaction::COMPACTION;
 use super::*;
-use crate::storage::disk::sim::Fault;
-use crate::types::CollectMap;
+use crate::disk::sim::Fault;
 
 #[test]
 fn unreadable_segment_does_not_affect_other_segments() {
@@ -21,7 +22,7 @@ fn unreadable_segment_does_not_affect_other_segments() {
     let read = |offset| fixture.log(partition(0)).read(Offset(offset), at_least_one(1), Offset(i64::MAX));
     for _ in 0..2 {
         let error = read(1).unwrap_err();
-        assert_eq!(error.code(), crate::types::ErrorCode::KafkaStorageError);
+        assert_eq!(error.code(), streamkeeper_base::types::ErrorCode::KafkaStorageError);
         assert!(error.to_string().contains(&*path.to_string_lossy()), "{error}");
     }
     assert_eq!((read(0).unwrap().next_offset, read(2).unwrap().next_offset), (Offset(1), Offset(3)));

@@ -24,12 +24,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use streamkeeper_base::types::{Lsn, Offset, TimestampMs, TopicId};
+use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, NewRecord, split};
 
 use super::*;
-use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, split};
-use crate::storage::disk::sim::{SimDisk, key_of};
-use crate::storage::disk::{DirEntry, OpenMode, Volume};
-use crate::types::{Lsn, Offset, TimestampMs, TopicId};
+use crate::disk::sim::{SimDisk, key_of};
+use crate::disk::{DirEntry, OpenMode, Volume};
 
 pub(super) const ROOT: &str = "/logs";
 

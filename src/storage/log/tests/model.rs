@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::storage::log::timestamps::TimestampOffset;
+use crate::log::timestamps::TimestampOffset;
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -358,8 +358,8 @@ impl World {
         }
         let records = || {
             spans.iter().flat_map(|(header, batch)| {
-                let records = crate::protocol::batch::RecordShapes::new(header, batch, 10_000, 10_000).unwrap();
-                let record = |record: crate::protocol::batch::RecordShape| TimestampOffset {
+                let records = streamkeeper_protocol::batch::RecordShapes::new(header, batch, 10_000, 10_000).unwrap();
+                let record = |record: streamkeeper_protocol::batch::RecordShape| TimestampOffset {
                     offset: Offset(header.base_offset.0 + i64::from(record.offset_delta)),
                     timestamp: record.timestamp,
                 };
@@ -377,7 +377,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(80))]
+    #![proptest_config(streamkeeper_base::seeded!(80))]
 
     #[test]
     fn no_published_batch_is_ever_lost_changed_or_seen_twice(

@@ -1,8 +1,9 @@
 //! Partition logs under the file system rules of macOS and Windows.
 
+use streamkeeper_base::platform::Os;
+
 use super::*;
-use crate::platform::Os;
-use crate::storage::disk::DiskFile;
+use crate::disk::DiskFile;
 
 fn dirs(disk: &SimDisk) -> Vec<String> {
     let entries = disk.list(Path::new(ROOT)).unwrap();

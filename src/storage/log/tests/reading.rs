@@ -1,8 +1,8 @@
 //! Reads from the tail cache and from files.
 
 use super::*;
-use crate::storage::log::ShareRead;
-use crate::storage::log::read_limit::READ_BYTES_MAX;
+use crate::log::ShareRead;
+use crate::log::read_limit::READ_BYTES_MAX;
 
 fn with_and_without_tail() -> [Fixture; 2] {
     [Fixture::new(), Fixture::without_tail()]

@@ -1,7 +1,7 @@
 //! Recovery: which data is kept, truncated or quarantined, and how many files are read.
 
 use super::*;
-use crate::storage::log::checkpoint::PendingDelete;
+use crate::log::checkpoint::PendingDelete;
 
 /// Four closed segments of two batches each and an active segment, all covered by a checkpoint.
 fn checkpointed() -> Fixture {

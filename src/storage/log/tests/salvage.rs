@@ -222,9 +222,9 @@ fn salvaged_compacted_segment_stays_compacted() {
 #[test]
 fn search_without_an_index_skips_a_batch_inside_a_record() {
     let path = log_path(partition(0), 0);
-    let mut outer = crate::protocol::batch::BatchBuilder::new();
+    let mut outer = streamkeeper_protocol::batch::BatchBuilder::new();
     let inner = batch(1, &[5], 20);
-    outer.push(&crate::protocol::batch::NewRecord { value: Some(&inner), ..Default::default() }).unwrap();
+    outer.push(&streamkeeper_protocol::batch::NewRecord { value: Some(&inner), ..Default::default() }).unwrap();
     let mut outer = outer.build().unwrap();
     // The header is lost, as with a zeroed sector.
     outer[..BatchHeader::LEN].fill(0);
@@ -232,7 +232,7 @@ fn search_without_an_index_skips_a_batch_inside_a_record() {
     let bytes = [&outer[..], &real[0], &real[1]].concat();
     let disk = SimDisk::new();
     disk.create_dir_all(path.parent().unwrap()).unwrap();
-    disk.open(&path, crate::storage::disk::OpenMode::CreateNew).unwrap().write_all_at(&bytes, 0).unwrap();
+    disk.open(&path, crate::disk::OpenMode::CreateNew).unwrap().write_all_at(&bytes, 0).unwrap();
     let mut batches = IntactBatches::open(&disk, path, u64::MAX, Offset(0)..Offset(3)).unwrap();
     let found: Vec<_> = std::iter::from_fn(|| batches.next().unwrap()).map(|(_, batch)| batch).collect();
     assert_eq!(found, real);

@@ -1,9 +1,9 @@
 //! `ListOffsets` by timestamp.
 
 use bytes::BytesMut;
+use streamkeeper_protocol::batch::Compression;
 
 use super::*;
-use crate::protocol::batch::Compression;
 
 const NO_UPPER_BOUND: Offset = Offset(i64::MAX);
 
@@ -126,7 +126,7 @@ fn lookup_supports_every_codec_and_log_append_time() {
 
 #[test]
 fn lookup_continues_past_a_header_that_overstates_its_max_timestamp() {
-    use crate::protocol::batch::{TimestampType, set_max_timestamp};
+    use streamkeeper_protocol::batch::{TimestampType, set_max_timestamp};
     let mut fixture = Fixture::without_tail();
     let mut overstated = BytesMut::from(&batch(0, &[10, 11], 3)[..]);
     set_max_timestamp(&mut overstated, TimestampType::CreateTime, TimestampMs(900)).unwrap();

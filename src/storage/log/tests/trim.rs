@@ -1,7 +1,7 @@
 //! Trimming: freeing the expired beginning of a segment.
 
 use super::*;
-use crate::storage::disk::sim::Fault;
+use crate::disk::sim::Fault;
 
 /// One active segment of ten batches of equal size, with the timestamps 0, 100, …, 900. Also returns that size.
 fn ten_batches() -> (Fixture, u64) {

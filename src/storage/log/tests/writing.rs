@@ -162,7 +162,7 @@ fn raising_the_log_start_hides_records_immediately_and_deletes_segments_at_the_c
     assert_eq!(bases(&log), [8, 12, 16]);
     let error = log.read(Offset(8), at_least_one(100), Offset(i64::MAX)).unwrap_err();
     assert!(matches!(error, ReadError::OffsetOutOfRange(bounds) if bounds == log.bounds()));
-    assert_eq!(error.code(), crate::types::ErrorCode::OffsetOutOfRange);
+    assert_eq!(error.code(), streamkeeper_base::types::ErrorCode::OffsetOutOfRange);
     // The batch that contains the new log start offset also has earlier offsets, which clients skip.
     assert_eq!(fixture.read_all(partition(0), 9), [8, 10, 12, 14, 16]);
     fixture.sync();
@@ -211,7 +211,7 @@ fn deleted_topic_is_unreadable_immediately_and_removed_from_disk_at_the_checkpoi
     assert!(waiter.has_changed().unwrap());
     for deleted in [&log, &unwritten] {
         let error = deleted.read(Offset(0), at_least_one(100), Offset(i64::MAX)).unwrap_err();
-        assert_eq!(error.code(), crate::types::ErrorCode::UnknownTopicOrPartition);
+        assert_eq!(error.code(), streamkeeper_base::types::ErrorCode::UnknownTopicOrPartition);
     }
     assert!(fixture.logs.get(partition(0)).is_none());
     let dirs = |current: &Fixture| {
@@ -263,7 +263,7 @@ fn open_files_stay_bounded_with_many_partitions() {
 fn real_disk_behaves_like_the_simulated_disk() {
     let temp_dir = tempfile::tempdir().unwrap();
     let dir = temp_dir.path().join("logs");
-    let options = LogOptions::new(Arc::new(crate::storage::disk::RealDisk::new()), dir.clone());
+    let options = LogOptions::new(Arc::new(crate::disk::RealDisk::new()), dir.clone());
     let open = |lsn, offsets: &[RecoveredOffsets]| {
         LogWriter::open(&options, Lsn(lsn), offsets.iter().copied(), &|_| DirStatus::Live).unwrap()
     };

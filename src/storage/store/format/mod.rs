@@ -11,12 +11,13 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
+use streamkeeper_base::platform;
+use streamkeeper_base::types::ClusterId;
+
 use super::files::{replace_file, sync_dir};
 use super::migrate::{self, FORMAT, OLDEST_FORMAT, OLDEST_READER};
 use super::{StoreError, clear, last_backup, retention_hold};
-use crate::platform;
-use crate::storage::disk::{Disk, FileLock, RealDisk, private};
-use crate::types::ClusterId;
+use crate::disk::{Disk, FileLock, RealDisk, private};
 
 pub(super) const FORMAT_FILE: &str = "FORMAT";
 /// The temporary file used to write `FORMAT`. It is ignored if a crash leaves it behind.
@@ -55,7 +56,7 @@ const CRC_LINE: &str = "crc32c=";
 
 /// A data directory that is open and locked.
 #[derive(Debug)]
-pub(crate) struct DataDir {
+pub struct DataDir {
     path: PathBuf,
     cluster_id: ClusterId,
     is_new: bool,
@@ -74,14 +75,14 @@ struct Format {
 }
 
 impl DataDir {
-    #[cfg(test)]
-    pub(crate) fn open(path: &Path, new_cluster_id: impl FnOnce() -> ClusterId) -> Result<Self, StoreError> {
+    #[cfg(any(test, feature = "test-support"))]
+    pub fn open(path: &Path, new_cluster_id: impl FnOnce() -> ClusterId) -> Result<Self, StoreError> {
         Self::open_with(&RealDisk::new(), path, new_cluster_id)
     }
 
     /// Opens and locks a data directory. If the directory is empty or does not exist, it is initialized with a new
     /// cluster id. The new `FORMAT` file is written through `disk`, which decides whether it is synced.
-    pub(crate) fn open_with(
+    pub fn open_with(
         disk: &dyn Disk,
         path: &Path,
         new_cluster_id: impl FnOnce() -> ClusterId,
@@ -118,7 +119,7 @@ impl DataDir {
     }
 
     /// Whether the directory has been backed up, but has no KV store, journal or logs.
-    pub(crate) fn has_been_emptied(&self) -> Result<bool, StoreError> {
+    pub fn has_been_emptied(&self) -> Result<bool, StoreError> {
         if !self.path.join(last_backup::TIME_FILE).exists() {
             return Ok(false);
         }
@@ -173,7 +174,7 @@ impl DataDir {
 
     /// Locks an existing data directory without initializing or migrating it. Writes nothing except the process id in
     /// `LOCK`.
-    pub(crate) fn open_existing(path: &Path) -> Result<Self, StoreError> {
+    pub fn open_existing(path: &Path) -> Result<Self, StoreError> {
         // `None` if `path` is not a data directory.
         let existing_format = match check_path(path) {
             Err(StoreError::NotADirectory { .. } | StoreError::NotADataDirectory { .. }) => None,
@@ -195,7 +196,7 @@ impl DataDir {
     }
 
     /// Creates and locks a directory, which does not become a valid data directory until [`DataDir::finish`] is called.
-    pub(crate) fn begin(path: &Path, cluster_id: ClusterId) -> Result<Self, StoreError> {
+    pub fn begin(path: &Path, cluster_id: ClusterId) -> Result<Self, StoreError> {
         let names = entry_names(path)?.unwrap_or_default();
         if !names.is_empty() {
             return Err(StoreError::NotEmpty { path: path.to_owned() });
@@ -206,12 +207,12 @@ impl DataDir {
     }
 
     /// Changes the cluster id that [`DataDir::finish`] writes.
-    pub(crate) fn set_cluster_id(&mut self, cluster_id: ClusterId) {
+    pub fn set_cluster_id(&mut self, cluster_id: ClusterId) {
         self.cluster_id = cluster_id;
     }
 
     /// Removes the files of a directory that was begun but not finished.
-    pub(crate) fn discard(&self) {
+    pub fn discard(&self) {
         // `FORMAT` goes first, because it would make the remains a valid directory.
         for name in [FORMAT_FILE, retention_hold::FILE_NAME, last_backup::TIME_FILE] {
             let _ = platform::fs::remove_file(&self.path.join(name));
@@ -224,18 +225,18 @@ impl DataDir {
     }
 
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.
-    pub(crate) fn finish(&self) -> Result<(), StoreError> {
+    pub fn finish(&self) -> Result<(), StoreError> {
         Format::new(self.cluster_id.clone()).write(&RealDisk::new(), &self.path)?;
         Ok(())
     }
 
     /// Whether `path` is a data directory.
-    pub(crate) fn exists(path: &Path) -> bool {
+    pub fn exists(path: &Path) -> bool {
         path.join(FORMAT_FILE).is_file()
     }
 
     /// Whether `path` is a data directory that no running process has locked.
-    pub(crate) fn is_abandoned(path: &Path) -> bool {
+    pub fn is_abandoned(path: &Path) -> bool {
         // Accept only regular files, because opening a named pipe would block.
         if !path.join(LOCK_FILE).is_file() || !Self::exists(path) {
             return false;
@@ -246,41 +247,41 @@ impl DataDir {
     }
 
     /// The id of the cluster that the data belongs to.
-    pub(crate) fn cluster_id(&self) -> &ClusterId {
+    pub fn cluster_id(&self) -> &ClusterId {
         &self.cluster_id
     }
 
     /// Whether this open initialized the directory.
-    pub(crate) fn is_new(&self) -> bool {
+    pub fn is_new(&self) -> bool {
         self.is_new
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
-    pub(crate) fn journal_dir(&self) -> PathBuf {
+    pub fn journal_dir(&self) -> PathBuf {
         self.path.join("journal")
     }
 
     /// The directory of the KV store.
-    pub(crate) fn store_dir(&self) -> PathBuf {
+    pub fn store_dir(&self) -> PathBuf {
         self.path.join("state")
     }
 
     /// The directory of the broker's periodic state dumps.
-    pub(crate) fn dumps_dir(&self) -> PathBuf {
+    pub fn dumps_dir(&self) -> PathBuf {
         self.path.join("dumps")
     }
 
     /// The directory of the partition logs.
-    pub(crate) fn logs_dir(&self) -> PathBuf {
+    pub fn logs_dir(&self) -> PathBuf {
         self.path.join("logs")
     }
 }
 
 /// Lists the names in a directory, except [`IGNORED_ENTRIES`]. Returns `None` if the directory does not exist.
-pub(crate) fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
+pub fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
     match listed_names(path) {
         Ok(names) => Ok(Some(names)),
         // Systems return different errors if `path` or one of its ancestors is a file, so check for that directly.

@@ -1,7 +1,7 @@
 //! Tests for creating, validating and locking a data directory.
 
 use super::*;
-use crate::storage::store::power_loss;
+use crate::store::power_loss;
 
 fn open(path: &Path) -> Result<DataDir, StoreError> {
     DataDir::open(path, || ClusterId::from("4L6g3nShT-eMCtK--X86sw"))

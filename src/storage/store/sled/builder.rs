@@ -1,16 +1,16 @@
 //! Builds a KV store from scratch. The result is compact, because it contains no obsolete sled pages.
 
 use bytes::Bytes;
+use streamkeeper_base::types::Lsn;
 
 use super::copies::WorkingCopy;
 use super::{Change, DataDir, KvStore, SledStore, StoreError};
-use crate::types::Lsn;
 
 /// Entries are buffered until they reach this size.
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// A store under construction. Dropping it before `finish` removes its files.
-pub(crate) struct StoreBuilder {
+pub struct StoreBuilder {
     store: SledStore,
     buffer: Vec<Change>,
     buffered_bytes: usize,
@@ -19,14 +19,14 @@ pub(crate) struct StoreBuilder {
 impl StoreBuilder {
     /// Starts a new store. The existing store stays active until `finish`, and is then deleted, or renamed if
     /// `keeps_old` is set.
-    pub(crate) fn begin(data: &DataDir, keeps_old: bool) -> Result<Self, StoreError> {
+    pub fn begin(data: &DataDir, keeps_old: bool) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         let copy = WorkingCopy::empty(&dir, keeps_old)?;
         Ok(Self { store: SledStore::open_in(dir, copy)?, buffer: Vec::new(), buffered_bytes: 0 })
     }
 
     /// Adds an entry.
-    pub(crate) fn put(&mut self, key: Bytes, value: Bytes) -> Result<(), StoreError> {
+    pub fn put(&mut self, key: Bytes, value: Bytes) -> Result<(), StoreError> {
         self.buffered_bytes += key.len() + value.len();
         self.buffer.push(Change::Put { key, value });
         if self.buffered_bytes >= BUFFER_BYTES {
@@ -41,7 +41,7 @@ impl StoreBuilder {
     }
 
     /// Makes the new store durable and active, with its checkpoint at `lsn`.
-    pub(crate) fn finish(mut self, lsn: Lsn) -> Result<SledStore, StoreError> {
+    pub fn finish(mut self, lsn: Lsn) -> Result<SledStore, StoreError> {
         self.store.checkpoint(lsn, &self.buffer)?;
         Ok(self.store)
     }
@@ -49,8 +49,9 @@ impl StoreBuilder {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::ClusterId;
+
     use super::*;
-    use crate::types::ClusterId;
 
     /// A restore, repair or migration may handle more data than fits in memory.
     #[test]

@@ -12,12 +12,12 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
+use streamkeeper_base::platform;
 use tempfile::TempDir;
 
 use super::StoreError;
-use crate::platform;
-use crate::storage::disk::{Volume, bytes_under, private, volume};
-use crate::storage::store::files::sync_dir;
+use crate::disk::{Volume, bytes_under, private, volume};
+use crate::store::files::sync_dir;
 
 /// An empty marker file `N.whole` marks directory `N` as the active copy.
 const ACTIVE_SUFFIX: &str = ".whole";
@@ -290,7 +290,7 @@ fn copy_error(from: &Path, to: &Path, error: io::Error) -> StoreError {
 }
 
 /// Syncs every file under a directory, and the directories themselves.
-pub(in crate::storage::store) fn sync_all(dir: &Path) -> Result<(), StoreError> {
+pub(in crate::store) fn sync_all(dir: &Path) -> Result<(), StoreError> {
     for entry in fs::read_dir(dir).map_err(StoreError::io("list", dir))? {
         let path = entry.map_err(StoreError::io("list", dir))?.path();
         if path.is_dir() {

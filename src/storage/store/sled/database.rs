@@ -94,8 +94,8 @@ impl Database {
         let position = self.written_position();
         if self.synced_position.swap(position, Ordering::Relaxed) != position {
             file.sync_data().map_err(StoreError::io("sync", &self.path))?;
-            #[cfg(test)]
-            crate::storage::store::power_loss::note_fsync();
+            #[cfg(any(test, feature = "test-support"))]
+            crate::store::power_loss::note_fsync();
         }
         Ok(())
     }

@@ -4,8 +4,7 @@
 //! and some keys revert to older values or disappear. The digest detects this.
 
 use serde::{Deserialize, Serialize};
-
-use crate::storage::store::versions::versions;
+use streamkeeper_base::versions;
 
 /// The order-independent sum of the entries' checksums. Stored as the value of the checkpoint entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -39,19 +39,23 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub(crate) use self::builder::StoreBuilder;
+pub use self::builder::StoreBuilder;
 use self::copies::WorkingCopy;
 pub(super) use self::copies::sync_all;
+#[cfg(any(test, feature = "test-support"))]
+pub use self::pages::merge_unordered_edits;
+use streamkeeper_base::stored::keys::STORE;
+use streamkeeper_base::stored::versions::Versioned;
+use streamkeeper_base::stored::{Key, envelope};
+use streamkeeper_base::types::{IS_CHECKED_BUILD, Lsn};
+
 use self::database::Database;
 use self::digest::Digest;
 use self::no_unwind::{install_panic_hook, panic_message};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
-use super::keys::STORE;
-use super::versions::Versioned;
-use super::{Change, DataDir, Key, KvStore, StoreError, Visit, envelope};
-use crate::types::{IS_CHECKED_BUILD, Lsn};
+use super::{Change, DataDir, KvStore, StoreError, Visit};
 
 /// A small cache is enough, because the store is scanned once at startup and only written afterwards.
 const CACHE_BYTES: u64 = 2 << 20;
@@ -68,7 +72,7 @@ const CHECKPOINT_KEY: [u8; 1] = [STORE];
 type Writes = BTreeMap<Bytes, Option<Bytes>>;
 
 /// The KV store of a data directory.
-pub(crate) struct SledStore {
+pub struct SledStore {
     dir: PathBuf,
     db: Database,
     /// Our own handle to sled's `db` file, used to fsync it. Dropped after `db`.
@@ -87,13 +91,13 @@ pub(crate) struct SledStore {
 
 impl SledStore {
     /// Opens the store. `data` holds the directory lock.
-    pub(crate) fn open(data: &DataDir) -> Result<Self, StoreError> {
+    pub fn open(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         Self::open_confirmed(|| Self::open_in(dir.clone(), WorkingCopy::begin(&dir)?))
     }
 
     /// Opens a temporary copy of the store for reading, and leaves the data directory unchanged.
-    pub(crate) fn open_read_only(data: &DataDir) -> Result<Self, StoreError> {
+    pub fn open_read_only(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         Self::open_confirmed(|| {
             let copy = WorkingCopy::temporary(&dir)?;
@@ -120,7 +124,7 @@ impl SledStore {
     }
 
     /// Whether the data directory at `path` has a copy of a sled database.
-    pub(crate) fn exists_in(path: &Path) -> bool {
+    pub fn exists_in(path: &Path) -> bool {
         let Ok(entries) = std::fs::read_dir(path.join("state")) else { return false };
         entries.flatten().any(|entry| entry.path().is_dir())
     }
@@ -142,7 +146,7 @@ impl SledStore {
         let end = (db.written_position() + 1).unsigned_abs();
         let early_result = last_read.filter(|position| end <= *position).map(|_| torn_tail::snapshot_crc(&copy.path()));
         let early_result = early_result.transpose().map_err(StoreError::io("read", &copy.path()))?;
-        crate::storage::disk::private::restrict_entries(&copy.path());
+        crate::disk::private::restrict_entries(&copy.path());
         let pages = Pages::load(&dir, &db)?;
         let overflow = Overflow::load(&dir, &db)?;
         let (lsn, digest) = last_checkpoint(&dir, &db)?;
@@ -309,8 +313,7 @@ impl KvStore for SledStore {
         let rewritten = (changes.len() as u64 * REWRITTEN_BYTES_PER_CHANGE).min(self.disk_bytes());
         let bytes = sizes.fold(rewritten + RESERVED_BYTES_MIN, u64::saturating_add).min(bytes_max);
         let path = self.copy.path().join("db");
-        crate::storage::disk::reserve(&self.db_file.file, &self.dir, bytes)
-            .map_err(StoreError::io("reserve space for", &path))
+        crate::disk::reserve(&self.db_file.file, &self.dir, bytes).map_err(StoreError::io("reserve space for", &path))
     }
 
     fn disk_bytes(&self) -> u64 {

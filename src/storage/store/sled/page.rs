@@ -87,9 +87,10 @@ fn encode(entries: &[Pair<'_>]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::types::Rng;
+    use streamkeeper_protocol::mutations;
+
     use super::*;
-    use crate::protocol::mutations;
-    use crate::types::Rng;
 
     const PLAIN: &[u8] = b"\0\x01\0\x02kvv\0\x03\0\0key";
     const COMPRESSED: &[u8] = b"\0\0\0\x19\x6a\0\x01\0\x14kv\x01\0\x50vvvvv";

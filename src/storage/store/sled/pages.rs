@@ -10,11 +10,11 @@ use std::ops::Bound;
 use std::path::Path;
 
 use bytes::Bytes;
+use streamkeeper_base::types::IS_CHECKED_BUILD;
 
 use super::digest::Digest;
 use super::page::{self, Page, Pair};
 use super::{Database, STORE, StoreError, Writes, corrupt};
-use crate::types::IS_CHECKED_BUILD;
 
 /// New values of keys; `None` deletes.
 pub(super) type Edits = BTreeMap<Bytes, Option<Bytes>>;
@@ -145,6 +145,13 @@ fn merge<'a, 'edits: 'a>(
         assert!(is_ordered(&entries), "an edit keeps the keys of a page unique and in order");
     }
     entries
+}
+
+/// Merges edits that are out of order, which only a slow assertion notices.
+#[cfg(any(test, feature = "test-support"))]
+pub fn merge_unordered_edits() {
+    let edits = ["b", "a"].map(|key| (Bytes::from(key), Some(Bytes::new())));
+    merge(&[], edits.iter().map(|(key, value)| (key, value)));
 }
 
 fn read(dir: &Path, db: &Database, bound: &[u8]) -> Result<Bytes, StoreError> {

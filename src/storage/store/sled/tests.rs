@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use streamkeeper_base::types::{ClusterId, Rng};
+
 use super::*;
-use crate::storage::store::power_loss::{self, Files};
-use crate::types::{ClusterId, Rng};
+use crate::store::power_loss::{self, Files};
 
 type Content = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -214,7 +215,7 @@ fn misread_copy_is_rejected() {
     SledStore::open(&data).unwrap().checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
     let mut store = SledStore::open(&data).unwrap();
     assert_eq!(store.early_result, None, "a complete log is opened once");
-    let older = crate::platform::fs::read_locked(&store.copy.path().join("db")).unwrap();
+    let older = streamkeeper_base::platform::fs::read_locked(&store.copy.path().join("db")).unwrap();
     store.checkpoint(Lsn(2), &[put("a", "2")]).unwrap();
     drop(store);
 
@@ -247,7 +248,7 @@ fn startup_fails_early_without_disk_space_for_the_copy() {
     // symlink aborts the copy before the disk fills up.
     let large = dir.join("blobs/large");
     let link = dir.join("link");
-    let free_bytes = crate::storage::disk::volume(&dir).unwrap().usable_bytes;
+    let free_bytes = crate::disk::volume(&dir).unwrap().usable_bytes;
     File::create(&large).unwrap().set_len(2 * free_bytes).unwrap();
     std::os::unix::fs::symlink("nowhere", &link).unwrap();
     let error = SledStore::open(&data).err();

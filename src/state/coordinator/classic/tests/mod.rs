@@ -6,4 +6,3 @@ mod scenarios;
 mod script;
 mod sizes;
 mod static_members;
-mod test_support;

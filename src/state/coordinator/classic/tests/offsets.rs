@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use expect_test::expect;
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{ErrorCode, TimestampMs, TopicId};
 
 use super::script::check;
-use crate::config::Config;
-use crate::state::StateMachine;
-use crate::state::coordinator::classic::offset_rules::{is_subscribed_to, retention_start, validate_delete};
-use crate::state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
-use crate::state::coordinator::harness::Harness;
-use crate::state::coordinator::{Coordinator, OffsetCommitValue, Record};
-use crate::types::{ErrorCode, TimestampMs, TopicId};
+use crate::StateMachine;
+use crate::coordinator::classic::offset_rules::{is_subscribed_to, retention_start, validate_delete};
+use crate::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
+use crate::coordinator::harness::Harness;
+use crate::coordinator::{Coordinator, OffsetCommitValue, Record};
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 

@@ -4,17 +4,18 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{ErrorCode, Rng, seeds};
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use streamkeeper_protocol::messages::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest};
+use streamkeeper_protocol::{Response, message};
+
 use super::script::check_invariants;
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use crate::protocol::messages::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest};
-use crate::protocol::{Response, message};
-use crate::state::coordinator::Input;
-use crate::state::coordinator::classic::LiveGroup;
-use crate::state::coordinator::harness::{Harness, InputResult, config};
-use crate::state::{ReplyTo, RequestContext};
-use crate::types::{ErrorCode, Rng, seeds};
+use crate::coordinator::Input;
+use crate::coordinator::classic::LiveGroup;
+use crate::coordinator::harness::{Harness, InputResult, config};
+use crate::{ReplyTo, RequestContext};
 
 const CLIENTS: usize = 5;
 /// Each client's protocols, in order of preference. All offer `range`, so no join is rejected, but the selected

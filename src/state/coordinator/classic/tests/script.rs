@@ -24,20 +24,20 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use expect_test::Expect;
-
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use crate::protocol::messages::{
+use streamkeeper_base::types::{CollectMap, ErrorCode, GroupId};
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use streamkeeper_protocol::messages::{
     DeleteGroupsRequest, DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
     LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest, StreamsGroupHeartbeatRequest,
     SyncGroupRequest, offset_commit_request, offset_delete_request, streams_group_heartbeat_request,
 };
-use crate::protocol::{Response, StrBytes, message};
-use crate::state::coordinator::harness::{Harness, InputResult, config};
-use crate::state::coordinator::{GroupExplanation, Input, classic};
-use crate::state::{ReplyTo, RequestContext};
-use crate::types::{CollectMap, ErrorCode, GroupId};
+use streamkeeper_protocol::{Response, StrBytes, message};
+
+use crate::coordinator::harness::{Harness, InputResult, config};
+use crate::coordinator::{GroupExplanation, Input, classic};
+use crate::{ReplyTo, RequestContext};
 
 /// Runs a script with no initial rebalance delay.
 pub(super) fn check(script: &str, expected: &Expect) {

@@ -1,14 +1,14 @@
 //! Tests the limits on a group's member count and protocol metadata size.
 
 use expect_test::expect;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::JoinGroupRequest;
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::{Response, message};
 
 use super::script::check_with;
-use crate::protocol::messages::JoinGroupRequest;
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::{Response, message};
-use crate::state::coordinator::Input;
-use crate::state::coordinator::harness::{Harness, config};
-use crate::types::ErrorCode;
+use crate::coordinator::Input;
+use crate::coordinator::harness::{Harness, config};
 
 const MAX_SIZE_TWO: [(&str, &str); 2] = [("group.initial.rebalance.delay.ms", "0"), ("group.max.size", "2")];
 

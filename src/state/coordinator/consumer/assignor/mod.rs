@@ -12,9 +12,10 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use streamkeeper_base::config::ConsumerAssignor;
+use streamkeeper_base::types::{MemberId, TopicId};
+
 use super::Partitions;
-use crate::config::ConsumerAssignor;
-use crate::types::{MemberId, TopicId};
 
 /// The name of the assignor that spreads partitions evenly and moves as few as possible.
 pub const UNIFORM: &str = ConsumerAssignor::Uniform.name();

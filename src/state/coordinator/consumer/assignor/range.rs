@@ -1,9 +1,10 @@
 //! The `range` assignor gives each member a contiguous range of every topic's partitions. Members with the same
 //! subscription get the same partition numbers of each topic, so they can join co-partitioned topics.
 
+use streamkeeper_base::types::{MemberId, TopicId};
+
 use super::{Assignment, GroupSpec, MemberSpec, subscribers};
-use crate::state::coordinator::consumer::Partitions;
-use crate::types::{MemberId, TopicId};
+use crate::coordinator::consumer::Partitions;
 
 /// A member and the partitions that it has been assigned so far.
 struct Member<'a> {

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use streamkeeper_base::config::ConsumerAssignor;
+use streamkeeper_base::types::{CollectMap, MemberId, Rng, TopicId};
+
 use super::{Assignment, GroupSpec, MemberSpec, RANGE, UNIFORM, assign, preferred};
-use crate::config::ConsumerAssignor;
-use crate::state::coordinator::consumer::Partitions;
-use crate::types::{CollectMap, MemberId, Rng, TopicId};
+use crate::coordinator::consumer::Partitions;
 
 /// A group's topics, subscriptions and previous assignment.
 struct Group {

@@ -1,15 +1,16 @@
 //! Updates the soft state after a heartbeat: the member's timers, and the metadata version that the group was last
 //! checked against.
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::GroupId;
+
 use super::plan::HeartbeatPlan;
-use crate::config::GroupConfig;
-use crate::state::Env;
-use crate::state::coordinator::Soft;
-use crate::state::coordinator::consumer::member::session_timing_ms;
-use crate::state::coordinator::consumer::reconcile::MemberState;
-use crate::state::coordinator::consumer::soft::SoftGroup;
-use crate::state::coordinator::members::timers;
-use crate::types::GroupId;
+use crate::Env;
+use crate::coordinator::Soft;
+use crate::coordinator::consumer::member::session_timing_ms;
+use crate::coordinator::consumer::reconcile::MemberState;
+use crate::coordinator::consumer::soft::SoftGroup;
+use crate::coordinator::members::timers;
 
 pub(super) fn update_soft_state(
     soft: &mut Soft,

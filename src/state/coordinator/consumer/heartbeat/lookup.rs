@@ -3,18 +3,19 @@
 
 use std::borrow::Cow;
 
+use streamkeeper_base::types::MemberId;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+
 use super::HeartbeatView;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::state::coordinator::consumer::group::initial_assignment;
-use crate::state::coordinator::consumer::member::{self, MemberRequest};
-use crate::state::coordinator::consumer::records::{
+use crate::coordinator::consumer::group::initial_assignment;
+use crate::coordinator::consumer::member::{self, MemberRequest};
+use crate::coordinator::consumer::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
 };
-use crate::state::coordinator::consumer::{ConsumerGroup, Partitions};
-use crate::state::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
-use crate::state::coordinator::members::static_members;
-use crate::state::coordinator::{GroupError, GroupType};
-use crate::types::MemberId;
+use crate::coordinator::consumer::{ConsumerGroup, Partitions};
+use crate::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
+use crate::coordinator::members::static_members;
+use crate::coordinator::{GroupError, GroupType};
 
 /// The member that sent a heartbeat, as it was before the heartbeat. A rejoining static member inherits the metadata
 /// and assignments of the member it replaces.

@@ -12,16 +12,17 @@ mod records;
 mod request;
 mod response;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{ErrorCode, GroupId, base64};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+
 use super::member::MemberRequest;
 use super::soft::SoftGroup;
 use super::{ConsumerGroup, SlowRegexes, leave};
-use crate::config::GroupConfig;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
-use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, capacity};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, base64};
+use crate::coordinator::members::config::group_config;
+use crate::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, capacity};
+use crate::{Decision, Env, RequestContext};
 
 /// The read-only state from which a heartbeat is planned.
 struct HeartbeatView<'a, 's> {
@@ -37,7 +38,7 @@ struct HeartbeatView<'a, 's> {
 
 /// Handles a join, a regular heartbeat or a leave. A `group_lookup` of `Ok(None)` means that the heartbeat may create
 /// the group.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::types::MemberId;
+
 use super::HeartbeatView;
 use super::lookup::{self, ResolvedMember};
-use crate::state::coordinator::consumer::assignor::{self, Assignment};
-use crate::state::coordinator::consumer::group::initial_metadata;
-use crate::state::coordinator::consumer::member::{self, MemberRequest};
-use crate::state::coordinator::consumer::reconcile::{MemberState, ReconcileStep, reconcile};
-use crate::state::coordinator::consumer::records::{
+use crate::coordinator::consumer::assignor::{self, Assignment};
+use crate::coordinator::consumer::group::initial_metadata;
+use crate::coordinator::consumer::member::{self, MemberRequest};
+use crate::coordinator::consumer::reconcile::{MemberState, ReconcileStep, reconcile};
+use crate::coordinator::consumer::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
     ConsumerGroupTargetAssignmentMetadataValue,
 };
-use crate::state::coordinator::consumer::subscription::SubscribedTopics;
-use crate::state::coordinator::consumer::subscription_regex::{self, ResolvedRegex};
-use crate::state::coordinator::consumer::target::{AssignorInput, Candidate};
-use crate::state::coordinator::consumer::{ConsumerGroup, Partitions};
-use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::{AssignmentTask, GroupError, TaskInput};
-use crate::types::MemberId;
+use crate::coordinator::consumer::subscription::SubscribedTopics;
+use crate::coordinator::consumer::subscription_regex::{self, ResolvedRegex};
+use crate::coordinator::consumer::target::{AssignorInput, Candidate};
+use crate::coordinator::consumer::{ConsumerGroup, Partitions};
+use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::{AssignmentTask, GroupError, TaskInput};
 
 /// The changes that a heartbeat makes. `None` in a `next_` field means that the record is unchanged.
 pub(super) struct HeartbeatPlan<'a> {

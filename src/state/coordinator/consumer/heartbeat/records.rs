@@ -1,10 +1,11 @@
 //! Builds the records of a heartbeat, in the order in which Kafka writes them.
 
+use streamkeeper_base::types::{GroupId, MemberId};
+
 use super::plan::HeartbeatPlan;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::consumer::member::tombstones;
-use crate::state::coordinator::consumer::target;
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::Record;
+use crate::coordinator::consumer::member::tombstones;
+use crate::coordinator::consumer::target;
 
 /// Returns the records for a plan, or none if nothing changes.
 pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {

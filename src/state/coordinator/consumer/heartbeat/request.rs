@@ -1,15 +1,16 @@
 //! Stateless validation of a heartbeat request, mainly of the fields that each member epoch requires (Kafka's
 //! `GroupCoordinatorService`). The checks run in Kafka's order, and the first failure is returned.
 
-use crate::config::ConsumerAssignor;
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::state::RequestContext;
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::members::validation::{
+use streamkeeper_base::config::ConsumerAssignor;
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+
+use crate::RequestContext;
+use crate::coordinator::GroupError;
+use crate::coordinator::members::validation::{
     NO_REBALANCE_TIMEOUT, check_not_blank, check_null_or_not_blank, invalid,
 };
-use crate::types::ErrorCode;
 
 /// The first version in which the client generates its own member id (KIP-1082).
 const CLIENT_MEMBER_ID_SINCE: i16 = 1;

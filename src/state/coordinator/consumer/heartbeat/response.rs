@@ -1,14 +1,15 @@
 //! Builds the `ConsumerGroupHeartbeat` response.
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatResponse;
+use streamkeeper_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use streamkeeper_protocol::{message, wire_uuid};
+
 use super::plan::HeartbeatPlan;
-use crate::config::GroupConfig;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::ConsumerGroupHeartbeatResponse;
-use crate::protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
-use crate::protocol::{message, wire_uuid};
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::consumer::Partitions;
-use crate::state::coordinator::consumer::member::MemberRequest;
+use crate::coordinator::GroupError;
+use crate::coordinator::consumer::Partitions;
+use crate::coordinator::consumer::member::MemberRequest;
 
 /// An error response, with default values in all other fields.
 pub(super) fn from_error(error: GroupError) -> ConsumerGroupHeartbeatResponse {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::GroupId;
+
 use super::script::run;
-use crate::state::coordinator::GroupExplanation;
-use crate::state::coordinator::consumer::explain::{AssignmentWait, ExplainedGroup, MemberWait};
-use crate::state::coordinator::consumer::tests::script::Script;
-use crate::state::coordinator::members::history::Cause;
-use crate::types::GroupId;
+use crate::coordinator::GroupExplanation;
+use crate::coordinator::consumer::explain::{AssignmentWait, ExplainedGroup, MemberWait};
+use crate::coordinator::consumer::tests::script::Script;
+use crate::coordinator::members::history::Cause;
 
 fn explain(script: &Script) -> ExplainedGroup {
     let harness = &script.harness;

@@ -9,5 +9,4 @@ mod reconciliation;
 mod script;
 mod static_members;
 mod subscription_regex;
-mod test_support;
 mod timing;

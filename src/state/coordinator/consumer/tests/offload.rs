@@ -1,8 +1,8 @@
 //! Assignments that are computed on a background thread.
 
 use super::script::{Script, run};
-use crate::state::coordinator::consumer::explain::{self, AssignmentWait};
-use crate::state::coordinator::{Assignors, Effect};
+use crate::coordinator::consumer::explain::{self, AssignmentWait};
+use crate::coordinator::{Assignors, Effect};
 
 /// A group in which A has both partitions, and the assignment for B's join is being computed.
 fn computing() -> Script {

@@ -6,13 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{ErrorCode, Rng, TopicId, seeds};
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use streamkeeper_protocol::{message, topic_id, wire_uuid};
+
 use super::script::Script;
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
-use crate::protocol::{message, topic_id, wire_uuid};
-use crate::state::coordinator::consumer::{ConsumerGroupState, Partitions};
-use crate::state::coordinator::harness::config;
-use crate::types::{ErrorCode, Rng, TopicId, seeds};
+use crate::coordinator::consumer::{ConsumerGroupState, Partitions};
+use crate::coordinator::harness::config;
 
 const MEMBERS: u64 = 5;
 const STEPS: usize = 150;

@@ -19,19 +19,19 @@
 use std::fmt::Write as _;
 
 use expect_test::Expect;
-
-use crate::config::Config;
-use crate::protocol::messages::consumer_group_describe_response::{Assignment, Member};
-use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
-use crate::protocol::messages::{
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{ErrorCode, TopicId};
+use streamkeeper_protocol::messages::consumer_group_describe_response::{Assignment, Member};
+use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use streamkeeper_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use crate::protocol::{Response, message, topic_id, wire_uuid};
-use crate::state::coordinator::consumer::ConsumerGroup;
-use crate::state::coordinator::harness::{Harness, config};
-use crate::state::coordinator::members::offset_rules::Committer;
-use crate::state::coordinator::{Assignors, GroupKind, Input, Record};
-use crate::types::{ErrorCode, TopicId};
+use streamkeeper_protocol::{Response, message, topic_id, wire_uuid};
+
+use crate::coordinator::consumer::ConsumerGroup;
+use crate::coordinator::harness::{Harness, config};
+use crate::coordinator::members::offset_rules::Committer;
+use crate::coordinator::{Assignors, GroupKind, Input, Record};
 
 const GROUP: &str = "g";
 
@@ -246,7 +246,7 @@ impl Script {
     }
 }
 
-fn result_error_name(result: Result<(), crate::state::coordinator::GroupError>) -> String {
+fn result_error_name(result: Result<(), crate::coordinator::GroupError>) -> String {
     result.map_or_else(|error| error.code.name(), |()| "NONE").to_owned()
 }
 

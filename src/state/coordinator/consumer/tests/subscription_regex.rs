@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::script::{Script, check, run};
-use crate::state::coordinator::{Effect, Input};
+use crate::coordinator::{Effect, Input};
 
 #[test]
 fn regex_matches_whole_names_and_is_resolved_again_when_topics_change() {
@@ -137,7 +137,7 @@ fn slow_regex_is_matched_in_steps_and_keeps_its_topics_meanwhile() {
 
 #[test]
 fn slower_regex_passes_its_turn_and_is_dropped_once_no_member_waits_for_it() {
-    use crate::state::coordinator::consumer::explain::{self, MemberWait};
+    use crate::coordinator::consumer::explain::{self, MemberWait};
 
     let (mut script, pattern) = with_slow_regex();
     let slower: Vec<_> = (1..=1_500).map(|number| format!(".*{:.3}.*x", hex(number))).collect();

@@ -1,12 +1,13 @@
 //! Tests classic members of a consumer group. The error codes and epochs were observed with Kafka 4.4.0.
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::{LeaveGroupRequest, SyncGroupRequest};
+use streamkeeper_protocol::{Response, message};
+
 use super::Fixture;
 use super::transitions::mixed_group;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::{LeaveGroupRequest, SyncGroupRequest};
-use crate::protocol::{Response, message};
-use crate::state::coordinator::Input;
-use crate::types::ErrorCode;
+use crate::coordinator::Input;
 
 const INTERVAL: &str = "consumer.assignment.interval.ms";
 

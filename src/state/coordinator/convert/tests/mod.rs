@@ -6,21 +6,22 @@ mod transitions;
 
 use std::collections::BTreeMap;
 
-use crate::protocol::consumer::{assigned_partitions, assignment_bytes, subscription_bytes};
-use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
-use crate::protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use crate::protocol::messages::leave_group_request::MemberIdentity;
-use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use crate::protocol::messages::{
+use streamkeeper_base::types::{Authorizer, ErrorCode, GroupId, MemberId};
+use streamkeeper_protocol::consumer::{assigned_partitions, assignment_bytes, subscription_bytes};
+use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use streamkeeper_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatRequest, JoinGroupRequest,
     JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest, SyncGroupRequest,
 };
-use crate::protocol::{Response, message, wire_uuid};
-use crate::state::coordinator::harness::{Harness, config};
-use crate::state::coordinator::{GroupType, Input};
-use crate::state::{ReplyTo, RequestContext};
-use crate::types::{Authorizer, ErrorCode, GroupId, MemberId};
+use streamkeeper_protocol::{Response, message, wire_uuid};
+
+use crate::coordinator::harness::{Harness, config};
+use crate::coordinator::{GroupType, Input};
+use crate::{ReplyTo, RequestContext};
 
 /// The last `JoinGroup` version that admits a new member without a `MEMBER_ID_REQUIRED` round trip.
 const VERSION: i16 = 3;
@@ -337,7 +338,7 @@ fn classic_member_is_fenced_when_its_session_expires() {
             .harness
             .soft
             .timers
-            .deadline(&crate::state::coordinator::TimerKey::Session(group, MemberId::from(classic_member)))
+            .deadline(&crate::coordinator::TimerKey::Session(group, MemberId::from(classic_member)))
             .is_none()
     );
 }

@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{ErrorCode, Rng, seeds};
+use streamkeeper_protocol::consumer::{assigned_partitions, assignment_bytes, subscription};
+use streamkeeper_protocol::messages::JoinGroupResponse;
+use streamkeeper_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use streamkeeper_protocol::{Response, message};
+
 use super::Fixture;
-use crate::protocol::consumer::{assigned_partitions, assignment_bytes, subscription};
-use crate::protocol::messages::JoinGroupResponse;
-use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use crate::protocol::{Response, message};
-use crate::state::coordinator::GroupKind;
-use crate::types::{ErrorCode, Rng, seeds};
+use crate::coordinator::GroupKind;
 
 const PARTITIONS: i32 = 5;
 const CLIENTS: usize = 5;
@@ -71,7 +72,7 @@ impl Simulation {
         self.check();
     }
 
-    fn group_type(&self) -> Option<crate::state::coordinator::GroupType> {
+    fn group_type(&self) -> Option<crate::coordinator::GroupType> {
         self.fixture.harness.coordinator.groups.get("g").map(|group| group.kind.group_type())
     }
 
@@ -213,7 +214,7 @@ impl Simulation {
         match harness.coordinator.groups.get("g").map(|group| &group.kind) {
             Some(GroupKind::Consumer(group)) => group.member_ids().map(ToString::to_string).collect(),
             Some(GroupKind::Classic(_)) => {
-                let live = harness.soft.classic.get("g").map(crate::state::coordinator::classic::LiveGroup::to_record);
+                let live = harness.soft.classic.get("g").map(crate::coordinator::classic::LiveGroup::to_record);
                 live.into_iter().flat_map(|group| group.members).map(|member| member.member_id.to_string()).collect()
             }
             _ => BTreeSet::new(),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::consumer::assignment_bytes;
+use streamkeeper_protocol::messages::SyncGroupRequest;
+use streamkeeper_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use streamkeeper_protocol::{Response, message};
+
 use super::Fixture;
-use crate::protocol::consumer::assignment_bytes;
-use crate::protocol::messages::SyncGroupRequest;
-use crate::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use crate::protocol::{Response, message};
-use crate::state::coordinator::GroupType;
-use crate::types::ErrorCode;
+use crate::coordinator::GroupType;
 
 /// Creates a group in which a classic member has partition 0 and the KIP-848 member "new" has partition 1, both at
 /// epoch 2. Returns the id of the classic member.
@@ -175,7 +176,7 @@ fn a_static_downgrade_rebalances_if_the_assignment_is_out_of_date() {
             generation_id: joined.generation_id,
             protocol_name: joined.protocol_name.clone(),
         });
-        let request_id = fixture.send(request, crate::state::coordinator::Input::SyncGroup);
+        let request_id = fixture.send(request, crate::coordinator::Input::SyncGroup);
         let Some(Response::SyncGroup(synced)) = fixture.responses.remove(&request_id) else { panic!("no response") };
         assert_eq!(
             (fixture.group_type(), synced.error_code),

@@ -1,14 +1,14 @@
 //! Tests for `OffsetCommit` in all versions.
 
 use expect_test::expect;
+use streamkeeper_base::types::{ErrorCode, Lsn, TimestampMs, TopicId};
+use streamkeeper_protocol::messages::OffsetCommitRequest;
+use streamkeeper_protocol::wire_uuid;
 
-use crate::protocol::messages::OffsetCommitRequest;
-use crate::protocol::wire_uuid;
-use crate::state::coordinator::offsets::commit::is_metadata_too_large;
-use crate::state::coordinator::offsets::testing::{
+use crate::coordinator::offsets::commit::is_metadata_too_large;
+use crate::coordinator::offsets::testing::{
     Fixture, commit_by_id, commit_request, fetch_request, show_commit, show_fetch, topic_id_of,
 };
-use crate::types::{ErrorCode, Lsn, TimestampMs, TopicId};
 
 fn set_metadata(request: &mut OffsetCommitRequest, texts: &[Option<&str>]) {
     let partitions = request.topics.iter_mut().flat_map(|topic| &mut topic.partitions);

@@ -1,12 +1,13 @@
 //! Tests for commit validation and offset retention in consumer groups.
 
-use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
-use crate::protocol::{Response, message};
-use crate::state::coordinator::Input;
-use crate::state::coordinator::offsets::testing::{
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
+use streamkeeper_protocol::{Response, message};
+
+use crate::coordinator::Input;
+use crate::coordinator::offsets::testing::{
     DAY, Fixture, MINUTE, commit_request, delete_request, fetch_request, show_commit, show_delete,
 };
-use crate::types::ErrorCode;
 
 /// Sends a heartbeat for member `m` and returns its new epoch. Epoch 0 joins the group and subscribes to `in`.
 fn heartbeat(fixture: &mut Fixture, member_epoch: i32) -> i32 {

@@ -1,11 +1,11 @@
 //! Tests for `OffsetDelete`.
 
 use expect_test::expect;
+use streamkeeper_base::types::Lsn;
 
-use crate::state::coordinator::offsets::DrainedGroups;
-use crate::state::coordinator::offsets::testing::{Fixture, delete_request, show_delete};
-use crate::state::coordinator::{Coordinator, Record};
-use crate::types::Lsn;
+use crate::coordinator::offsets::DrainedGroups;
+use crate::coordinator::offsets::testing::{Fixture, delete_request, show_delete};
+use crate::coordinator::{Coordinator, Record};
 
 #[test]
 fn offsets_are_deleted_per_partition_and_unknown_partitions_fail() {

@@ -1,8 +1,8 @@
 //! Tests for offset expiration and the deletion of empty groups.
 
-use crate::state::StateMachine;
-use crate::state::coordinator::offsets::testing::{DAY, Fixture, MINUTE, commit_request};
-use crate::state::coordinator::{Coordinator, Record, TimerKey};
+use crate::StateMachine;
+use crate::coordinator::offsets::testing::{DAY, Fixture, MINUTE, commit_request};
+use crate::coordinator::{Coordinator, Record, TimerKey};
 
 /// Ten minutes: the default of `offsets.retention.check.interval.ms`.
 const CHECK_INTERVAL: i64 = 10 * MINUTE;

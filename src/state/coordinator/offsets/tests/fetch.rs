@@ -1,16 +1,16 @@
 //! Tests for `OffsetFetch` in all versions.
 
 use expect_test::expect;
+use streamkeeper_base::types::{ErrorCode, Lsn, TopicId};
+use streamkeeper_protocol::errors::error_response;
+use streamkeeper_protocol::messages::OffsetFetchRequest;
+use streamkeeper_protocol::{Response, wire_uuid};
 
-use crate::protocol::errors::error_response;
-use crate::protocol::messages::OffsetFetchRequest;
-use crate::protocol::{Response, wire_uuid};
-use crate::state::coordinator::offsets::testing::{
+use crate::coordinator::offsets::testing::{
     Fixture, RequestedPartitions, commit_request, fetch_by_id, fetch_request, show_fetch, single_group_fetch,
     topic_id_of,
 };
-use crate::state::coordinator::{OffsetCommitValue, Record};
-use crate::types::{ErrorCode, Lsn, TopicId};
+use crate::coordinator::{OffsetCommitValue, Record};
 
 fn with_offsets() -> Fixture {
     let mut fixture = Fixture::new(&[("a", 2), ("b", 1)]);

@@ -1,14 +1,14 @@
 //! Tests that loading the stored offsets reproduces the live state, in any key order.
 
 use proptest::prelude::*;
+use streamkeeper_base::types::{Lsn, TimestampMs, TopicId};
 
-use crate::state::StateMachine;
-use crate::state::coordinator::offsets::OffsetIndex;
-use crate::state::coordinator::offsets::testing::{
+use crate::StateMachine;
+use crate::coordinator::offsets::OffsetIndex;
+use crate::coordinator::offsets::testing::{
     DAY, Fixture, MINUTE, commit_by_id, commit_request, delete_request, fetch_request, show_fetch, topic_id_of,
 };
-use crate::state::coordinator::{Coordinator, OffsetCommitValue, Record};
-use crate::types::{Lsn, TimestampMs, TopicId};
+use crate::coordinator::{Coordinator, OffsetCommitValue, Record};
 
 fn value(offset: i64, topic_id: TopicId) -> OffsetCommitValue {
     OffsetCommitValue {
@@ -147,7 +147,7 @@ fn apply(fixture: &mut Fixture, operation: Operation) {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(100))]
+    #![proptest_config(streamkeeper_base::seeded!(100))]
 
     /// After any sequence of operations, a reload yields the same offsets and all derived counts are correct.
     #[test]

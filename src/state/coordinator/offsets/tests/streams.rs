@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 
 use expect_test::expect;
+use streamkeeper_protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatRequest};
+use streamkeeper_protocol::{Response, message};
 
-use crate::protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatRequest};
-use crate::protocol::{Response, message};
-use crate::state::coordinator::offsets::testing::{
+use crate::coordinator::offsets::testing::{
     DAY, Fixture, MINUTE, RequestedPartitions, commit_request, delete_request, fetch_request, show_commit, show_delete,
     show_fetch, single_group_fetch,
 };
-use crate::state::coordinator::streams::records::{
+use crate::coordinator::streams::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
     StreamsGroupTopologyValue, Subtopology, TopicInfo,
 };
-use crate::state::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet};
-use crate::state::coordinator::{GroupKind, Input, Record};
+use crate::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet};
+use crate::coordinator::{GroupKind, Input, Record};
 
 const CHECK_INTERVAL: i64 = 10 * MINUTE;
 

@@ -1,8 +1,9 @@
 //! Tests for removing a deleted topic's offsets in bounded steps.
 
-use crate::state::coordinator::offsets::testing::{Fixture, topic_id_of};
-use crate::state::coordinator::{Input, OffsetCommitValue, Record};
-use crate::types::{TopicId, TopicName};
+use streamkeeper_base::types::{TopicId, TopicName};
+
+use crate::coordinator::offsets::testing::{Fixture, topic_id_of};
+use crate::coordinator::{Input, OffsetCommitValue, Record};
 
 fn topic(id: TopicId, name: &str) -> (TopicId, TopicName) {
     (id, TopicName::from(name))

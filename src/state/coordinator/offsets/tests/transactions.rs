@@ -1,15 +1,16 @@
 //! Tests for transactional offset commits. Expected responses were observed on Kafka 4.4.0.
 
-use crate::protocol::messages::TxnOffsetCommitRequest;
-use crate::protocol::messages::txn_offset_commit_request::{
+use streamkeeper_base::types::{ErrorCode, ProducerId};
+use streamkeeper_protocol::messages::TxnOffsetCommitRequest;
+use streamkeeper_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use crate::protocol::{Request, Response, message, wire_uuid};
-use crate::state::coordinator::Input;
-use crate::state::coordinator::offsets::testing::{
+use streamkeeper_protocol::{Request, Response, message, wire_uuid};
+
+use crate::coordinator::Input;
+use crate::coordinator::offsets::testing::{
     Fixture, commit_request, delete_request, fetch_request, round_trip, show_fetch,
 };
-use crate::types::{ErrorCode, ProducerId};
 
 impl Fixture {
     fn txn_request(
@@ -22,7 +23,8 @@ impl Fixture {
         let topics = offsets.iter().map(|(topic, partition, offset)| {
             let partition =
                 message!(TxnOffsetCommitRequestPartition { partition_index: *partition, committed_offset: *offset });
-            let (name, id) = if version >= 6 { ("", self.id_of(topic)) } else { (*topic, crate::types::TopicId::ZERO) };
+            let (name, id) =
+                if version >= 6 { ("", self.id_of(topic)) } else { (*topic, streamkeeper_base::types::TopicId::ZERO) };
             message!(TxnOffsetCommitRequestTopic {
                 name: name.into(),
                 topic_id: wire_uuid(id),
@@ -62,7 +64,7 @@ impl Fixture {
 
     /// Fetches partition 0 of topic `a` with `require_stable`.
     fn fetch_stable(&mut self, group: &str) -> String {
-        let request = message!(crate::protocol::messages::OffsetFetchRequest {
+        let request = message!(streamkeeper_protocol::messages::OffsetFetchRequest {
             require_stable: true,
             groups: fetch_request(&[(group, Some(&[("a", 0)]))]).groups,
         });
@@ -147,7 +149,7 @@ fn group_with_only_pending_offsets_exists_and_can_be_deleted() {
     let mut fixture = Fixture::new(&[("a", 1)]);
     fixture.txn_commit("g", 7, &[("a", 0, 5)]);
     assert!(fixture.has_group("g"));
-    fixture.harness.write_all(&[crate::state::coordinator::Record::GroupDeleted { group: "g".into() }]);
+    fixture.harness.write_all(&[crate::coordinator::Record::GroupDeleted { group: "g".into() }]);
     fixture.end_txn(7, true);
     assert!(!fixture.has_group("g"));
     fixture.txn_commit("h", 7, &[("a", 0, 5)]);
@@ -160,7 +162,7 @@ fn pending_offset_prevents_expiration_of_committed_offset() {
     let mut fixture = Fixture::new(&[("a", 1)]);
     fixture.commit_ok("g", &[("a", 0, 5)]);
     fixture.txn_commit("g", 7, &[("a", 0, 6)]);
-    fixture.advance(30 * crate::state::coordinator::offsets::testing::DAY);
+    fixture.advance(30 * crate::coordinator::offsets::testing::DAY);
     assert_eq!(fixture.fetch_all("g"), "a 0 = 5 @ -1 \"\"\n");
 }
 

@@ -1,12 +1,13 @@
 //! The two built-in assignors, and the algorithm that each uses.
 
+use streamkeeper_base::config::{BALANCED, HIGHLY_AVAILABLE, STICKY};
+
 use super::balanced::{self, Pace};
 use super::{Assignment, AssignorError, GroupSpec, Plan, TaskAssignor, spreads_standbys, sticky};
-use crate::config::{BALANCED, HIGHLY_AVAILABLE, STICKY};
 
 /// A built-in assignor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator::streams) enum BuiltIn {
+pub(in crate::coordinator::streams) enum BuiltIn {
     HighlyAvailable,
     Sticky,
 }
@@ -22,16 +23,16 @@ impl BuiltIn {
 
     /// Like [`built_in`], but without the alias, which may be the name of a custom assignor. The effective config of a
     /// group has the alias resolved.
-    pub(in crate::state::coordinator::streams) fn named(name: &str) -> Option<&'static Self> {
+    pub(in crate::coordinator::streams) fn named(name: &str) -> Option<&'static Self> {
         Self::ALL.iter().find(|assignor| assignor.name() == name)
     }
 
     /// Whether the assignor works in steps, as replicas catch up. Otherwise it gives Kafka's assignments.
-    pub(in crate::state::coordinator::streams) fn works_in_steps(self, standby_count: usize, tags: &[String]) -> bool {
+    pub(in crate::coordinator::streams) fn works_in_steps(self, standby_count: usize, tags: &[String]) -> bool {
         self == Self::HighlyAvailable || spreads_standbys(standby_count, tags)
     }
 
-    pub(in crate::state::coordinator::streams) fn plan(self, group: &GroupSpec) -> Result<Plan, AssignorError> {
+    pub(in crate::coordinator::streams) fn plan(self, group: &GroupSpec) -> Result<Plan, AssignorError> {
         if !self.works_in_steps(group.settings.num_standby_replicas, &group.settings.rack_aware_assignment_tags) {
             return sticky::assign(group).map(Plan::from);
         }

@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::ops::{Index, IndexMut, Range};
 
+use streamkeeper_base::types::{MemberId, ProcessId};
+
 use super::{GroupSpec, MemberSpec, TaskOffsets};
-use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet};
-use crate::types::{MemberId, ProcessId};
+use crate::coordinator::streams::tasks::{SubtopologyId, TaskSet};
 
 macro_rules! index_types {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {$(

@@ -4,7 +4,7 @@
 //! An assignor is a pure function: the same input gives the same assignment on every host. Epochs, revocation and the
 //! timing of task movement are left to [`super::reconcile`].
 //!
-//! The public items are re-exported as [`crate::assignor`] so that users can write custom assignors. Custom assignors,
+//! The public items are re-exported as [`crate::coordinator::streams::assignor`] so that users can write custom assignors. Custom assignors,
 //! and the built-in ones for large groups, run on a background thread (see [`super::offload`]).
 
 mod balanced;
@@ -20,11 +20,12 @@ use std::collections::BTreeMap;
 
 pub(super) use built_in::BuiltIn;
 pub use built_in::built_in;
-pub(crate) use registry::Assignors;
+pub use registry::Assignors;
 pub(super) use validate::validate;
 
+use streamkeeper_base::types::{InstanceId, MemberId, ProcessId};
+
 use super::tasks::{SubtopologyId, TaskSet, Tasks};
-use crate::types::{InstanceId, MemberId, ProcessId};
 
 /// Changelog offsets by task. For a task with several changelogs, the value is the sum of their offsets.
 pub type TaskOffsets = BTreeMap<(SubtopologyId, i32), i64>;
@@ -112,7 +113,7 @@ pub struct GroupSpec {
 
 /// The result of an assignor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Plan {
+pub struct Plan {
     pub(crate) assignment: Assignment,
     /// `None` if the assignor does not tell whether it would go on once replicas have caught up.
     pub(crate) moves: Option<PendingMoves>,
@@ -120,13 +121,13 @@ pub(crate) struct Plan {
 
 /// The moves that separate an assignment from the assignor's goal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PendingMoves {
+pub struct PendingMoves {
     /// The standby and warm-up tasks of each process that become active when they have caught up.
-    pub(crate) promotions: BTreeMap<ProcessId, TaskSet>,
+    pub promotions: BTreeMap<ProcessId, TaskSet>,
     /// The number of warm-up tasks.
-    pub(crate) warmup_count: usize,
+    pub warmup_count: usize,
     /// The number of moves that wait for others.
-    pub(crate) queued_count: usize,
+    pub queued_count: usize,
     /// The number of moves to processes that cannot warm up. They happen when a member joins.
     pub(crate) blocked_count: usize,
 }

@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use streamkeeper_base::config::{BALANCED, Config};
+
 use super::validate::validate;
 use super::{Assignment, BuiltIn, GroupSpec, Plan, TaskAssignor, built_in};
-use crate::config::{BALANCED, Config};
 
 /// The custom assignors by name.
 #[derive(Clone, Default)]
-pub(crate) struct Assignors(BTreeMap<String, Arc<dyn TaskAssignor>>);
+pub struct Assignors(BTreeMap<String, Arc<dyn TaskAssignor>>);
 
 impl Assignors {
     /// Registers a custom assignor, replacing any registered under the same name.
-    pub(crate) fn add(&mut self, assignor: Arc<dyn TaskAssignor>) {
+    pub fn add(&mut self, assignor: Arc<dyn TaskAssignor>) {
         self.0.insert(assignor.name().to_owned(), assignor);
     }
 
@@ -39,7 +40,7 @@ impl Assignors {
     ///
     /// # Errors
     /// Returns a message that names the offending assignor.
-    pub(crate) fn check(&self, config: &Config) -> Result<(), String> {
+    pub fn check(&self, config: &Config) -> Result<(), String> {
         if let Some(name) = self.0.keys().find(|name| name.trim().is_empty() || name.contains(',')) {
             return Err(format!("invalid assignor name {name:?}: the name must not be blank or contain a comma"));
         }
@@ -57,7 +58,7 @@ impl Assignors {
     }
 
     /// Tells `config` if a custom assignor is named `balanced`. That name then selects the custom assignor.
-    pub(crate) fn claim_names(&self, config: &mut Config) {
+    pub fn claim_names(&self, config: &mut Config) {
         config.set_has_custom_balanced(self.0.contains_key(BALANCED));
     }
 
@@ -95,8 +96,8 @@ impl fmt::Debug for Assignors {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::coordinator::streams::assignor::AssignorError;
-    use crate::state::coordinator::streams::assignor::testing::Group;
+    use crate::coordinator::streams::assignor::AssignorError;
+    use crate::coordinator::streams::assignor::testing::Group;
 
     struct StubAssignor(&'static str);
 
@@ -115,7 +116,7 @@ mod tests {
         for name in assignors {
             registry.add(Arc::new(StubAssignor(name)));
         }
-        registry.check(&crate::state::coordinator::harness::config(settings)).err()
+        registry.check(&crate::coordinator::harness::config(settings)).err()
     }
 
     #[test]
@@ -134,12 +135,12 @@ mod tests {
     fn balanced_is_highly_available_unless_a_custom_assignor_has_that_name() {
         assert_eq!(built_in("balanced").map(TaskAssignor::name), Some("highly_available"));
         for key in ["group.streams.assignors", "group.streams.assignor"] {
-            let mut config = crate::state::coordinator::harness::config(&[(key, "balanced")]);
+            let mut config = crate::coordinator::harness::config(&[(key, "balanced")]);
             let mut registry = Assignors::default();
             for expected in ["highly_available", "balanced"] {
                 registry.claim_names(&mut config);
                 assert_eq!(registry.check(&config), Ok(()));
-                let effective = crate::config::GroupConfig::effective(&config, []);
+                let effective = streamkeeper_base::config::GroupConfig::effective(&config, []);
                 assert_eq!(effective.streams_assignor_name.as_deref(), Some(expected));
                 registry.add(Arc::new(StubAssignor("balanced")));
             }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use streamkeeper_base::types::{MemberId, ProcessId};
+
 use super::{Assignment, GroupSpec, MemberSpec, SubtopologySpec, TaskAssignor};
-use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet, Tasks};
-use crate::types::{MemberId, ProcessId};
+use crate::coordinator::streams::tasks::{SubtopologyId, TaskSet, Tasks};
 
 /// A builder for an assignor's input.
 #[derive(Clone, Debug, Default)]

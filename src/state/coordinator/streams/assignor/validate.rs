@@ -3,15 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{MemberId, ProcessId};
+
 use super::{Assignment, AssignorError, GroupSpec};
-use crate::state::coordinator::streams::tasks::{Role, SubtopologyId, TaskSet, Tasks};
-use crate::types::{MemberId, ProcessId};
+use crate::coordinator::streams::tasks::{Role, SubtopologyId, TaskSet, Tasks};
 
 /// Returns the assignment if it is valid, with an empty entry added for each omitted member.
 ///
 /// In a valid assignment every task is active on exactly one member, no process has two replicas of a task, only
 /// stateful tasks have standby or warm-up replicas, and all members and tasks exist.
-pub(in crate::state::coordinator::streams) fn validate(
+pub(in crate::coordinator::streams) fn validate(
     group: &GroupSpec,
     mut assignment: Assignment,
 ) -> Result<Assignment, AssignorError> {
@@ -87,7 +88,7 @@ fn reject<T>(text: String) -> Result<T, AssignorError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::coordinator::streams::assignor::{MemberSpec, SubtopologySpec};
+    use crate::coordinator::streams::assignor::{MemberSpec, SubtopologySpec};
 
     fn group() -> GroupSpec {
         let mut group = GroupSpec::default();

@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::TopicName;
+
 use super::counts::PartitionCounts;
 use super::{ConfigureError, incorrectly_partitioned, invalid};
-use crate::state::coordinator::streams::records::Subtopology;
-use crate::types::TopicName;
+use crate::coordinator::streams::records::Subtopology;
 
 /// Checks every copartition group and adjusts the partition counts of its repartition topics.
 pub(super) fn enforce<'a>(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{MetadataImage, TopicName};
+use streamkeeper_base::types::{MetadataImage, TopicName};
 
 /// The partition counts of existing topics and the counts computed for internal topics.
 #[derive(Debug)]

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{CollectMap, MetadataImage, TopicName};
+
 use super::counts::PartitionCounts;
 use super::{ConfigureError, ConfiguredSubtopology, TopicProblem, incorrectly_partitioned, invalid, summarize_topics};
-use crate::state::coordinator::InternalTopic;
-use crate::state::coordinator::streams::records::{Subtopology, TopicInfo};
-use crate::state::coordinator::streams::status::Status;
-use crate::state::coordinator::streams::tasks::SubtopologyId;
-use crate::types::{CollectMap, MetadataImage, TopicName};
+use crate::coordinator::InternalTopic;
+use crate::coordinator::streams::records::{Subtopology, TopicInfo};
+use crate::coordinator::streams::status::Status;
+use crate::coordinator::streams::tasks::SubtopologyId;
 
 /// Builds a configured subtopology from the computed partition counts.
 pub(super) fn configure_one(

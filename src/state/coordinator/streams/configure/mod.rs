@@ -14,6 +14,8 @@ pub(crate) mod testing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicName};
+
 use self::counts::PartitionCounts;
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::hash::metadata_hash;
@@ -21,9 +23,8 @@ use super::records::{StreamsGroupTopologyValue, Subtopology};
 use super::source_regex;
 use super::status::Status;
 use super::tasks::SubtopologyId;
-use crate::state::coordinator::InternalTopic;
-use crate::state::coordinator::error::GroupError;
-use crate::types::{ErrorCode, MetadataImage, TopicName};
+use crate::coordinator::InternalTopic;
+use crate::coordinator::error::GroupError;
 
 /// The maximum number of tasks in a topology. The limit keeps an assignment from blocking the sequencer for long.
 pub(crate) const TASKS_MAX: i64 = 200_000;

@@ -9,10 +9,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::TopicName;
+
 use super::counts::PartitionCounts;
 use super::{ConfigureError, invalid};
-use crate::state::coordinator::streams::records::Subtopology;
-use crate::types::TopicName;
+use crate::coordinator::streams::records::Subtopology;
 
 /// Computes the partition count of every repartition topic.
 pub(super) fn compute_counts<'a>(

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::{MetadataImage, TopicId, TopicImage, TopicName};
+
 use super::super::records::{CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicInfo};
-use crate::types::{MetadataImage, TopicId, TopicImage, TopicName};
 
 /// Parses one subtopology per line: `id: source <repartition-source <fixed=3 >repartition-sink #changelog
 /// [copartitioned,topics]`.

@@ -2,20 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::translate;
-use crate::protocol::messages::draft::{
+use streamkeeper_base::types::CollectMap;
+use streamkeeper_protocol::messages::draft::{
     Assignment, DescribedGroup, DescribedSubtopology, KeyValue, Member, TaskIds, TaskOffset, TopicInfo,
 };
-use crate::protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
-use crate::state::coordinator::Coordinator;
-use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState};
-use crate::types::CollectMap;
+use streamkeeper_protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
+
+use super::translate;
+use crate::coordinator::Coordinator;
+use crate::coordinator::streams::{StreamsGroup, StreamsGroupState};
 
 /// Converts a released-protocol description. Fields that only the draft has are read from the group.
-pub(in crate::state::coordinator) fn group(
-    coordinator: &Coordinator,
-    described: DescribedStreamsGroup,
-) -> DescribedGroup {
+pub(in crate::coordinator) fn group(coordinator: &Coordinator, described: DescribedStreamsGroup) -> DescribedGroup {
     let group = coordinator.streams_group(&described.group_id);
     let patterns = group.map(source_patterns).unwrap_or_default();
     let subtopologies = described.topology.into_iter().flat_map(|topology| topology.subtopologies.unwrap_or_default());

@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
-use super::translate;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::message;
-use crate::protocol::messages::draft::Status;
-use crate::protocol::messages::{
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::draft::Status;
+use streamkeeper_protocol::messages::{
     DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse, StreamsGroupHeartbeatResponse,
 };
-use crate::state::coordinator::members::validation::{check_not_blank, invalid};
-use crate::state::coordinator::streams::soft::draft::{Initializer, LastSent};
-use crate::state::coordinator::streams::wire::NO_ENDPOINT_EPOCH;
-use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, heartbeat};
-use crate::state::coordinator::{Coordinator, GroupError, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{GroupId, MemberId, TimestampMs};
+
+use super::translate;
+use crate::coordinator::members::validation::{check_not_blank, invalid};
+use crate::coordinator::streams::soft::draft::{Initializer, LastSent};
+use crate::coordinator::streams::wire::NO_ENDPOINT_EPOCH;
+use crate::coordinator::streams::{SoftGroup, StreamsGroup, heartbeat};
+use crate::coordinator::{Coordinator, GroupError, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// The released heartbeat version whose response has every field that the draft response needs.
 const RELEASED_VERSION: i16 = 1;
@@ -24,7 +25,7 @@ const RELEASED_VERSION: i16 = 1;
 const TOPOLOGY_ID_BYTES_MAX: usize = 1000;
 
 /// Handles a join, a regular heartbeat or a leave.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,

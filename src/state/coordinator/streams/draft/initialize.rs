@@ -2,21 +2,22 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::{Authorizer, ErrorCode, GroupId};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::{StreamsGroupInitializeRequest, StreamsGroupInitializeResponse};
+
 use super::translate;
-use crate::protocol::message;
-use crate::protocol::messages::{StreamsGroupInitializeRequest, StreamsGroupInitializeResponse};
-use crate::state::coordinator::members::validation::{check_not_blank, invalid};
-use crate::state::coordinator::streams::configure::{ConfiguredTopology, configure};
-use crate::state::coordinator::streams::heartbeat::request::{check_changelogs, check_topic_names};
-use crate::state::coordinator::streams::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue};
-use crate::state::coordinator::streams::soft::CachedTopology;
-use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, config, group_epoch, source_regex, topology};
-use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Record, Soft, capacity};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{Authorizer, ErrorCode, GroupId};
+use crate::coordinator::members::validation::{check_not_blank, invalid};
+use crate::coordinator::streams::configure::{ConfiguredTopology, configure};
+use crate::coordinator::streams::heartbeat::request::{check_changelogs, check_topic_names};
+use crate::coordinator::streams::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue};
+use crate::coordinator::streams::soft::CachedTopology;
+use crate::coordinator::streams::{SoftGroup, StreamsGroup, config, group_epoch, source_regex, topology};
+use crate::coordinator::{Coordinator, Effect, GroupError, GroupType, Record, Soft, capacity};
+use crate::{Decision, Env, RequestContext};
 
 /// Sets the group's topology. The request is idempotent.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

@@ -7,9 +7,9 @@
 //! A draft member gets topology epoch -1 while the group has no topology id, or while the member's topology id differs
 //! from the group's. The rest of the coordinator assigns no tasks to a member with that epoch.
 
-pub(in crate::state::coordinator) mod describe;
-pub(in crate::state::coordinator) mod heartbeat;
-pub(in crate::state::coordinator) mod initialize;
+pub(in crate::coordinator) mod describe;
+pub(in crate::coordinator) mod heartbeat;
+pub(in crate::coordinator) mod initialize;
 mod translate;
 
 use super::StreamsGroup;

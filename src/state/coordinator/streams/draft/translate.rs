@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use uuid::Uuid;
-
-use crate::protocol::messages::{
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::{
     DraftStreamsGroupHeartbeatRequest, StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, draft,
     streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
 };
-use crate::protocol::{StrBytes, message};
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::members::validation::invalid;
-use crate::state::coordinator::streams::status::Status;
-use crate::types::ErrorCode;
+use streamkeeper_protocol::{StrBytes, message};
+use uuid::Uuid;
+
+use crate::coordinator::GroupError;
+use crate::coordinator::members::validation::invalid;
+use crate::coordinator::streams::status::Status;
 
 /// Status code: the group has no topology yet.
 pub(super) const INITIALIZING: i8 = 0;

@@ -3,16 +3,17 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::GroupId;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::plan::HeartbeatPlan;
 use super::{report, response};
-use crate::config::GroupConfig;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::coordinator::streams::reconcile::MemberState;
-use crate::state::coordinator::streams::soft::restores::Restores;
-use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
-use crate::state::coordinator::{Effect, Soft, TimerKey, members};
-use crate::state::{Env, RequestContext, Timers};
-use crate::types::GroupId;
+use crate::coordinator::streams::reconcile::MemberState;
+use crate::coordinator::streams::soft::restores::Restores;
+use crate::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
+use crate::coordinator::{Effect, Soft, TimerKey, members};
+use crate::{Env, RequestContext, Timers};
 
 /// Applies `plan` to the soft state. Returns the effects for the runtime to carry out.
 pub(super) fn update_soft_state(

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::MemberId;
+
 use super::HeartbeatView;
 use super::plan::{HeartbeatPlan, TargetUpdate};
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::members::schedule::is_interval_over;
-use crate::state::coordinator::streams::config::{self, AssignorKind};
-use crate::state::coordinator::streams::records::StreamsGroupMetadataValue;
-use crate::state::coordinator::streams::soft::steps::Steps;
-use crate::state::coordinator::streams::target::{self, Candidate, Delay};
-use crate::state::coordinator::{AssignmentTask, TaskInput};
-use crate::types::MemberId;
+use crate::coordinator::GroupError;
+use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::streams::config::{self, AssignorKind};
+use crate::coordinator::streams::records::StreamsGroupMetadataValue;
+use crate::coordinator::streams::soft::steps::Steps;
+use crate::coordinator::streams::target::{self, Candidate, Delay};
+use crate::coordinator::{AssignmentTask, TaskInput};
 
 impl TargetUpdate {
     fn delayed(delay: Delay) -> Self {

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::types::{MemberId, MetadataImage, TopicName};
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::streams_group_heartbeat_response as response;
+
 use super::plan::HeartbeatPlan;
-use crate::protocol::message;
-use crate::protocol::messages::streams_group_heartbeat_response as response;
-use crate::state::coordinator::streams::configure::ConfiguredTopology;
-use crate::state::coordinator::streams::records::Endpoint;
-use crate::state::coordinator::streams::tasks::{AssignedTasks, TaskSet};
-use crate::types::{MemberId, MetadataImage, TopicName};
+use crate::coordinator::streams::configure::ConfiguredTopology;
+use crate::coordinator::streams::records::Endpoint;
+use crate::coordinator::streams::tasks::{AssignedTasks, TaskSet};
 
 /// Returns one entry per member that has an endpoint, sorted by member id. Members of the same process may share an
 /// endpoint.

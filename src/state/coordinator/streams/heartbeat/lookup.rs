@@ -3,19 +3,18 @@
 
 use std::borrow::Cow;
 
+use streamkeeper_base::types::{ErrorCode, MemberId};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::HeartbeatView;
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
-use crate::state::coordinator::members::static_members;
-use crate::state::coordinator::streams::group::initial_assignment;
-use crate::state::coordinator::streams::records::{
-    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue,
-};
-use crate::state::coordinator::streams::tasks::Tasks;
-use crate::state::coordinator::streams::{StreamsGroup, member};
-use crate::state::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Soft};
-use crate::types::{ErrorCode, MemberId};
+use crate::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
+use crate::coordinator::members::static_members;
+use crate::coordinator::streams::group::initial_assignment;
+use crate::coordinator::streams::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
+use crate::coordinator::streams::tasks::Tasks;
+use crate::coordinator::streams::{StreamsGroup, member};
+use crate::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Soft};
 
 /// The member that sent the heartbeat, in its state before the heartbeat. A rejoining static member inherits the state
 /// of the member it replaces.

@@ -16,19 +16,20 @@ mod records;
 mod report;
 pub(super) mod request;
 mod response;
-pub(in crate::state::coordinator) mod unchanged;
+pub(in crate::coordinator) mod unchanged;
+
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{Authorizer, GroupId, Lsn, MemberId};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
 use super::{StreamsGroup, config, explain, history, leave, offload, timers, topology_description};
-use crate::config::GroupConfig;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
-use crate::state::{Decision, Env, RequestContext, Timers};
-use crate::types::{Authorizer, GroupId, Lsn, MemberId};
+use crate::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
+use crate::{Decision, Env, RequestContext, Timers};
 
 /// Where a heartbeat comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +76,7 @@ impl<'s> HeartbeatView<'_, 's> {
 }
 
 /// Handles a join, a regular heartbeat or a leave.
-pub(in crate::state::coordinator) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

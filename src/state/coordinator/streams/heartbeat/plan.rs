@@ -4,30 +4,31 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{MemberId, ProcessId};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::HeartbeatView;
 use super::lookup::{self, ResolvedMember};
 use super::report::{self, ReportedOffsets};
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::RequestContext;
-use crate::state::coordinator::streams::assignor::PendingMoves;
-use crate::state::coordinator::streams::config::AssignorKind;
-use crate::state::coordinator::streams::configure::ConfiguredTopology;
-use crate::state::coordinator::streams::group::NO_TOPOLOGY_EPOCH;
-use crate::state::coordinator::streams::group_epoch::NextMetadata;
-use crate::state::coordinator::streams::ownership::Ownership;
-use crate::state::coordinator::streams::reconcile::{MemberState, ReconcileStep, reconcile};
-use crate::state::coordinator::streams::records::{
+use crate::RequestContext;
+use crate::coordinator::streams::assignor::PendingMoves;
+use crate::coordinator::streams::config::AssignorKind;
+use crate::coordinator::streams::configure::ConfiguredTopology;
+use crate::coordinator::streams::group::NO_TOPOLOGY_EPOCH;
+use crate::coordinator::streams::group_epoch::NextMetadata;
+use crate::coordinator::streams::ownership::Ownership;
+use crate::coordinator::streams::reconcile::{MemberState, ReconcileStep, reconcile};
+use crate::coordinator::streams::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
     StreamsGroupTopologyValue,
 };
-use crate::state::coordinator::streams::soft::configured;
-use crate::state::coordinator::streams::target::{Delay, Target};
-use crate::state::coordinator::streams::tasks::Tasks;
-use crate::state::coordinator::streams::topology_update::OfferedTopology;
-use crate::state::coordinator::streams::{StreamsGroup, member, source_regex, wire};
-use crate::state::coordinator::{AssignmentTask, GroupError};
-use crate::types::{MemberId, ProcessId};
+use crate::coordinator::streams::soft::configured;
+use crate::coordinator::streams::target::{Delay, Target};
+use crate::coordinator::streams::tasks::Tasks;
+use crate::coordinator::streams::topology_update::OfferedTopology;
+use crate::coordinator::streams::{StreamsGroup, member, source_regex, wire};
+use crate::coordinator::{AssignmentTask, GroupError};
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
 pub(super) struct HeartbeatPlan<'a> {

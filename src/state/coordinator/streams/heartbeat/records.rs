@@ -1,10 +1,11 @@
 //! Builds the records of a heartbeat, in the order Kafka writes them.
 
+use streamkeeper_base::types::{GroupId, MemberId};
+
 use super::plan::HeartbeatPlan;
-use crate::state::coordinator::Record;
-use crate::state::coordinator::streams::member::tombstones;
-use crate::state::coordinator::streams::target;
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::Record;
+use crate::coordinator::streams::member::tombstones;
+use crate::coordinator::streams::target;
 
 /// Returns the records for `plan`. A heartbeat that changes nothing has none.
 pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {

@@ -2,21 +2,22 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::TaskIds;
+
 use super::HeartbeatView;
 use super::lookup::ResolvedMember;
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::protocol::messages::streams_group_heartbeat_request::TaskIds;
-use crate::state::coordinator::members::validation::invalid;
-use crate::state::coordinator::streams::assignor::TaskOffsets;
-use crate::state::coordinator::streams::config::{self, AssignorKind};
-use crate::state::coordinator::streams::configure::ConfiguredTopology;
-use crate::state::coordinator::streams::soft::SoftMember;
-use crate::state::coordinator::streams::soft::restores::{Observation, Restores};
-use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
-use crate::state::coordinator::{Coordinator, GroupError, Soft};
-use crate::state::{Env, RequestContext};
-use crate::types::{ErrorCode, GroupId};
+use crate::coordinator::members::validation::invalid;
+use crate::coordinator::streams::assignor::TaskOffsets;
+use crate::coordinator::streams::config::{self, AssignorKind};
+use crate::coordinator::streams::configure::ConfiguredTopology;
+use crate::coordinator::streams::soft::SoftMember;
+use crate::coordinator::streams::soft::restores::{Observation, Restores};
+use crate::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
+use crate::coordinator::{Coordinator, GroupError, Soft};
+use crate::{Env, RequestContext};
 
 /// The task offsets in a heartbeat, and what follows from them. `None` means unchanged since the last report.
 #[derive(Default)]

@@ -5,16 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::protocol::messages::streams_group_heartbeat_request::Topology;
-use crate::state::Limits;
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::members::validation::{
+use streamkeeper_base::types::{ErrorCode, topic_names};
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::Topology;
+
+use crate::Limits;
+use crate::coordinator::GroupError;
+use crate::coordinator::members::validation::{
     NO_REBALANCE_TIMEOUT, check_not_blank, check_null_or_not_blank, invalid,
 };
-use crate::state::coordinator::streams::topology;
-use crate::types::{ErrorCode, topic_names};
+use crate::coordinator::streams::topology;
 
 /// Validates a heartbeat. A join must carry a topology or, in the draft dialect, a topology id.
 pub(super) fn validate(
@@ -38,7 +39,7 @@ pub(super) fn validate(
 }
 
 /// Rejects Kafka's internal topics and invalid topic names.
-pub(in crate::state::coordinator::streams) fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
+pub(in crate::coordinator::streams) fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
     let internal = matching_names(topology, topic_names::is_internal);
     if !internal.is_empty() {
         return bad_topology(format!(
@@ -94,7 +95,7 @@ fn check_join(request: &StreamsGroupHeartbeatRequest, has_topology_id: bool) -> 
 }
 
 /// Rejects a changelog topic that specifies a partition count.
-pub(in crate::state::coordinator::streams) fn check_changelogs(topology: &Topology) -> Result<(), GroupError> {
+pub(in crate::coordinator::streams) fn check_changelogs(topology: &Topology) -> Result<(), GroupError> {
     if let Some((topic, partitions)) = topology::changelog_with_partitions(topology) {
         return bad_topology(format!(
             "Changelog topic {topic} must have an undefined partition count, but it is set to {partitions}."

@@ -1,20 +1,21 @@
 //! Builds the `StreamsGroupHeartbeat` response.
 
-use super::endpoints;
-use super::plan::HeartbeatPlan;
-use crate::config::{GroupConfig, HIGHLY_AVAILABLE};
-use crate::protocol::messages::{
+use streamkeeper_base::config::{GroupConfig, HIGHLY_AVAILABLE};
+use streamkeeper_protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
-use crate::protocol::{StrBytes, message};
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::streams::config::assignor_name;
-use crate::state::coordinator::streams::reconcile::MemberState;
-use crate::state::coordinator::streams::soft::SoftGroup;
-use crate::state::coordinator::streams::status::Status;
-use crate::state::coordinator::streams::target::Delay;
-use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
-use crate::state::{Env, RequestContext};
+use streamkeeper_protocol::{StrBytes, message};
+
+use super::endpoints;
+use super::plan::HeartbeatPlan;
+use crate::coordinator::GroupError;
+use crate::coordinator::streams::config::assignor_name;
+use crate::coordinator::streams::reconcile::MemberState;
+use crate::coordinator::streams::soft::SoftGroup;
+use crate::coordinator::streams::status::Status;
+use crate::coordinator::streams::target::Delay;
+use crate::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
+use crate::{Env, RequestContext};
 
 /// The maximum heartbeat interval, in milliseconds, of a member that is waiting for a task to be released. It applies
 /// only with the `highly_available` assignor.

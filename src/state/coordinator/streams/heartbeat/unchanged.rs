@@ -4,20 +4,21 @@
 //! The full path decides whether a group is [`Settled`]. The fast path checks the rest: the request and the member. In a
 //! checked build, the full path then handles the heartbeat too, and must agree.
 
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::{GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
+use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+
 use super::plan::HeartbeatPlan;
 use super::{Origin, handle, report, required_lsn, response};
-use crate::config::GroupConfig;
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::members::timers;
-use crate::state::coordinator::streams::config::AssignorKind;
-use crate::state::coordinator::streams::reconcile::MemberState;
-use crate::state::coordinator::streams::soft::SoftGroup;
-use crate::state::coordinator::streams::soft::restores::Restores;
-use crate::state::coordinator::streams::soft::settled::Settled;
-use crate::state::coordinator::streams::{StreamsGroup, member, topology_description};
-use crate::state::coordinator::{Coordinator, Meters, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
+use crate::coordinator::members::timers;
+use crate::coordinator::streams::config::AssignorKind;
+use crate::coordinator::streams::reconcile::MemberState;
+use crate::coordinator::streams::soft::SoftGroup;
+use crate::coordinator::streams::soft::restores::Restores;
+use crate::coordinator::streams::soft::settled::Settled;
+use crate::coordinator::streams::{StreamsGroup, member, topology_description};
+use crate::coordinator::{Coordinator, Meters, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// Returns the marker for the fast path if `plan` shows that the group is settled.
 pub(super) fn settled(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) -> Option<Box<Settled>> {
@@ -32,7 +33,7 @@ pub(super) fn settled(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) 
 }
 
 /// Handles a heartbeat if it certainly changes nothing. Otherwise returns `None` and has no effect.
-pub(in crate::state::coordinator) fn try_decide(
+pub(in crate::coordinator) fn try_decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,

@@ -7,11 +7,12 @@
 //! Two invariants hold: an active task has at most one owner in the group, and within a process at most one member
 //! holds a given task, in any role.
 
+use streamkeeper_base::types::{ErrorCode, ProcessId};
+
 use super::ownership::{Holders, Ownership};
 use super::records::StreamsGroupCurrentMemberAssignmentValue;
 use super::tasks::{ActiveTasks, AssignedTasks, TaskSet, Tasks};
-use crate::state::coordinator::error::GroupError;
-use crate::types::{ErrorCode, ProcessId};
+use crate::coordinator::error::GroupError;
 
 /// The reconciliation state of a member. The discriminants are stored in records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

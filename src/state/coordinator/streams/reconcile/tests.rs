@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use proptest::prelude::*;
 
 use super::*;
-use crate::state::coordinator::streams::tasks::SubtopologyId;
+use crate::coordinator::streams::tasks::SubtopologyId;
 
 /// A member's current and target assignments.
 #[derive(Clone, Debug)]
@@ -497,7 +497,7 @@ fn assert_exclusive(group: &Group) {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(256))]
+    #![proptest_config(streamkeeper_base::seeded!(256))]
 
     #[test]
     fn no_task_has_two_owners_and_acknowledging_members_converge(

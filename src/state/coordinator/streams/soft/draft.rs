@@ -1,22 +1,23 @@
 //! The soft state that only the draft dialect of KIP-1071 needs.
 
-use crate::protocol::messages::draft::Status;
-use crate::state::coordinator::streams::StreamsGroup;
-use crate::types::{MemberId, TimestampMs};
+use streamkeeper_base::types::{MemberId, TimestampMs};
+use streamkeeper_protocol::messages::draft::Status;
+
+use crate::coordinator::streams::StreamsGroup;
 
 /// The values last sent to a member. Responses omit values that have not changed.
 #[derive(Debug, Default)]
-pub(in crate::state::coordinator::streams) struct LastSent {
+pub(in crate::coordinator::streams) struct LastSent {
     /// Empty while the group has no topology.
-    pub(in crate::state::coordinator::streams) topology_id: String,
-    pub(in crate::state::coordinator::streams) statuses: Vec<Status>,
-    pub(in crate::state::coordinator::streams) endpoint_epoch: i32,
+    pub(in crate::coordinator::streams) topology_id: String,
+    pub(in crate::coordinator::streams) statuses: Vec<Status>,
+    pub(in crate::coordinator::streams) endpoint_epoch: i32,
 }
 
 /// The member chosen to initialize the topology. Only one member is chosen at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator::streams) struct Initializer {
-    pub(in crate::state::coordinator::streams) member_id: MemberId,
+pub(in crate::coordinator::streams) struct Initializer {
+    pub(in crate::coordinator::streams) member_id: MemberId,
     chosen_at: TimestampMs,
 }
 
@@ -26,7 +27,7 @@ impl Initializer {
     /// `member_id` becomes the initializer if there is none. It replaces another initializer that has left or was
     /// chosen at least `interval_ms` ago. An unresponsive initializer therefore delays the group only briefly. A late
     /// request from a replaced initializer is still accepted.
-    pub(in crate::state::coordinator::streams) fn next(
+    pub(in crate::coordinator::streams) fn next(
         stored: Option<&Self>,
         group: Option<&StreamsGroup>,
         member_id: &MemberId,

@@ -12,6 +12,8 @@ mod waiting_joins;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::types::{GroupId, MemberId, MetadataImage};
+
 use self::description_backoff::DescriptionBackoff;
 use self::restores::{ChangelogEnds, Restores};
 use self::settled::Settled;
@@ -24,10 +26,9 @@ use super::history::History;
 use super::internal_topics::TopicCreations;
 use super::records::StreamsGroupTopologyValue;
 use super::tasks::SubtopologyId;
-use crate::state::Env;
-use crate::state::coordinator::members::offload::Offload;
-use crate::state::coordinator::{GroupError, Soft};
-use crate::types::{GroupId, MemberId, MetadataImage};
+use crate::Env;
+use crate::coordinator::members::offload::Offload;
+use crate::coordinator::{GroupError, Soft};
 
 /// A streams group's soft state.
 #[derive(Debug, Default)]
@@ -62,7 +63,7 @@ pub(crate) struct SoftGroup {
     /// The recent attempts to change the topology.
     pub(super) topology_changes: TopologyChanges,
     /// The group's recent rebalance history.
-    pub(in crate::state::coordinator) history: History,
+    pub(in crate::coordinator) history: History,
 }
 
 impl SoftGroup {
@@ -75,12 +76,12 @@ impl SoftGroup {
     }
 
     /// The memory that the attempts to change the topology take.
-    pub(in crate::state::coordinator) fn topology_note_bytes(&self) -> usize {
+    pub(in crate::coordinator) fn topology_note_bytes(&self) -> usize {
         self.topology_changes.bytes() + self.waiting_joins.bytes()
     }
 
     /// Forgets the attempts to change the topology. The wait of a member that still retries its join starts again.
-    pub(in crate::state::coordinator) fn drop_topology_notes(&mut self) {
+    pub(in crate::coordinator) fn drop_topology_notes(&mut self) {
         self.topology_changes = TopologyChanges::default();
         self.waiting_joins = WaitingJoins::default();
     }
@@ -88,7 +89,7 @@ impl SoftGroup {
 
 /// Measures a member's task offsets after they may have changed, and evicts offsets if all of them exceed the limit. A
 /// member whose offsets are evicted is treated as after a restart.
-pub(in crate::state::coordinator) fn account_task_offsets(
+pub(in crate::coordinator) fn account_task_offsets(
     soft: &mut Soft,
     env: &Env,
     group_id: &GroupId,

@@ -8,10 +8,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::config::GroupConfig;
-use crate::state::coordinator::streams::assignor::{TaskOffsets, is_known_offset, lag};
-use crate::state::coordinator::streams::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
-use crate::types::TimestampMs;
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::TimestampMs;
+
+use crate::coordinator::streams::assignor::{TaskOffsets, is_known_offset, lag};
+use crate::coordinator::streams::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
 
 /// A replica has nothing left to restore if its offset is the same for this many task offset intervals.
 const IDLE_INTERVALS: i64 = 2;
@@ -29,7 +30,7 @@ type Task = (SubtopologyId, i32);
 
 /// The sum of the end offsets of a task's changelogs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::state::coordinator::streams) struct ChangelogEnds {
+pub(in crate::coordinator::streams) struct ChangelogEnds {
     all: i64,
     /// The offset of a complete replica. It stops after the last committed record, or at 0 in a changelog without any.
     with_records: i64,
@@ -38,26 +39,26 @@ pub(in crate::state::coordinator::streams) struct ChangelogEnds {
 }
 
 /// What is known about a member after a heartbeat.
-pub(in crate::state::coordinator::streams) struct Observation<'a> {
-    pub(in crate::state::coordinator::streams) target: &'a Tasks,
-    pub(in crate::state::coordinator::streams) assigned: &'a AssignedTasks,
-    pub(in crate::state::coordinator::streams) offsets: &'a TaskOffsets,
-    pub(in crate::state::coordinator::streams) end_offsets: &'a TaskOffsets,
+pub(in crate::coordinator::streams) struct Observation<'a> {
+    pub(in crate::coordinator::streams) target: &'a Tasks,
+    pub(in crate::coordinator::streams) assigned: &'a AssignedTasks,
+    pub(in crate::coordinator::streams) offsets: &'a TaskOffsets,
+    pub(in crate::coordinator::streams) end_offsets: &'a TaskOffsets,
     /// Whether `offsets` came with this heartbeat.
-    pub(in crate::state::coordinator::streams) are_offsets_new: bool,
+    pub(in crate::coordinator::streams) are_offsets_new: bool,
     /// The end offsets in the broker's logs.
-    pub(in crate::state::coordinator::streams) changelog_ends: &'a BTreeMap<Task, ChangelogEnds>,
+    pub(in crate::coordinator::streams) changelog_ends: &'a BTreeMap<Task, ChangelogEnds>,
 }
 
 /// The progress of the replicas in a member's target assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::state::coordinator::streams) struct Restores {
+pub(in crate::coordinator::streams) struct Restores {
     /// The standby and warm-up tasks that have caught up, or count as such.
-    pub(in crate::state::coordinator::streams) caught_up: TaskSet,
+    pub(in crate::coordinator::streams) caught_up: TaskSet,
     /// The tasks in any role whose lag is too high.
-    pub(in crate::state::coordinator::streams) behind: TaskSet,
+    pub(in crate::coordinator::streams) behind: TaskSet,
     /// The offset and the end offset of each task for which the assignor must not take the reported ones.
-    pub(in crate::state::coordinator::streams) corrections: BTreeMap<Task, (i64, i64)>,
+    pub(in crate::coordinator::streams) corrections: BTreeMap<Task, (i64, i64)>,
     unknown_lags: BTreeMap<Task, UnknownLag>,
     /// The active tasks that have recently been replicas with a known, acceptable lag, and when each was promoted.
     promotions: BTreeMap<Task, TimestampMs>,
@@ -73,7 +74,7 @@ struct UnknownLag {
 
 impl Restores {
     /// Returns the state after a heartbeat.
-    pub(in crate::state::coordinator::streams) fn next(
+    pub(in crate::coordinator::streams) fn next(
         &self,
         seen: &Observation<'_>,
         config: &GroupConfig,
@@ -143,23 +144,19 @@ impl Restores {
 
     /// Whether the assignor has learned something since `before`. That a warm-up lags is what it assumes anyway, and that
     /// a replica is gone is its own doing.
-    pub(in crate::state::coordinator::streams) fn has_news(&self, before: &Self, target: &Tasks) -> bool {
+    pub(in crate::coordinator::streams) fn has_news(&self, before: &Self, target: &Tasks) -> bool {
         let has_restored_active = !before.behind.difference(&self.behind).is_disjoint(&target.active);
         let lags_unexpectedly = !self.behind.difference(&before.behind).is_subset(&target.warmup);
         has_restored_active || lags_unexpectedly || !self.caught_up.is_subset(&before.caught_up)
     }
 
     /// Whether only the passing of time can make the task count as caught up.
-    pub(in crate::state::coordinator::streams) fn is_timed(&self, task: &Task) -> bool {
+    pub(in crate::coordinator::streams) fn is_timed(&self, task: &Task) -> bool {
         self.unknown_lags.contains_key(task)
     }
 
     /// Returns when a task whose lag is unknown counts as caught up, unless its offset changes.
-    pub(in crate::state::coordinator::streams) fn assumed_at(
-        &self,
-        task: &Task,
-        config: &GroupConfig,
-    ) -> Option<TimestampMs> {
+    pub(in crate::coordinator::streams) fn assumed_at(&self, task: &Task, config: &GroupConfig) -> Option<TimestampMs> {
         Some(self.unknown_lags.get(task)?.ends_at(config))
     }
 }
@@ -175,7 +172,7 @@ impl ChangelogEnds {
     }
 
     /// Adds a changelog whose committed records are within `records`.
-    pub(in crate::state::coordinator::streams) fn add(&mut self, records: &Range<i64>, log_end: i64) {
+    pub(in crate::coordinator::streams) fn add(&mut self, records: &Range<i64>, log_end: i64) {
         self.all = self.all.saturating_add(log_end);
         self.trailing = self.trailing.saturating_add(log_end - records.end);
         if !records.is_empty() {

@@ -3,9 +3,10 @@
 //! Such a run is a *probe*. It bumps the group epoch only if the assignment changes, so a probe that was not needed
 //! costs no rebalance. Nothing here has to survive a restart: a group without this state is probed at once.
 
-use crate::config::GroupConfig;
-use crate::state::coordinator::streams::assignor::PendingMoves;
-use crate::types::TimestampMs;
+use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::TimestampMs;
+
+use crate::coordinator::streams::assignor::PendingMoves;
 
 /// The heartbeat intervals after a step by which a member has reported a long restore: one to receive the task, one to
 /// open its stores, and one to report. An active task without a report counts as restored.
@@ -13,15 +14,15 @@ const HEARTBEATS_UNTIL_REPORT: i32 = 3;
 
 /// The last run of a group's assignor.
 #[derive(Debug, Default)]
-pub(in crate::state::coordinator::streams) struct Steps {
+pub(in crate::coordinator::streams) struct Steps {
     /// The moves that remained after it, if the assignor works in steps.
-    pub(in crate::state::coordinator::streams) moves: Option<PendingMoves>,
+    pub(in crate::coordinator::streams) moves: Option<PendingMoves>,
     /// When it started.
     ran_at: Option<TimestampMs>,
     /// The values that it had of the settings whose change does not bump the group epoch.
     settings: (i32, i64),
     /// Whether a member has since reported something that the assignor may act on.
-    pub(in crate::state::coordinator::streams) has_news: bool,
+    pub(in crate::coordinator::streams) has_news: bool,
 }
 
 fn settings(config: &GroupConfig) -> (i32, i64) {
@@ -30,18 +31,18 @@ fn settings(config: &GroupConfig) -> (i32, i64) {
 
 impl Steps {
     /// Records the start of a run. The moves of the last run stay until this one has a result.
-    pub(in crate::state::coordinator::streams) fn begin(&mut self, config: &GroupConfig, now: TimestampMs) {
+    pub(in crate::coordinator::streams) fn begin(&mut self, config: &GroupConfig, now: TimestampMs) {
         self.ran_at = Some(now);
         self.settings = settings(config);
         self.has_news = false;
     }
 
-    pub(in crate::state::coordinator::streams) fn has_pending_moves(&self) -> bool {
+    pub(in crate::coordinator::streams) fn has_pending_moves(&self) -> bool {
         self.moves.as_ref().is_some_and(|moves| *moves != PendingMoves::default())
     }
 
     /// Whether a probe is due. While moves are pending, probes also run without news.
-    pub(in crate::state::coordinator::streams) fn is_probe_due(
+    pub(in crate::coordinator::streams) fn is_probe_due(
         &self,
         works_in_steps: bool,
         config: &GroupConfig,
@@ -65,7 +66,7 @@ impl Steps {
         }
     }
 
-    pub(in crate::state::coordinator::streams) fn is_older_than(&self, ms: i32, now: TimestampMs) -> bool {
+    pub(in crate::coordinator::streams) fn is_older_than(&self, ms: i32, now: TimestampMs) -> bool {
         self.ran_at.is_none_or(|ran_at| ran_at.plus_ms(i64::from(ms)) <= now)
     }
 }

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::config::TopologyUpdates;
-use crate::state::coordinator::streams::topology::diff::TopologyDiff;
-use crate::types::TimestampMs;
+use streamkeeper_base::config::TopologyUpdates;
+use streamkeeper_base::types::TimestampMs;
+
+use crate::coordinator::streams::topology::diff::TopologyDiff;
 
 /// How long an attempt is reported.
 const REPORTED_MS: i64 = 24 * 3_600_000;
@@ -13,20 +14,20 @@ const WAITING_MS: i64 = 60_000;
 
 /// A join with a changed topology. The topology itself is not kept, so the size is bounded.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct TopologyChange {
-    pub(crate) at: TimestampMs,
-    pub(crate) outcome: Outcome,
-    pub(crate) diff: TopologyDiff,
+pub struct TopologyChange {
+    pub at: TimestampMs,
+    pub outcome: Outcome,
+    pub diff: TopologyDiff,
     /// Why the offered topology cannot run on the existing topics.
-    pub(crate) problem: Option<String>,
-    pub(crate) had_live_members: bool,
+    pub problem: Option<String>,
+    pub had_live_members: bool,
     /// Whether the group's override matched the change. `None` if the group had no override.
     pub(crate) override_matches: Option<bool>,
 }
 
 impl TopologyChange {
     /// Says how to get an unsafe change accepted. The code is withheld while live members can still invalidate it.
-    pub(crate) fn override_hint(&self) -> Option<String> {
+    pub fn override_hint(&self) -> Option<String> {
         const KEY: &str = TopologyUpdates::OVERRIDE_KEY;
         let code = self.diff.override_code.as_ref()?;
         let mismatch = match self.override_matches {
@@ -51,7 +52,7 @@ impl TopologyChange {
 
 /// What became of a changed topology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Accepted,
     /// The member retries its join until the group has no live members.
     Waiting,
@@ -67,13 +68,13 @@ pub(crate) enum Outcome {
 
 /// The last accepted change, and the last attempt after it.
 #[derive(Debug, Default)]
-pub(in crate::state::coordinator::streams) struct TopologyChanges {
+pub(in crate::coordinator::streams) struct TopologyChanges {
     accepted: Option<Arc<TopologyChange>>,
     attempted: Option<Arc<TopologyChange>>,
 }
 
 impl TopologyChanges {
-    pub(in crate::state::coordinator::streams) fn record(&mut self, change: Arc<TopologyChange>) {
+    pub(in crate::coordinator::streams) fn record(&mut self, change: Arc<TopologyChange>) {
         if change.outcome == Outcome::Accepted {
             *self = Self { accepted: Some(change), attempted: None };
         } else {
@@ -87,7 +88,7 @@ impl TopologyChanges {
     }
 
     /// Returns the changes that are still reported, newest first.
-    pub(in crate::state::coordinator::streams) fn recent(&self, now: TimestampMs) -> Vec<Arc<TopologyChange>> {
+    pub(in crate::coordinator::streams) fn recent(&self, now: TimestampMs) -> Vec<Arc<TopologyChange>> {
         let changes = self.attempted.iter().chain(&self.accepted);
         changes.filter(|change| now < change.reported_until()).cloned().collect()
     }

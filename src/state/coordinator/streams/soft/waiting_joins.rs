@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::state::coordinator::members::history::truncated_id;
-use crate::types::{MemberId, TimestampMs};
+use streamkeeper_base::types::{MemberId, TimestampMs};
+
+use crate::coordinator::members::history::truncated_id;
 
 /// The maximum number of members whose wait is timed. The wait of any other member starts when there is space.
 const MEMBERS_MAX: usize = 256;
 
 /// The time of each waiting member's first attempt to join.
 #[derive(Debug, Default)]
-pub(in crate::state::coordinator::streams) struct WaitingJoins(BTreeMap<MemberId, TimestampMs>);
+pub(in crate::coordinator::streams) struct WaitingJoins(BTreeMap<MemberId, TimestampMs>);
 
 impl WaitingJoins {
     /// Records an attempt to join. Returns whether the member has been waiting for at least `timeout_ms`.
-    pub(in crate::state::coordinator::streams) fn record_attempt(
+    pub(in crate::coordinator::streams) fn record_attempt(
         &mut self,
         member_id: &MemberId,
         now: TimestampMs,
@@ -37,7 +38,7 @@ impl WaitingJoins {
     }
 
     /// Ends a member's wait.
-    pub(in crate::state::coordinator::streams) fn remove(&mut self, member_id: &MemberId) {
+    pub(in crate::coordinator::streams) fn remove(&mut self, member_id: &MemberId) {
         self.0.remove(&truncated_id(member_id));
     }
 }

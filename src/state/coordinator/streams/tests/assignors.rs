@@ -1,12 +1,12 @@
 //! Tests offloaded assignors, which run outside the coordinator, and warm-up tasks.
 
 use expect_test::expect;
+use streamkeeper_base::config::Config;
+use streamkeeper_protocol::Response;
 
 use super::Script;
-use crate::config::Config;
-use crate::protocol::Response;
-use crate::state::coordinator::Input;
-use crate::state::coordinator::harness::config;
+use crate::coordinator::Input;
+use crate::coordinator::harness::config;
 
 /// Returns broker settings with three assignors. `mine` is a custom assignor, so its computation is offloaded.
 fn settings() -> Config {

@@ -1,16 +1,17 @@
 //! Tests topology descriptions (KIP-1331): which member is asked for one, which updates are accepted, and what
 //! `StreamsGroupDescribe` returns.
 
-use super::script::Script;
-use crate::protocol::messages::streams_group_describe_response::TopologyDescription as ReturnedDescription;
-use crate::protocol::messages::streams_group_topology_description_update_request::{
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::streams_group_describe_response::TopologyDescription as ReturnedDescription;
+use streamkeeper_protocol::messages::streams_group_topology_description_update_request::{
     TopologyDescription, TopologyDescriptionGlobalStore, TopologyDescriptionNode, TopologyDescriptionSubtopology,
 };
-use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupTopologyDescriptionUpdateRequest};
-use crate::protocol::{Response, message};
-use crate::state::coordinator::harness::config;
-use crate::state::coordinator::{Input, Record};
-use crate::types::ErrorCode;
+use streamkeeper_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupTopologyDescriptionUpdateRequest};
+use streamkeeper_protocol::{Response, message};
+
+use super::script::Script;
+use crate::coordinator::harness::config;
+use crate::coordinator::{Input, Record};
 
 const PLUGIN: &str = "group.streams.topology.description.plugin.class";
 // The values of `topology_description_status` in a `StreamsGroupDescribe` response.

@@ -4,8 +4,8 @@
 use expect_test::expect;
 
 use super::script::{Script, check, check_records};
-use crate::state::coordinator::harness::config;
-use crate::state::coordinator::streams::config::{effective_in_draft, group_config};
+use crate::coordinator::harness::config;
+use crate::coordinator::streams::config::{effective_in_draft, group_config};
 
 #[test]
 fn members_join_before_the_topology_is_initialized() {

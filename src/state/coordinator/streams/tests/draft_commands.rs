@@ -1,16 +1,17 @@
 //! Script commands for the draft version of KIP-1071, and formatting of its responses for expected output.
 
-use super::script::Script;
-use super::show;
-use crate::protocol::messages::draft::{
+use streamkeeper_protocol::messages::draft::{
     DescribedGroup, EndpointInfo, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, TopicPartition,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     DraftStreamsGroupDescribeRequest, DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse,
     StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, streams_group_heartbeat_request as released,
 };
-use crate::protocol::{Response, message};
-use crate::state::coordinator::Input;
+use streamkeeper_protocol::{Response, message};
+
+use super::script::Script;
+use super::show;
+use crate::coordinator::Input;
 
 impl Script {
     pub(super) fn draft_heartbeat(&mut self, member: &str, epoch: i32, topology_id: Option<&str>, words: &[&str]) {

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use expect_test::expect;
+use streamkeeper_base::types::GroupId;
 
 use super::Script;
-use crate::state::coordinator::GroupExplanation;
-use crate::state::coordinator::streams::explain::{ExplainedGroup, MemberWait, Outcome};
-use crate::state::coordinator::streams::history::Cause;
-use crate::types::GroupId;
+use crate::coordinator::GroupExplanation;
+use crate::coordinator::streams::explain::{ExplainedGroup, MemberWait, Outcome};
+use crate::coordinator::streams::history::Cause;
 
 pub(super) fn run(script: &mut Script, commands: &str) {
     for command in commands.lines() {

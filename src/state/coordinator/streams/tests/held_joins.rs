@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{Lsn, MemberId};
+use streamkeeper_protocol::Response;
+
 use super::{Script, show};
-use crate::config::Config;
-use crate::protocol::Response;
-use crate::state::coordinator::harness::{InputResult, config};
-use crate::state::coordinator::{Coordinator, Input};
-use crate::state::{ReplyTo, StateMachine};
-use crate::types::{Lsn, MemberId};
+use crate::coordinator::harness::{InputResult, config};
+use crate::coordinator::{Coordinator, Input};
+use crate::{ReplyTo, StateMachine};
 
 const NOTHING: [&str; 0] = [];
 /// The response to a join during the delay, as Kafka sends it.

@@ -1,10 +1,10 @@
 //! Tests static members, members that change process, and the cleanup of removed members and groups.
 
 use expect_test::expect;
+use streamkeeper_base::types::{GroupId, MemberId};
 
 use super::{Script, check, check_records};
-use crate::state::coordinator::{GroupKind, Input, Record, TimerKey};
-use crate::types::{GroupId, MemberId};
+use crate::coordinator::{GroupKind, Input, Record, TimerKey};
 
 #[test]
 fn temporarily_absent_static_member_keeps_its_tasks_until_its_session_expires() {
@@ -315,8 +315,8 @@ fn member_can_get_tasks_still_recorded_for_its_old_process() {
 fn offsets_only_group_becomes_a_streams_group() {
     let mut script = Script::new();
     script.command("topic in 1");
-    script.harness.coordinator.groups.insert("g".into(), crate::state::coordinator::Group::default());
-    script.harness.coordinator.counts.update_label(None, Some(crate::state::coordinator::GroupLabel::Simple));
+    script.harness.coordinator.groups.insert("g".into(), crate::coordinator::Group::default());
+    script.harness.coordinator.counts.update_label(None, Some(crate::coordinator::GroupLabel::Simple));
     assert_eq!(script.command("J A pA"), "J A pA\n  2; A{0:[0]} S{} W{}; eie 0 []\n");
 }
 

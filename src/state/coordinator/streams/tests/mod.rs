@@ -23,7 +23,6 @@ mod records;
 mod responses;
 pub(crate) mod script;
 mod show;
-pub(crate) mod test_support;
 mod timing;
 mod topics;
 mod topology_updates;

@@ -1,16 +1,17 @@
 //! Tests when the assignor takes its next step, and what `explain` says in between.
 
+use streamkeeper_base::types::{ErrorCode, Rng, TopicPartition};
+use streamkeeper_protocol::Response;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatResponse;
+
 use super::Script;
-use crate::protocol::Response;
-use crate::protocol::messages::StreamsGroupHeartbeatResponse;
-use crate::state::coordinator::harness::config;
-use crate::state::coordinator::streams::StreamsGroupState;
-use crate::state::coordinator::streams::assignor::Assignors;
-use crate::state::coordinator::streams::config::group_config;
-use crate::state::coordinator::streams::moves::{self, ExplainedMoves, Lag};
-use crate::state::coordinator::streams::tasks::Role;
-use crate::state::coordinator::{Effect, Input};
-use crate::types::{ErrorCode, Rng, TopicPartition};
+use crate::coordinator::harness::config;
+use crate::coordinator::streams::StreamsGroupState;
+use crate::coordinator::streams::assignor::Assignors;
+use crate::coordinator::streams::config::group_config;
+use crate::coordinator::streams::moves::{self, ExplainedMoves, Lag};
+use crate::coordinator::streams::tasks::Role;
+use crate::coordinator::{Effect, Input};
 
 /// Starts a group in which A runs all tasks and B has just joined. The group epoch is 3.
 fn start(task_count: i32, settings: &[&str]) -> Script {

@@ -8,13 +8,13 @@ use std::fmt::Write as _;
 
 use proptest::prelude::*;
 use proptest::sample::select;
+use streamkeeper_base::types::{CollectMap, GroupId};
+use streamkeeper_protocol::messages::DescribedStreamsGroup;
 
 use super::script::Script;
-use crate::protocol::messages::DescribedStreamsGroup;
-use crate::state::coordinator::Coordinator;
-use crate::state::coordinator::streams::tasks::{AssignedTasks, SubtopologyId, TaskSet};
-use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState, describe};
-use crate::types::{CollectMap, GroupId};
+use crate::coordinator::Coordinator;
+use crate::coordinator::streams::tasks::{AssignedTasks, SubtopologyId, TaskSet};
+use crate::coordinator::streams::{StreamsGroup, StreamsGroupState, describe};
 
 const GROUPS: [&str; 2] = ["g", "h"];
 const MEMBERS: [&str; 5] = ["m0", "m1", "m2", "m3", "m4"];
@@ -292,8 +292,8 @@ fn align_topology(script: &mut Script) {
 /// Returns the next command that each member sends when it behaves correctly.
 fn correct_commands(script: &Script) -> Vec<String> {
     let Some(group) = group(&script.harness.coordinator, &script.group) else { return Vec::new() };
-    let member_command = |(member_id, metadata): (&crate::types::MemberId, &_)| {
-        let metadata: &crate::state::coordinator::streams::records::StreamsGroupMemberMetadataValue = metadata;
+    let member_command = |(member_id, metadata): (&streamkeeper_base::types::MemberId, &_)| {
+        let metadata: &crate::coordinator::streams::records::StreamsGroupMemberMetadataValue = metadata;
         let current = &group.current[member_id];
         if current.member_epoch == -2 {
             let instance = metadata.instance_id.as_ref().unwrap();
@@ -324,7 +324,7 @@ fn check_converged(script: &Script, group: &StreamsGroup) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 4000, ..crate::types::property::seeded(48) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 4000, ..streamkeeper_base::seeded!(48) })]
 
     #[test]
     fn stored_state_matches_memory_and_groups_converge(steps in prop::collection::vec(step(), 1..70)) {

@@ -1,7 +1,7 @@
 //! Tests that the coordinator gives rack-aware assignment its input, and reassigns when that input changes.
 
 use super::Script;
-use crate::state::coordinator::streams::tasks::Tasks;
+use crate::coordinator::streams::tasks::Tasks;
 
 /// Starts a group with one stateful task, which A runs, and one standby.
 fn start() -> Script {

@@ -27,20 +27,21 @@
 use std::fmt::Write as _;
 
 use expect_test::Expect;
-
-use super::show;
-use crate::config::Config;
-use crate::protocol::messages::streams_group_heartbeat_request::{
-    CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
+use streamkeeper_base::config::Config;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{
+    Endpoint, KeyValue, TaskIds, TaskOffset, Topology,
 };
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     DeleteGroupsRequest, ListGroupsRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
 };
-use crate::protocol::{Response, StrBytes, message};
-use crate::state::coordinator::harness::{Harness, config};
-use crate::state::coordinator::members::offset_rules::Committer;
-use crate::state::coordinator::streams::assignor::built_in;
-use crate::state::coordinator::{AssignmentTask, Assignors, Computed, Input};
+use streamkeeper_protocol::{Response, StrBytes, message};
+
+use super::show;
+use crate::coordinator::harness::{Harness, config};
+use crate::coordinator::members::offset_rules::Committer;
+use crate::coordinator::streams::assignor::built_in;
+pub(crate) use crate::coordinator::streams::test_support::parse_topology;
+use crate::coordinator::{AssignmentTask, Assignors, Computed, Input};
 
 /// Runs a script with no initial rebalance delay and no assignment interval, the settings used for the Kafka traces.
 pub(super) fn check(script: &str, expected: Expect) {
@@ -204,7 +205,7 @@ impl Script {
         }
     }
 
-    pub(super) fn print_records(&mut self, records: &[crate::state::coordinator::Record]) {
+    pub(super) fn print_records(&mut self, records: &[crate::coordinator::Record]) {
         if self.shows_records {
             for record in records {
                 let line = show::record(record);
@@ -232,7 +233,7 @@ impl Script {
 
     fn fail_topics(&mut self, text: &str) {
         for effect in std::mem::take(&mut self.harness.effects) {
-            let crate::state::coordinator::Effect::CreateInternalTopics { group, topics } = effect else { continue };
+            let crate::coordinator::Effect::CreateInternalTopics { group, topics } = effect else { continue };
             let outcome = topics.into_iter().map(|topic| (topic.name, Some(text.to_owned()))).collect();
             self.harness.input(Input::InternalTopicsCreated { group, outcome });
         }
@@ -274,7 +275,7 @@ impl Script {
         self.print_records(&input_result.records);
     }
 
-    pub(super) fn streams_group(&self) -> &crate::state::coordinator::streams::StreamsGroup {
+    pub(super) fn streams_group(&self) -> &crate::coordinator::streams::StreamsGroup {
         self.harness.coordinator.streams_group(&self.group).expect("a streams group")
     }
 
@@ -365,58 +366,4 @@ fn parse_offsets(text: &str) -> Vec<TaskOffset> {
         })
     };
     if text.is_empty() { Vec::new() } else { text.split(';').map(parse).collect() }
-}
-
-/// Parses a topology such as `epoch=1 0: source=a,b copartition=s0,s1 changelog=c 1: repartition=r/3`.
-pub(crate) fn parse_topology(words: &[&str]) -> Topology {
-    let mut topology = Topology::default();
-    for word in words {
-        if let Some(id) = word.strip_suffix(':') {
-            topology.subtopologies.push(message!(Subtopology { subtopology_id: id.into() }));
-            continue;
-        }
-        let (key, value) = word.split_once('=').unwrap();
-        if key == "epoch" {
-            topology.epoch = value.parse().unwrap();
-            continue;
-        }
-        let subtopology = topology.subtopologies.last_mut().unwrap();
-        let names = || value.split(',').map(StrBytes::from);
-        let infos = || value.split(',').map(parse_topic_info);
-        match key {
-            "source" => subtopology.source_topics.extend(names()),
-            "regex" => subtopology.source_topic_regex.extend(names()),
-            "sink" => subtopology.repartition_sink_topics.extend(names()),
-            "repartition" => subtopology.repartition_source_topics.extend(infos()),
-            "changelog" => subtopology.state_changelog_topics.extend(infos()),
-            "copartition" => subtopology.copartition_groups.push(parse_copartition_group(value)),
-            other => panic!("no such topology option: {other}"),
-        }
-    }
-    topology
-}
-
-/// Parses `name` or `name/3`, where 3 is the partition count. The default count is 0, which means undefined.
-/// `name+key=value` adds a config, and `name*3` sets the replication factor.
-fn parse_topic_info(text: &str) -> TopicInfo {
-    let name_and_replicas = text.split_once('*').and_then(|(name, count)| Some((name, count.parse().ok()?)));
-    let (text, replicas) = name_and_replicas.unwrap_or((text, 0));
-    let (text, config) = text.split_once('+').unwrap_or((text, ""));
-    let config = config.split_once('=').map(|(key, value)| message!(KeyValue { key: key.into(), value: value.into() }));
-    let name_and_count = text.split_once('/').and_then(|(name, count)| Some((name, count.parse().ok()?)));
-    let (name, partitions) = name_and_count.unwrap_or((text, 0));
-    message!(TopicInfo {
-        name: name.into(),
-        partitions: partitions,
-        replication_factor: replicas,
-        topic_configs: config.into_iter().collect()
-    })
-}
-
-/// Parses topic indexes such as `s0,r1`, where `s` marks a source topic and `r` a repartition source topic.
-fn parse_copartition_group(text: &str) -> CopartitionGroup {
-    let indexes = |kind: char| -> Vec<i16> {
-        text.split(',').filter_map(|index| index.strip_prefix(kind)).map(|index| index.parse().unwrap()).collect()
-    };
-    message!(CopartitionGroup { source_topics: indexes('s'), repartition_source_topics: indexes('r') })
 }

@@ -2,14 +2,17 @@
 
 use std::fmt::Write as _;
 
-use crate::protocol::messages::streams_group_heartbeat_response::{EndpointToPartitions, TaskIds, TopicPartition};
-use crate::protocol::messages::{
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_protocol::messages::streams_group_heartbeat_response::{
+    EndpointToPartitions, TaskIds, TopicPartition,
+};
+use streamkeeper_protocol::messages::{
     DescribedStreamsGroup, StreamsGroupHeartbeatResponse, streams_group_describe_response as describe,
 };
-use crate::state::coordinator::streams::reconcile::MemberState;
-use crate::state::coordinator::streams::tasks::{ActiveTasks, TaskSet, Tasks};
-use crate::state::coordinator::{Effect, Record, TimerKey};
-use crate::types::ErrorCode;
+
+use crate::coordinator::streams::reconcile::MemberState;
+use crate::coordinator::streams::tasks::{ActiveTasks, TaskSet, Tasks};
+use crate::coordinator::{Effect, Record, TimerKey};
 
 pub(super) fn error_name(code: i16) -> &'static str {
     ErrorCode::from_code(code).unwrap().name()

@@ -1,9 +1,9 @@
 //! Tests the initial rebalance delay, the assignment interval, and session and rebalance timeouts.
 
 use expect_test::expect;
+use streamkeeper_base::config::Config;
 
 use super::{Script, check, check_records};
-use crate::config::Config;
 
 #[test]
 fn initial_delay_applies_each_time_an_empty_group_gets_a_member() {

@@ -2,12 +2,12 @@
 //! that need a new assignment.
 
 use expect_test::expect;
+use streamkeeper_protocol::messages::{StreamsGroupDescribeRequest, streams_group_describe_response as describe};
+use streamkeeper_protocol::{Response, StrBytes, message};
 
 use super::{Script, check, check_records};
-use crate::protocol::messages::{StreamsGroupDescribeRequest, streams_group_describe_response as describe};
-use crate::protocol::{Response, StrBytes, message};
-use crate::state::coordinator::Input;
-use crate::state::coordinator::harness::config;
+use crate::coordinator::Input;
+use crate::coordinator::harness::config;
 
 #[test]
 fn internal_topics_are_requested_once_and_a_failure_is_reported_for_two_heartbeat_intervals() {

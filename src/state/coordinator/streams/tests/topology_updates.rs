@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use expect_test::expect;
+use streamkeeper_base::types::{Authorizer, Principal};
+use streamkeeper_protocol::Response;
 
 use super::{Script, check};
-use crate::protocol::Response;
-use crate::state::coordinator::Input;
-use crate::state::coordinator::harness::config;
-use crate::types::{Authorizer, Principal};
+use crate::coordinator::Input;
+use crate::coordinator::harness::config;
 
 /// Runs `commands` without output, and returns a script that prints the records of later commands.
 fn records_after(commands: &str) -> Script {
@@ -61,7 +61,7 @@ fn empty_group_takes_a_changed_topology_and_a_rollback() {
 
 #[test]
 fn default_and_dev_mode_reject_a_changed_topology() {
-    for mut script in [Script::new(), Script::with_config(crate::config::Config::dev())] {
+    for mut script in [Script::new(), Script::with_config(streamkeeper_base::config::Config::dev())] {
         for command in ["topic in 2", "J A pA", "L A", "topology 0: source=in changelog=counts"] {
             script.command(command);
         }

@@ -1,10 +1,11 @@
 //! Tests the fast path for heartbeats that change nothing. Whenever it is taken, it compares itself with the full path.
 
+use streamkeeper_base::types::{Authorizer, Rng};
+
 use super::Script;
-use crate::state::coordinator::harness::config;
-use crate::state::coordinator::streams::heartbeat::unchanged::try_decide;
-use crate::state::{ReplyTo, RequestContext};
-use crate::types::{Authorizer, Rng};
+use crate::coordinator::harness::config;
+use crate::coordinator::streams::heartbeat::unchanged::try_decide;
+use crate::{ReplyTo, RequestContext};
 
 /// The words of a heartbeat that repeats what the member was last sent.
 fn plain_heartbeat(script: &Script, member: &str) -> Option<(i32, String)> {

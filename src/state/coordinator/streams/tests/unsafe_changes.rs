@@ -1,9 +1,10 @@
 //! Tests which topology changes `when-empty` rejects as unsafe, the same check of a first topology, and the
 //! override.
 
+use streamkeeper_base::types::Lsn;
+
 use super::Script;
 use super::explain::{explain, run};
-use crate::types::Lsn;
 
 const UNSAFE: &str = "STREAMS_INVALID_TOPOLOGY The changed topology may lose or mix data.";
 

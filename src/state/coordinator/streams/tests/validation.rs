@@ -2,14 +2,14 @@
 //! state. The test name prefixes (A3 to F3) number the checks in the order Kafka runs them.
 
 use expect_test::expect;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
+use streamkeeper_protocol::{Response, message};
 
 use super::script::parse_topology;
 use super::{Script, check, check_records, show};
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
-use crate::protocol::{Response, message};
-use crate::state::coordinator::Input;
-use crate::state::coordinator::harness::config;
+use crate::coordinator::Input;
+use crate::coordinator::harness::config;
 
 /// A modification to apply to a valid request.
 type Edit = fn(&mut StreamsGroupHeartbeatRequest);
@@ -243,7 +243,7 @@ fn c1_and_c2_heartbeat_needs_a_streams_group() {
     assert_eq!(temporary_leave, "GROUP_ID_NOT_FOUND Group g not found.");
 
     // A group that only has committed offsets.
-    script.harness.coordinator.groups.insert("g".into(), crate::state::coordinator::Group::default());
+    script.harness.coordinator.groups.insert("g".into(), crate::coordinator::Group::default());
     assert_eq!(send(&mut script, 2, |_| ()), "GROUP_ID_NOT_FOUND Group g is not a streams group.");
     assert_eq!(send(&mut script, -1, |_| ()), "GROUP_ID_NOT_FOUND Group g is not a streams group.");
     script.harness.coordinator.groups.clear();

@@ -7,37 +7,37 @@ use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault};
 
 use crc32c::Crc32cHasher;
+use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use streamkeeper_base::types::{CollectMap, MetadataImage, TopicName};
 
 use super::hazards::{self, Hazard};
 use super::indexed::{Indexed, TopicRole};
 use super::topic_offsets::TopicOffsets;
-use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
-use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
-use crate::types::{CollectMap, MetadataImage, TopicName};
+use crate::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
+use crate::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 
 /// The maximum number of entries in each list of a [`TopologyDiff`]. Further entries are only counted.
 const ENTRIES_MAX: usize = 200;
 
 /// How two topologies differ, and which data the change may lose or mix.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct TopologyDiff {
-    pub(crate) differences: Bounded<Difference>,
-    pub(crate) hazards: Bounded<Hazard>,
+pub struct TopologyDiff {
+    pub differences: Bounded<Difference>,
+    pub hazards: Bounded<Hazard>,
     /// Identifies the two topologies, the application's last run and the data at stake. `None` without hazards.
     pub(crate) override_code: Option<String>,
 }
 
 /// The first entries of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Bounded<T> {
-    pub(crate) first: Vec<T>,
-    pub(crate) omitted_count: usize,
+pub struct Bounded<T> {
+    pub first: Vec<T>,
+    pub omitted_count: usize,
 }
 
 /// One difference between two topologies. Long subtopology ids and settings are abbreviated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Difference {
+pub enum Difference {
     /// An internal topic exists with another partition count than the topology needs.
     PartitionCount {
         topic: TopicName,

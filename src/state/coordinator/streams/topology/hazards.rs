@@ -7,22 +7,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use streamkeeper_base::types::{CollectMap, MetadataImage, TopicName};
+
 use super::indexed::{Indexed, TopicRole};
 use super::topic_offsets::TopicOffsets;
-use crate::types::{CollectMap, MetadataImage, TopicName};
 
 /// The configs that Kafka Streams derives from a store's type and window size.
 const STORE_CONFIGS: [&str; 3] = ["cleanup.policy", "retention.ms", "min.compaction.lag.ms"];
 
 /// A topic whose data a topology change may lose or mix. One is enough to reject the change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Hazard {
+pub struct Hazard {
     pub(crate) topic: TopicName,
-    pub(crate) kind: HazardKind,
+    pub kind: HazardKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HazardKind {
+pub enum HazardKind {
     /// The new topology lacks the changelog.
     Dropped,
     /// Other topics feed the changelog's subtopology.

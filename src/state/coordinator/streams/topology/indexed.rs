@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
-use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
-use crate::types::{CollectMap, MetadataImage, TopicName};
+use streamkeeper_base::types::{CollectMap, MetadataImage, TopicName};
+
+use crate::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
+use crate::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 
 /// How a subtopology uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum TopicRole {
+pub enum TopicRole {
     Source,
     RepartitionSink,
     RepartitionSource,

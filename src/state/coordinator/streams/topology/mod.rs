@@ -10,13 +10,14 @@ pub(super) mod topic_offsets;
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::{ErrorCode, TopicName};
+use streamkeeper_protocol::StrBytes;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request as wire;
+
 use super::records::{CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicInfo};
-use crate::protocol::StrBytes;
-use crate::protocol::messages::streams_group_heartbeat_request as wire;
-use crate::state::Limits;
-use crate::state::coordinator::error::GroupError;
-use crate::state::limits::TOPOLOGY_ELEMENTS_MAX;
-use crate::types::{ErrorCode, TopicName};
+use crate::Limits;
+use crate::coordinator::error::GroupError;
+use crate::limits::TOPOLOGY_ELEMENTS_MAX;
 
 /// A subtopology id is compared several times for each of its tasks. Kafka Streams uses small numbers.
 const ID_BYTES_MAX: usize = 255;
@@ -61,7 +62,7 @@ pub(crate) fn changelog_with_partitions(topology: &wire::Topology) -> Option<(St
 }
 
 /// Returns every topic name in the topology, including duplicates, for name validation and authorization.
-pub(crate) fn all_topic_names(topology: &wire::Topology) -> impl Iterator<Item = &str> {
+pub fn all_topic_names(topology: &wire::Topology) -> impl Iterator<Item = &str> {
     topology.subtopologies.iter().flat_map(|subtopology| {
         let infos = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
         let names = subtopology.source_topics.iter().chain(&subtopology.repartition_sink_topics);

@@ -1,7 +1,8 @@
 //! Tests for stateless topology validation and for the stored form.
 
+use streamkeeper_protocol::{StrBytes, message};
+
 use super::*;
-use crate::protocol::{StrBytes, message};
 
 fn names(names: &[&str]) -> Vec<StrBytes> {
     names.iter().map(|name| StrBytes::from(*name)).collect()

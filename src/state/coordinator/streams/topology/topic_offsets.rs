@@ -3,20 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use streamkeeper_base::types::{Lsn, TopicName, TopicPartition};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+
 use super::{check_size, from_wire, is_same};
-use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::Env;
-use crate::state::coordinator::Coordinator;
-use crate::state::coordinator::streams::records::Subtopology;
-use crate::types::{Lsn, TopicName, TopicPartition};
+use crate::Env;
+use crate::coordinator::Coordinator;
+use crate::coordinator::streams::records::Subtopology;
 
 /// The offsets of the internal and source topics of two topologies.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct TopicOffsets {
+pub struct TopicOffsets {
     /// The group's LSN before the offsets were read, if they were read outside the sequencer. They are stale if the
     /// group has changed since.
-    pub(crate) group_lsn: Option<Lsn>,
+    pub group_lsn: Option<Lsn>,
     topics: BTreeMap<TopicName, OffsetSums>,
     has_commits: bool,
 }
@@ -33,7 +34,7 @@ pub(super) struct OffsetSums {
 }
 
 impl TopicOffsets {
-    pub(crate) fn add_partition(&mut self, topic: &TopicName, log: Range<i64>, committed: Option<i64>) {
+    pub fn add_partition(&mut self, topic: &TopicName, log: Range<i64>, committed: Option<i64>) {
         let position = committed.filter(|offset| (log.start..=log.end).contains(offset)).unwrap_or(log.start);
         self.has_commits |= committed.is_some();
         let sums = self.topics.entry(topic.clone()).or_default();
@@ -88,7 +89,7 @@ impl Coordinator {
     }
 
     /// Reads the offsets of [`Coordinator::topics_to_inspect`], in a runtime that has the logs.
-    pub(crate) fn read_topic_offsets(
+    pub fn read_topic_offsets(
         &self,
         env: &Env,
         request: &StreamsGroupHeartbeatRequest,

@@ -6,19 +6,20 @@
 
 mod wire;
 
+use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_protocol::messages::{
+    DescribedStreamsGroup, StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
+};
+
 use super::StreamsGroup;
 use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
 use super::records::{
     StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTopologyDescriptionValue,
 };
-use crate::protocol::messages::{
-    DescribedStreamsGroup, StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
-};
-use crate::state::coordinator::members::epochs::unknown_member;
-use crate::state::coordinator::members::validation::{check_not_blank, invalid};
-use crate::state::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Record, Soft};
-use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId};
+use crate::coordinator::members::epochs::unknown_member;
+use crate::coordinator::members::validation::{check_not_blank, invalid};
+use crate::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Record, Soft};
+use crate::{Decision, Env, RequestContext};
 
 /// The first heartbeat version whose response can request a description.
 const FIRST_VERSION_WITH_DESCRIPTION: i16 = 1;
@@ -57,7 +58,7 @@ pub(super) fn is_needed(
 }
 
 /// Handles `StreamsGroupTopologyDescriptionUpdate`.
-pub(in crate::state::coordinator) fn update(
+pub(in crate::coordinator) fn update(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
@@ -152,7 +153,7 @@ fn store(
 
 /// The bytes still available for descriptions in one response.
 #[derive(Debug)]
-pub(in crate::state::coordinator) struct DescriptionBudget(usize);
+pub(in crate::coordinator) struct DescriptionBudget(usize);
 
 impl Default for DescriptionBudget {
     fn default() -> Self {
@@ -162,7 +163,7 @@ impl Default for DescriptionBudget {
 
 impl DescriptionBudget {
     /// Sets the description status of a described group, and attaches the description if it fits the budget.
-    pub(in crate::state::coordinator) fn attach(
+    pub(in crate::coordinator) fn attach(
         &mut self,
         coordinator: &Coordinator,
         env: &Env,

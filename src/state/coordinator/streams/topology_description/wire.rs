@@ -1,12 +1,13 @@
 //! Converts topology descriptions between the wire and stored forms. The request and response schemas define the same
 //! structs as separate types.
 
-use crate::protocol::messages::{
+use streamkeeper_protocol::messages::{
     streams_group_describe_response as response, streams_group_topology_description_update_request as request,
 };
-use crate::protocol::{StrBytes, message};
-use crate::state::coordinator::GroupError;
-use crate::state::coordinator::streams::records::{
+use streamkeeper_protocol::{StrBytes, message};
+
+use crate::coordinator::GroupError;
+use crate::coordinator::streams::records::{
     GlobalStoreDescription, NodeDescription, StreamsGroupTopologyDescriptionValue, SubtopologyDescription,
 };
 

@@ -7,9 +7,10 @@ mod balance;
 
 use std::collections::BTreeSet;
 
+use streamkeeper_base::types::TopicId;
+
 use super::{Assignment, GroupSpec, subscribers};
-use crate::state::coordinator::consumer::Partitions;
-use crate::types::TopicId;
+use crate::coordinator::consumer::Partitions;
 
 pub(super) fn assign(group: &GroupSpec<'_>) -> Assignment {
     let mut ownership = Ownership::new(group);

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::state::coordinator::streams::assignor::MemberSpec;
-use crate::state::coordinator::streams::assignor::index::{
+use crate::coordinator::streams::assignor::MemberSpec;
+use crate::coordinator::streams::assignor::index::{
     GroupIndex, Idx, IndexVec, LocationIdx, ProcessIdx, TagIdx, ValueIdx,
 };
 

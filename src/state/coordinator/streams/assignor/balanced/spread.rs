@@ -10,9 +10,7 @@ use std::cmp::Ordering;
 
 use super::Placement;
 use super::locations::Locations;
-use crate::state::coordinator::streams::assignor::index::{
-    Idx, IndexVec, LocationIdx, ProcessIdx, TagIdx, TaskIdx, ValueIdx,
-};
+use crate::coordinator::streams::assignor::index::{Idx, IndexVec, LocationIdx, ProcessIdx, TagIdx, TaskIdx, ValueIdx};
 
 /// For each tag, the number of values that a task's replicas are certain to cover. A replica that lacks the tag may be
 /// anywhere, so it adds nothing, but the number is at least 1.

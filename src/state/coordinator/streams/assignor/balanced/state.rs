@@ -2,11 +2,9 @@
 
 use std::cmp::Reverse;
 
-use crate::state::coordinator::streams::assignor::index::{
-    ByTask, GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx,
-};
-use crate::state::coordinator::streams::assignor::{AssignmentSettings, is_known_offset, lag};
-use crate::state::coordinator::streams::tasks::{Role, Tasks};
+use crate::coordinator::streams::assignor::index::{ByTask, GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::assignor::{AssignmentSettings, is_known_offset, lag};
+use crate::coordinator::streams::tasks::{Role, Tasks};
 
 /// The offset of a replica that a member holds without reporting an offset, if the task has lost its active replica.
 /// Otherwise such a replica has offset 0, because it may just have been assigned.

@@ -13,9 +13,9 @@ use std::collections::BinaryHeap;
 use super::Placement;
 use super::state::{GroupState, Progress, Replica};
 use super::step::Step;
-use crate::state::coordinator::streams::assignor::Assignment;
-use crate::state::coordinator::streams::assignor::index::{IndexVec, MemberIdx, ProcessIdx, TaskIdx};
-use crate::state::coordinator::streams::tasks::{Role, Tasks};
+use crate::coordinator::streams::assignor::Assignment;
+use crate::coordinator::streams::assignor::index::{IndexVec, MemberIdx, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::tasks::{Role, Tasks};
 
 /// The number of tasks of each member.
 type Loads = IndexVec<MemberIdx, usize>;

@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use crate::state::coordinator::streams::assignor::MemberSpec;
-use crate::state::coordinator::streams::assignor::index::{ByTask, GroupIndex, IndexVec, MemberIdx, TaskIdx};
+use crate::coordinator::streams::assignor::MemberSpec;
+use crate::coordinator::streams::assignor::index::{ByTask, GroupIndex, IndexVec, MemberIdx, TaskIdx};
 
 /// The previous assignment and the reported task offsets, indexed by task.
 pub(super) struct PreviousAssignment {

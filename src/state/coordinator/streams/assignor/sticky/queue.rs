@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use crate::state::coordinator::streams::assignor::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx};
+use crate::coordinator::streams::assignor::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx};
 
 /// The load of a process in tasks per member. It is kept as a fraction so that comparisons are exact.
 #[derive(Clone, Copy, Debug)]

@@ -1,10 +1,8 @@
 //! The members that host each task, while an assignment is built.
 
-use crate::state::coordinator::streams::assignor::Assignment;
-use crate::state::coordinator::streams::assignor::index::{
-    GroupIndex, IndexVec, Member, MemberIdx, ProcessIdx, TaskIdx,
-};
-use crate::state::coordinator::streams::tasks::Tasks;
+use crate::coordinator::streams::assignor::Assignment;
+use crate::coordinator::streams::assignor::index::{GroupIndex, IndexVec, Member, MemberIdx, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::tasks::Tasks;
 
 /// The active and standby replicas of every task.
 pub(super) struct Replicas<'a> {

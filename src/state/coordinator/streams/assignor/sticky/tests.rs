@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use proptest::prelude::*;
+use streamkeeper_base::types::ProcessId;
 
 use super::*;
-use crate::state::coordinator::streams::assignor::BuiltIn;
-use crate::state::coordinator::streams::assignor::testing::{Group, format_tasks, group};
-use crate::types::ProcessId;
+use crate::coordinator::streams::assignor::BuiltIn;
+use crate::coordinator::streams::assignor::testing::{Group, format_tasks, group};
 
 /// Runs one case and compares the assignment with the case's `gives` or `counts` lines.
 fn check_case(case: &str) {
@@ -174,7 +174,7 @@ fn spread(counts: impl Iterator<Item = usize> + Clone) -> usize {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(256))]
+    #![proptest_config(streamkeeper_base::seeded!(256))]
 
     #[test]
     fn every_task_has_one_owner_and_standbys_in_other_processes(scenario in scenarios()) {

@@ -9,11 +9,11 @@ use std::collections::{BTreeSet, BinaryHeap, VecDeque};
 
 use super::movable::{Entry, Movable, ZoneSet, zone_bit};
 use super::shares::{Level, Shares};
-use crate::state::coordinator::streams::assignor::balanced::Placement;
-use crate::state::coordinator::streams::assignor::balanced::locations::Locations;
-use crate::state::coordinator::streams::assignor::balanced::spread::{Move, MoveCheck};
-use crate::state::coordinator::streams::assignor::balanced::state::{GroupState, Replica};
-use crate::state::coordinator::streams::assignor::index::{Idx, IndexVec, ProcessIdx, TaskIdx, ZoneIdx};
+use crate::coordinator::streams::assignor::balanced::Placement;
+use crate::coordinator::streams::assignor::balanced::locations::Locations;
+use crate::coordinator::streams::assignor::balanced::spread::{Move, MoveCheck};
+use crate::coordinator::streams::assignor::balanced::state::{GroupState, Replica};
+use crate::coordinator::streams::assignor::index::{Idx, IndexVec, ProcessIdx, TaskIdx, ZoneIdx};
 
 /// The number of replicas on each process.
 type Loads = IndexVec<ProcessIdx, usize>;

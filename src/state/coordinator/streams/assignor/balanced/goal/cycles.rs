@@ -2,10 +2,10 @@
 //!
 //! Chains are found one at a time, so a later one may run against an earlier one.
 
-use crate::state::coordinator::streams::assignor::balanced::Placement;
-use crate::state::coordinator::streams::assignor::balanced::spread::Move;
-use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
-use crate::state::coordinator::streams::assignor::index::TaskIdx;
+use crate::coordinator::streams::assignor::balanced::Placement;
+use crate::coordinator::streams::assignor::balanced::spread::Move;
+use crate::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::coordinator::streams::assignor::index::TaskIdx;
 
 /// Returns each of `tasks` whose move is part of a cycle to its best replica. No process's load changes.
 pub(super) fn undo(state: &GroupState<'_>, tasks: &[TaskIdx], placement: &mut Placement) {

@@ -18,7 +18,7 @@ use self::shares::Shares;
 use super::Placement;
 use super::locations::Locations;
 use super::state::GroupState;
-use crate::state::coordinator::streams::assignor::index::{ProcessIdx, TaskIdx};
+use crate::coordinator::streams::assignor::index::{ProcessIdx, TaskIdx};
 
 pub(super) struct Goal {
     pub(super) placement: Placement,

@@ -5,12 +5,12 @@
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 
-use crate::state::coordinator::streams::assignor::balanced::Placement;
-use crate::state::coordinator::streams::assignor::balanced::locations::Locations;
-use crate::state::coordinator::streams::assignor::balanced::spread::Move;
-use crate::state::coordinator::streams::assignor::balanced::state::{GroupState, Replica};
-use crate::state::coordinator::streams::assignor::index::{Idx, IndexVec, ProcessIdx, TaskIdx, ZoneIdx};
-use crate::state::coordinator::streams::tasks::Role;
+use crate::coordinator::streams::assignor::balanced::Placement;
+use crate::coordinator::streams::assignor::balanced::locations::Locations;
+use crate::coordinator::streams::assignor::balanced::spread::Move;
+use crate::coordinator::streams::assignor::balanced::state::{GroupState, Replica};
+use crate::coordinator::streams::assignor::index::{Idx, IndexVec, ProcessIdx, TaskIdx, ZoneIdx};
+use crate::coordinator::streams::tasks::Role;
 
 /// A set of zones, with one bit for each. The zones are the values of the first tag.
 pub(super) type ZoneSet = u32;

@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
-use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
 
 /// The resolution of [`Level::density`].
 const DENSITY_SCALE: u64 = 1 << 20;
@@ -11,7 +11,7 @@ const DENSITY_SCALE: u64 = 1 << 20;
 /// How full a process is with one particular replica. Each further replica has the same level or a higher one, so moves
 /// from higher to lower levels come to an end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::state::coordinator::streams::assignor::balanced) struct Level {
+pub(in crate::coordinator::streams::assignor::balanced) struct Level {
     /// 0 if the process needs the replica for its share, 1 if the replica rounds the share up, and 2 if it is a surplus.
     pub(super) band: u8,
     /// Replicas per thread. It orders the processes that zones keep from reaching their shares.
@@ -25,7 +25,7 @@ struct Share {
     thread_count: usize,
 }
 
-pub(in crate::state::coordinator::streams::assignor::balanced) struct Shares {
+pub(in crate::coordinator::streams::assignor::balanced) struct Shares {
     of_process: IndexVec<ProcessIdx, Share>,
     /// The number of processes whose share must be rounded up.
     remainder: usize,
@@ -68,7 +68,7 @@ impl Shares {
     }
 
     /// Returns the level of the process's replica number `count`, counting from 1.
-    pub(in crate::state::coordinator::streams::assignor::balanced) fn level(
+    pub(in crate::coordinator::streams::assignor::balanced) fn level(
         &self,
         process: ProcessIdx,
         count: usize,

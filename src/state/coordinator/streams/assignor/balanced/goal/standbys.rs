@@ -1,11 +1,11 @@
 //! Places the standbys of each task so that it has the best spread that its active replica allows.
 
-use crate::state::coordinator::streams::assignor::balanced::Placement;
-use crate::state::coordinator::streams::assignor::balanced::locations::Locations;
-use crate::state::coordinator::streams::assignor::balanced::spread::Search;
-use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
-use crate::state::coordinator::streams::assignor::index::{ProcessIdx, TaskIdx};
-use crate::state::coordinator::streams::tasks::Role;
+use crate::coordinator::streams::assignor::balanced::Placement;
+use crate::coordinator::streams::assignor::balanced::locations::Locations;
+use crate::coordinator::streams::assignor::balanced::spread::Search;
+use crate::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::coordinator::streams::assignor::index::{ProcessIdx, TaskIdx};
+use crate::coordinator::streams::tasks::Role;
 
 /// The search budget of a group, and what each stateful task adds to it. The unit is one location examined.
 const BUDGET_BASE: usize = 2_000_000;

@@ -4,10 +4,10 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 
 use super::pace::Shortcuts;
-use crate::state::coordinator::streams::assignor::balanced::goal::Goal;
-use crate::state::coordinator::streams::assignor::balanced::state::{GroupState, Progress, Replica};
-use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
-use crate::state::coordinator::streams::tasks::Role;
+use crate::coordinator::streams::assignor::balanced::goal::Goal;
+use crate::coordinator::streams::assignor::balanced::state::{GroupState, Progress, Replica};
+use crate::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::tasks::Role;
 
 pub(super) struct Choice {
     pub(super) task: TaskIdx,

@@ -10,15 +10,15 @@ mod warmups;
 
 use std::cmp::Reverse;
 
-pub(in crate::state::coordinator::streams::assignor) use self::pace::Pace;
+pub(in crate::coordinator::streams::assignor) use self::pace::Pace;
 use self::pace::Shortcuts;
 use super::Placement;
 use super::goal::Goal;
 use super::spread::{Coverage, Spread};
 use super::state::{GroupState, Progress, Replica};
-use crate::state::coordinator::streams::assignor::PendingMoves;
-use crate::state::coordinator::streams::assignor::index::{GroupIndex, IndexVec, ProcessIdx, TaskIdx};
-use crate::state::coordinator::streams::tasks::Role;
+use crate::coordinator::streams::assignor::PendingMoves;
+use crate::coordinator::streams::assignor::index::{GroupIndex, IndexVec, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::tasks::Role;
 
 /// The next assignment, by process.
 pub(super) struct Step {

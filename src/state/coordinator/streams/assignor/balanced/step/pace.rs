@@ -1,12 +1,12 @@
 //! The cases in which a replica moves without a warm-up: with `sticky`, and if no warm-up is possible.
 
-use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
-use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
-use crate::state::coordinator::streams::assignor::spreads_standbys;
+use crate::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::assignor::spreads_standbys;
 
 /// When a replica moves to a process that lacks its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::state::coordinator::streams::assignor) enum Pace {
+pub(in crate::coordinator::streams::assignor) enum Pace {
     /// At once if a member has joined or the spread improves. Only the moves after a failure wait for a warm-up.
     Sticky,
     /// After a warm-up.

@@ -4,11 +4,11 @@
 //! copy until that process has restored them all. Other processes therefore stand in, and warm-ups finish the move.
 
 use super::pace::Shortcuts;
-use crate::state::coordinator::streams::assignor::balanced::Placement;
-use crate::state::coordinator::streams::assignor::balanced::locations::Locations;
-use crate::state::coordinator::streams::assignor::balanced::state::{GroupState, Progress, Replica};
-use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx};
-use crate::state::coordinator::streams::tasks::Role;
+use crate::coordinator::streams::assignor::balanced::Placement;
+use crate::coordinator::streams::assignor::balanced::locations::Locations;
+use crate::coordinator::streams::assignor::balanced::state::{GroupState, Progress, Replica};
+use crate::coordinator::streams::assignor::index::{IndexVec, ProcessIdx};
+use crate::coordinator::streams::tasks::Role;
 
 /// The number of replicas that each process restores.
 type RestoreCounts = IndexVec<ProcessIdx, usize>;

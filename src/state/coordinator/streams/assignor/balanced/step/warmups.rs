@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 
 use super::restores;
-use crate::state::coordinator::streams::assignor::balanced::Placement;
-use crate::state::coordinator::streams::assignor::balanced::goal::Goal;
-use crate::state::coordinator::streams::assignor::balanced::spread::Coverage;
-use crate::state::coordinator::streams::assignor::balanced::state::GroupState;
-use crate::state::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::assignor::balanced::Placement;
+use crate::coordinator::streams::assignor::balanced::goal::Goal;
+use crate::coordinator::streams::assignor::balanced::spread::Coverage;
+use crate::coordinator::streams::assignor::balanced::state::GroupState;
+use crate::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
 
 /// How urgent a warm-up is. Greater is more urgent, and earlier fields matter more.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

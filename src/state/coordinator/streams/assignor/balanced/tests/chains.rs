@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 
 use super::world::World;
-use crate::state::coordinator::streams::assignor::testing::Group;
-use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn};
+use crate::coordinator::streams::assignor::testing::Group;
+use crate::coordinator::streams::assignor::{Assignment, BuiltIn};
 
 #[derive(Clone, Debug)]
 struct History {
@@ -62,7 +62,7 @@ fn come_to_rest(world: &mut World) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(32))]
+    #![proptest_config(streamkeeper_base::seeded!(32))]
 
     #[test]
     fn no_task_moves_back_and_forth_while_the_warmups_of_its_chain_last(history in histories()) {

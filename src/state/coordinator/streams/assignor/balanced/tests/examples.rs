@@ -5,8 +5,8 @@
 
 use expect_test::{Expect, expect};
 
-use crate::state::coordinator::streams::assignor::BuiltIn;
-use crate::state::coordinator::streams::assignor::testing::{format_assignment, group};
+use crate::coordinator::streams::assignor::BuiltIn;
+use crate::coordinator::streams::assignor::testing::{format_assignment, group};
 
 /// Assigns a group written in the notation of `testdata/sticky.txt` and checks the result. Allows two warm-up tasks and
 /// a recovery lag of 10.

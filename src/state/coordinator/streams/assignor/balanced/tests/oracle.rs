@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::state::coordinator::streams::assignor::{Assignment, GroupSpec};
-use crate::state::coordinator::streams::tasks::{Role, SubtopologyId, Tasks};
-use crate::types::ProcessId;
+use streamkeeper_base::types::ProcessId;
+
+use crate::coordinator::streams::assignor::{Assignment, GroupSpec};
+use crate::coordinator::streams::tasks::{Role, SubtopologyId, Tasks};
 
 pub(super) type Task = (SubtopologyId, i32);
 

@@ -1,13 +1,13 @@
 //! Checks the invariant of a step, and the spread and balance of the goal, over random zones, tags and histories.
 
 use proptest::prelude::*;
+use streamkeeper_base::types::{CollectMap, MemberId, ProcessId};
 
 use super::oracle::{Placement, Task, imbalance, loads, lowest_imbalance, placements, spread};
 use super::world::World;
-use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment};
-use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn, GroupSpec, PendingMoves};
-use crate::state::coordinator::streams::tasks::{TaskSet, Tasks};
-use crate::types::{CollectMap, MemberId, ProcessId};
+use crate::coordinator::streams::assignor::testing::{Group, format_assignment};
+use crate::coordinator::streams::assignor::{Assignment, BuiltIn, GroupSpec, PendingMoves};
+use crate::coordinator::streams::tasks::{TaskSet, Tasks};
 
 const TAGS: [&str; 3] = ["zone", "cluster", "rack"];
 const PROCESS_COUNT: usize = 6;
@@ -233,7 +233,7 @@ fn check_balance(group: &GroupSpec, assignment: &Assignment) -> Result<(), TestC
 }
 
 proptest! {
-    #![proptest_config(crate::types::property::seeded(128))]
+    #![proptest_config(streamkeeper_base::seeded!(128))]
 
     #[test]
     fn no_step_gives_up_a_copy_and_every_history_ends_balanced(

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::{CollectMap, MemberId, ProcessId};
+
 use super::oracle::Task;
-use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment};
-use crate::state::coordinator::streams::assignor::validate::validate;
-use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn, MemberSpec, PendingMoves, TaskOffsets};
-use crate::state::coordinator::streams::tasks::TaskSet;
-use crate::types::{CollectMap, MemberId, ProcessId};
+use crate::coordinator::streams::assignor::testing::{Group, format_assignment};
+use crate::coordinator::streams::assignor::validate::validate;
+use crate::coordinator::streams::assignor::{Assignment, BuiltIn, MemberSpec, PendingMoves, TaskOffsets};
+use crate::coordinator::streams::tasks::TaskSet;
 
 /// The end offset of every changelog.
 const END: i64 = 100;

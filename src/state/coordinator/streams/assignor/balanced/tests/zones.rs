@@ -4,12 +4,12 @@
 #![allow(clippy::needless_pass_by_value, reason = "call sites pass `expect!` by value")]
 
 use expect_test::{Expect, expect};
+use streamkeeper_base::types::CollectMap;
 
 use super::oracle::placements;
-use crate::state::coordinator::streams::assignor::testing::{Group, format_assignment, group};
-use crate::state::coordinator::streams::assignor::validate::validate;
-use crate::state::coordinator::streams::assignor::{Assignment, BuiltIn};
-use crate::types::CollectMap;
+use crate::coordinator::streams::assignor::testing::{Group, format_assignment, group};
+use crate::coordinator::streams::assignor::validate::validate;
+use crate::coordinator::streams::assignor::{Assignment, BuiltIn};
 
 /// Assigns a group that has one standby, the tag `zone` and two warm-up tasks, unless `case` says otherwise.
 fn check_with(assignors: &[BuiltIn], case: &str, expected: Expect) {

@@ -1,0 +1,350 @@
+//! A backup directory, which holds numbered backups of one broker. The backups share their segment files.
+
+use std::collections::BTreeSet;
+use std::fs::{File, TryLockError};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use streamkeeper_base::platform;
+use streamkeeper_storage::disk::{
+    Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private, shell_path,
+};
+use streamkeeper_storage::store::entry_names;
+
+use super::manifest::{
+    COPIES_DIR, FileKind, MANIFESTS_DIR, MARKER, MARKER_TEXT, Manifest, STATES_DIR, StoredFile, manifest_path,
+    twin_path,
+};
+use super::{BackupError, Progress};
+
+/// The name of a manifest while it is written.
+const UNFINISHED_MANIFEST: &str = "unfinished";
+
+/// An open backup directory.
+pub struct BackupDir {
+    pub(super) disk: Arc<dyn Disk>,
+    path: PathBuf,
+    _lock: Option<FileLock>,
+}
+
+impl BackupDir {
+    /// Whether `path` is a backup directory, even one that has lost its marker.
+    pub fn exists(path: &Path) -> bool {
+        path.join(MARKER).is_file() || [MANIFESTS_DIR, STATES_DIR].iter().all(|dir| path.join(dir).is_dir())
+    }
+
+    /// Fails unless `path` is a backup directory, is empty or does not exist.
+    fn check_destination(path: &Path) -> Result<(), BackupError> {
+        if Self::exists(path) {
+            return Ok(());
+        }
+        let names = entry_names(path)?.unwrap_or_default();
+        if names.is_empty() {
+            return Ok(());
+        }
+        let path = path.display();
+        Err(BackupError::Rejected(format!(
+            "{path} is not empty and is not a backup directory; use an empty or new directory"
+        )))
+    }
+
+    /// Opens a directory for adding a backup, and creates it if necessary.
+    pub fn create(path: &Path) -> Result<Self, BackupError> {
+        Self::check_destination(path)?;
+        let marker = path.join(MARKER);
+        private::create_dir_all(path).map_err(BackupError::io("create", path))?;
+        let open = private::options().read(true).write(true).create(true).truncate(false).open(&marker);
+        let mut file = open.map_err(BackupError::io("write", &marker))?;
+        check_lock(&file.try_lock(), path)?;
+        write_marker(&mut file).map_err(BackupError::io("write", &marker))?;
+        Ok(Self {
+            disk: Arc::new(RealDisk::with_supported_syncs()),
+            path: path.to_owned(),
+            _lock: Some(FileLock::new(file)),
+        })
+    }
+
+    /// Opens a directory for reading, which may be on a read-only mount.
+    pub fn open(path: &Path) -> Result<Self, BackupError> {
+        let marker = path.join(MARKER);
+        let lock = match File::open(&marker) {
+            Ok(file) => {
+                check_lock(&file.try_lock_shared(), path)?;
+                Some(FileLock::new(file))
+            }
+            Err(error) if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+                return Err(BackupError::io("open", &marker)(error));
+            }
+            Err(_) if Self::exists(path) => None,
+            Err(_) => {
+                let path = path.display();
+                return Err(BackupError::Rejected(format!(
+                    "{path} is not a backup directory; specify the directory that `streamkeeper backup` wrote"
+                )));
+            }
+        };
+        Ok(Self { disk: Arc::new(RealDisk::with_supported_syncs()), path: path.to_owned(), _lock: lock })
+    }
+
+    #[cfg(test)]
+    pub(super) fn on_disk(disk: Arc<dyn Disk>, path: &Path) -> Self {
+        Self { disk, path: path.to_owned(), _lock: None }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The numbers of the complete backups, oldest first.
+    pub fn numbers(&self) -> Result<Vec<u64>, BackupError> {
+        let paths = self.list(MANIFESTS_DIR)?;
+        Ok(Vec::from_iter(manifest_numbers(paths.into_iter())))
+    }
+
+    /// The numbers of the backups whose manifests have been removed, but whose other files are still there.
+    pub(super) fn discarded_numbers(&self) -> Result<BTreeSet<u64>, BackupError> {
+        let copies = self.list(COPIES_DIR)?;
+        let mut discarded = manifest_numbers(copies.iter().filter_map(|copy| twin_path(copy)));
+        for number in self.numbers()? {
+            discarded.remove(&number);
+        }
+        Ok(discarded)
+    }
+
+    /// Warns about each backup without a manifest, in case the manifest was lost rather than deleted on purpose.
+    pub fn warn_of_discarded(&self, progress: &mut dyn Progress) -> Result<(), BackupError> {
+        for number in self.discarded_numbers()? {
+            let path = self.path.display();
+            progress.warn(&format!(
+                "backup {number} has no manifest, so the next backup deletes it; to keep it, copy \
+                 {path}/{COPIES_DIR}/{number}.json to {path}/{MANIFESTS_DIR}/"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Reads a backup's manifest. Falls back to the copy if the original is unreadable.
+    pub fn manifest(&self, number: u64) -> Result<Manifest, BackupError> {
+        let name = manifest_path(number);
+        let mut manifest = match self.read_manifest(&name) {
+            Ok(manifest) => manifest,
+            Err(error) => self.read_manifest_copy(number).ok_or_else(|| with_advice_to_discard(error, number))?,
+        };
+        manifest.number = number;
+        Ok(manifest)
+    }
+
+    /// Returns `None` if the copy of the backup's manifest is missing or unreadable.
+    pub(super) fn read_manifest_copy(&self, number: u64) -> Option<Manifest> {
+        let copy = twin_path(&manifest_path(number))?;
+        self.read_manifest(&copy).ok()
+    }
+
+    /// Reads the manifest at the relative path `name`.
+    pub(super) fn read_manifest(&self, name: &str) -> Result<Manifest, BackupError> {
+        let path = self.path.join(name);
+        let input = self.read(name).map_err(BackupError::io("open", &path))?;
+        Manifest::decode(input).map_err(|reason| BackupError::Rejected(format!("{} {reason}", path.display())))
+    }
+
+    /// Returns the manifest of backup `number`, or of the newest backup if `number` is `None`. Fails if this version
+    /// cannot restore the backup.
+    pub fn select(&self, number: Option<u64>, progress: &mut dyn Progress) -> Result<Manifest, BackupError> {
+        self.warn_of_discarded(progress)?;
+        let numbers = self.numbers()?;
+        let shown = self.path.display();
+        let Some(newest) = numbers.last() else {
+            return Err(BackupError::Rejected(format!("{shown} has no complete backup")));
+        };
+
+        let number = number.unwrap_or(*newest);
+        if !numbers.contains(&number) {
+            return Err(BackupError::Rejected(format!(
+                "{shown} has no backup {number}; run `streamkeeper backup --list {}`",
+                shell_path(self.path())
+            )));
+        }
+
+        let manifest = self.manifest(number)?;
+        super::manifest::check_restorable(&manifest.origin)?;
+        Ok(manifest)
+    }
+
+    /// Opens the file at the relative path `name`.
+    pub(super) fn read(&self, name: &str) -> io::Result<impl Read + use<>> {
+        self.disk.open(&self.path.join(name), OpenMode::Read).map(Stream::new)
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.disk.exists(&self.path.join(name)).unwrap_or(false)
+    }
+
+    /// Whether a file exists and is long enough.
+    pub(super) fn is_present(&self, file: &StoredFile) -> bool {
+        self.file_len(&file.path) >= Some(file.bytes)
+    }
+
+    pub(super) fn file_len(&self, name: &str) -> Option<u64> {
+        self.disk.open(&self.path.join(name), OpenMode::Read).and_then(|file| file.len()).ok()
+    }
+
+    /// Opens a file for writing, and creates it if necessary. A new file is durable only after
+    /// [`BackupDir::sync_parents`].
+    pub(super) fn write(&self, name: &str) -> Result<FileWriter, BackupError> {
+        let path = self.path.join(name);
+        let file = self.open_or_create(&path).map_err(BackupError::io("write", &path))?;
+        Ok(FileWriter { file, path })
+    }
+
+    fn open_or_create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        match self.disk.open(path, OpenMode::ReadWrite) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                if let Some(dir) = path.parent() {
+                    self.disk.create_dir_all(dir)?;
+                }
+                self.disk.open(path, OpenMode::CreateNew)
+            }
+            opened => opened,
+        }
+    }
+
+    /// Makes the file `to` a copy of the file `from`.
+    pub(super) fn copy_file(&self, from: &str, to: &str) -> Result<(), BackupError> {
+        let source = self.path.join(from);
+        let mut input = self.read(from).map_err(BackupError::io("open", &source))?;
+        let output = self.write(to)?;
+        let mut buffer = Vec::new();
+        let mut position = 0;
+        loop {
+            buffer.clear();
+            input.by_ref().take(WRITEBACK_BYTES).read_to_end(&mut buffer).map_err(BackupError::io("read", &source))?;
+            if buffer.is_empty() {
+                output.truncate(position)?;
+                return output.sync();
+            }
+            output.write_at(&buffer, position)?;
+            position += buffer.len() as u64;
+        }
+    }
+
+    /// Writes the manifest atomically and durably, which completes the backup.
+    pub(super) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
+        let name = manifest_path(manifest.number);
+        let unfinished = format!("{MANIFESTS_DIR}/{UNFINISHED_MANIFEST}");
+        let file = self.write(&unfinished)?;
+        file.truncate(0)?;
+        file.write_at(&manifest.encode(), 0)?;
+        file.sync()?;
+        drop(file);
+        let state = &manifest.state().path;
+        let manifest_copy = twin_path(&name).expect("a manifest has a copy");
+        let state_copy = twin_path(state).expect("a KV store has a copy");
+        self.copy_file(&unfinished, &manifest_copy)?;
+        self.copy_file(state, &state_copy)?;
+        self.sync_parents([manifest_copy.as_str(), state_copy.as_str()])?;
+
+        let from = self.path.join(&unfinished);
+        let to = self.path.join(&name);
+        self.disk.rename(&from, &to).map_err(BackupError::io("write", &to))?;
+        self.sync_parents([name.as_str()])?;
+
+        // Sync the parent too, because the backup directory itself may be new. Ignore errors, because the user may
+        // lack permission to read the parent.
+        if let Ok(path) = std::path::absolute(&self.path)
+            && let Some(parent) = path.parent()
+        {
+            let _ = self.disk.sync_dir(parent);
+        }
+        Ok(())
+    }
+
+    /// The relative paths of the entries in the subdirectory `dir`, if it exists.
+    pub(super) fn list(&self, dir: &str) -> Result<Vec<String>, BackupError> {
+        let path = self.path.join(dir);
+        match self.disk.list(&path) {
+            Ok(entries) => Ok(entries.into_iter().map(|entry| format!("{dir}/{}", entry.name)).collect()),
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+                Ok(Vec::new())
+            }
+            Err(error) => Err(BackupError::io("list", &path)(error)),
+        }
+    }
+
+    pub(super) fn remove(&self, name: &str) -> Result<(), BackupError> {
+        let path = self.path.join(name);
+        self.disk.remove_file(&path).map_err(BackupError::io("remove", &path))
+    }
+
+    /// Syncs the directories above these relative paths, up to the backup directory.
+    pub(super) fn sync_parents<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> Result<(), BackupError> {
+        let dirs: BTreeSet<&Path> = names.into_iter().flat_map(|name| Path::new(name).ancestors().skip(1)).collect();
+        for dir in dirs.into_iter().rev() {
+            let path: PathBuf = self.path.components().chain(dir.components()).collect();
+            self.disk.sync_dir(&path).map_err(BackupError::io("sync", &path))?;
+        }
+        Ok(())
+    }
+}
+
+/// A file in a backup directory that is open for writing.
+pub(super) struct FileWriter {
+    file: Arc<dyn DiskFile>,
+    path: PathBuf,
+}
+
+impl FileWriter {
+    pub(super) fn truncate(&self, bytes: u64) -> Result<(), BackupError> {
+        self.file.set_len(bytes).map_err(BackupError::io("write", &self.path))
+    }
+
+    /// Writes in small pieces and starts write-back after each. If the backup shares a disk with the broker, a large
+    /// backlog would delay the journal's fsyncs.
+    pub(super) fn write_at(&self, bytes: &[u8], mut position: u64) -> Result<(), BackupError> {
+        for piece in bytes.chunks(usize::try_from(WRITEBACK_BYTES).unwrap_or(usize::MAX)) {
+            self.file.write_all_at(piece, position).map_err(BackupError::io("write", &self.path))?;
+            self.file.begin_writeback(position, piece.len() as u64);
+            position += piece.len() as u64;
+        }
+        Ok(())
+    }
+
+    pub(super) fn sync(&self) -> Result<(), BackupError> {
+        self.file.sync_data().map_err(BackupError::io("sync", &self.path))
+    }
+}
+
+/// Extends the error of a corrupt manifest that has no intact copy.
+fn with_advice_to_discard(error: BackupError, number: u64) -> BackupError {
+    let BackupError::Rejected(reason) = error else { return error };
+    BackupError::Rejected(format!("{reason}; backup {number} cannot be restored, and deleting this file discards it"))
+}
+
+fn manifest_numbers(paths: impl Iterator<Item = String>) -> BTreeSet<u64> {
+    let numbers = paths.filter_map(|path| match FileKind::of(&path)? {
+        FileKind::Manifest(number) => Some(number),
+        FileKind::State | FileKind::Segment(_) => None,
+    });
+    numbers.collect()
+}
+
+/// Writes the marker's text. An intact marker is not rewritten, because the disk may be full.
+fn write_marker(file: &mut File) -> io::Result<()> {
+    let mut text = [0; MARKER_TEXT.len()];
+    if file.read_exact(&mut text).is_ok() && text == MARKER_TEXT.as_bytes() {
+        return Ok(());
+    }
+    platform::fs::write_all_at(file, MARKER_TEXT.as_bytes(), 0)?;
+    platform::fs::sync_as_supported(file)
+}
+
+/// Fails if another process holds the lock. Other errors are ignored, so that a file system without locks works.
+fn check_lock(result: &Result<(), TryLockError>, path: &Path) -> Result<(), BackupError> {
+    if let Err(TryLockError::WouldBlock) = result {
+        let path = path.display();
+        return Err(BackupError::Rejected(format!(
+            "{path} is in use by another backup, restore or verify; wait until it has finished"
+        )));
+    }
+    Ok(())
+}

@@ -1,0 +1,130 @@
+//! Backups of a running broker: takes them to a directory or a tar stream, verifies them, and restores a whole data
+//! directory. [`undo`] restores one topic or group into a running broker. `migrations/backups.md` specifies the format.
+//!
+//! A backup consists of the exported KV store, the segment files and a [`Manifest`], which lists the files with their
+//! checksums. The broker's side is `streamkeeper_runtime::backup`.
+//!
+//! # Invariants
+//!
+//! - The manifest is written last. A backup without one is incomplete, and is never restored.
+//! - A manifest lists the KV store and then every segment, with the sizes that the broker has listed.
+//! - A new backup only appends to the files of earlier backups, so their manifests stay valid.
+//! - Rotation keeps the newest backup, and as many backups as were requested.
+//! - A restore discards records only with `--give-up`.
+
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
+
+mod add;
+mod archive;
+mod batches;
+pub mod console;
+mod directory;
+mod history;
+mod lenient;
+mod local;
+mod manifest;
+mod plan;
+mod receiver;
+mod records;
+mod restore;
+mod salvage;
+mod scrub;
+mod source;
+mod stored;
+#[cfg(test)]
+mod tests;
+pub mod undo;
+mod verify;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+pub use archive::write_archive;
+pub use directory::BackupDir;
+pub use local::read_local_access;
+pub(crate) use manifest::Manifest;
+pub(crate) use records::{CommittedBatch, CommittedRecords};
+pub use restore::{RestoreOptions, restore};
+pub(crate) use salvage::Loss;
+pub use scrub::Scrub;
+pub use source::Source;
+pub use stored::StoredBackup;
+pub use verify::verify;
+
+use streamkeeper_runtime::OpenError;
+use streamkeeper_storage::disk::hint;
+use streamkeeper_storage::log::LogError;
+use streamkeeper_storage::store::StoreError;
+
+/// An error taking, verifying or restoring a backup. The message tells the user what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
+    Io { action: &'static str, path: PathBuf, source: io::Error },
+    /// A data directory cannot be created or does not open.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// The operation cannot be carried out, for the reason given in the message.
+    #[error("{0}")]
+    Rejected(String),
+}
+
+impl BackupError {
+    pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io { action, path: path.to_owned(), source }
+    }
+
+    /// Whether access was denied, which points to a mistake by the user rather than to corruption.
+    fn is_permission_denied(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
+    }
+}
+
+impl From<StoreError> for BackupError {
+    fn from(error: StoreError) -> Self {
+        Self::Open(error.into())
+    }
+}
+
+impl From<LogError> for BackupError {
+    fn from(error: LogError) -> Self {
+        Self::Open(error.into())
+    }
+}
+
+/// Receives the progress of a long operation.
+pub trait Progress {
+    /// Starts a phase, such as "copying". `total_bytes` is `None` if it is not known.
+    fn begin(&mut self, phase: &'static str, total_bytes: Option<u64>);
+    /// Reports that `bytes` more have been processed. May sleep, to limit the rate.
+    fn advance(&mut self, bytes: u64);
+    /// Reports a problem that does not fail the operation.
+    fn warn(&mut self, message: &str);
+    /// Reports that a backup has been deleted. `manifest` is `None` if it was unreadable.
+    fn deleted(&mut self, number: u64, manifest: Option<&Manifest>, reason: &str);
+}
+
+/// How to take a backup.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// The number of backups to keep, including the new one. By default, the number that the directory remembers.
+    pub keep: Option<usize>,
+    /// Whether to copy everything instead of reusing the files of the previous backup.
+    pub is_full: bool,
+    /// Whether to read all files back before the backup counts as complete.
+    pub verifies: bool,
+}
+
+/// A backup that has been taken.
+#[derive(Debug)]
+pub struct Summary {
+    pub manifest: Manifest,
+    /// The bytes that were not in an earlier backup.
+    pub copied_bytes: u64,
+    /// The number of corrupt files that were found, on the broker or in the earlier backups.
+    pub corrupt_files: usize,
+}
+
+pub fn rejected(reason: &impl ToString) -> BackupError {
+    BackupError::Rejected(reason.to_string())
+}

@@ -1,0 +1,80 @@
+//! Everything that differs between Linux, macOS and Windows.
+//!
+//! `unix` and `windows` have the same modules with the same items. The comments in `unix` state what an item does, and
+//! those in `windows` only what is different there.
+
+mod listen;
+mod listen_socket;
+pub mod net;
+#[cfg(not(target_os = "linux"))]
+mod not_linux;
+#[cfg(test)]
+mod tests;
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+use std::time::Duration;
+
+#[cfg(unix)]
+pub use unix::fs;
+#[cfg(unix)]
+pub use unix::permissions;
+#[cfg(unix)]
+pub use unix::process;
+#[cfg(unix)]
+pub use unix::signals;
+#[cfg(unix)]
+use unix::sockets;
+#[cfg(unix)]
+pub use unix::system;
+#[cfg(unix)]
+pub use unix::terminal;
+#[cfg(windows)]
+pub use windows::fs;
+#[cfg(windows)]
+pub use windows::permissions;
+#[cfg(windows)]
+pub use windows::process;
+#[cfg(windows)]
+pub use windows::signals;
+#[cfg(windows)]
+use windows::sockets;
+#[cfg(windows)]
+pub use windows::system;
+#[cfg(windows)]
+pub use windows::terminal;
+
+/// An operating system. Logic that takes one as a parameter can be tested on any other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Os {
+    Linux,
+    Mac,
+    Windows,
+}
+
+impl Os {
+    /// The system that this build runs on.
+    pub const CURRENT: Self = if cfg!(windows) {
+        Self::Windows
+    } else if cfg!(target_os = "macos") {
+        Self::Mac
+    } else {
+        Self::Linux
+    };
+}
+
+/// The resources that this process uses. A field is `None` if the system does not report it.
+#[derive(Debug, Default)]
+pub struct Usage {
+    /// User and system time together.
+    pub cpu_time: Option<Duration>,
+    pub resident_bytes: Option<u64>,
+    pub virtual_bytes: Option<u64>,
+    pub open_files: Option<u64>,
+    pub open_files_max: Option<u64>,
+    pub threads: Option<u64>,
+    /// The start of the process, since the Unix epoch.
+    pub start_time: Option<Duration>,
+}

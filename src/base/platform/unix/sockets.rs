@@ -1,0 +1,39 @@
+//! TCP sockets.
+
+use std::io;
+use std::net::SocketAddr;
+
+use tokio::net::{TcpListener, TcpSocket, TcpStream, ToSocketAddrs, lookup_host};
+
+use crate::platform::Os;
+
+const BACKLOG: u32 = 1024;
+
+/// Connects to the first of a host's addresses that accepts.
+pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
+    TcpStream::connect(address).await
+}
+
+/// A host's addresses, in order of preference.
+pub(in crate::platform) async fn resolve(address: impl ToSocketAddrs) -> io::Result<Vec<SocketAddr>> {
+    Ok(lookup_host(address).await?.collect())
+}
+
+/// Binds a socket without listening. `::` includes IPv4. The connections of a closed listener do not block its port.
+pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    // Leave `SO_REUSEADDR` off for an ephemeral port. With the option, macOS may choose a port that another program
+    // holds on an overlapping address.
+    socket.set_reuseaddr(address.port() != 0)?;
+    socket.bind(address)?;
+    Ok(socket)
+}
+
+/// Listens on an address, with only the system's own check that it is free.
+pub(in crate::platform) async fn listen_unchecked(address: SocketAddr) -> io::Result<TcpListener> {
+    // `TcpListener::bind` always sets `SO_REUSEADDR`, which `bind` above avoids for an ephemeral port.
+    if Os::CURRENT == Os::Mac && address.port() == 0 {
+        return bind(address)?.listen(BACKLOG);
+    }
+    TcpListener::bind(address).await
+}

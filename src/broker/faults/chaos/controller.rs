@@ -1,0 +1,242 @@
+//! Decides which run of chaos mode is current, as tests begin and end and the broker is reset.
+
+use std::collections::BTreeMap;
+
+use streamkeeper_protocol::{ApiKey, Request};
+
+use super::exploration::{
+    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max,
+};
+use super::options::{Chaos, ChaosIntensity};
+use super::plan::{ChaosFault, PlannedFault, Replay};
+use super::report::ChaosState;
+use super::run::Run;
+use super::{catalog, deployment};
+use crate::faults::context::Context;
+
+/// The maximum number of tests that can run at once. A further test displaces the oldest.
+const TESTS_MAX: usize = 1_000;
+
+/// A test that has begun.
+pub(crate) struct BegunTest {
+    pub(crate) id: u64,
+    /// Whether the requests are counted from the start again. They are not while another test is running.
+    pub(crate) is_new_run: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Controller {
+    /// `None` if chaos is off and no test is running.
+    pub(super) run: Option<Run>,
+    /// The seed that a replay has replaced until the end of its test.
+    replaced_seed: Option<Chaos>,
+    last_test_id: u64,
+    /// The names of the running tests, by id.
+    tests: BTreeMap<u64, String>,
+    /// Set if `streamkeeper chaos` directs this broker. Its plan then takes the place of any seed.
+    exploration: Option<Exploration>,
+}
+
+impl Controller {
+    /// Whether requests are counted, and may get faults.
+    pub(super) fn is_active(&self) -> bool {
+        self.run.as_ref().is_some_and(|run| run.report.state != ChaosState::Paused)
+    }
+
+    pub(super) const fn is_exploring(&self) -> bool {
+        self.exploration.is_some()
+    }
+
+    pub(super) fn join(&mut self, exploration: Exploration) {
+        self.run = Some(explored_run(&exploration, WHOLE_COMMAND));
+        self.exploration = Some(exploration);
+        self.log(TestEvent::Began(None));
+    }
+
+    /// Starts the schedule of a seed.
+    pub(super) fn start(&mut self, chaos: Chaos) {
+        if self.exploration.is_some() {
+            tracing::info!(seed = chaos.seed, "the seed is not used, because `streamkeeper chaos` chooses the faults");
+            return;
+        }
+        // A fixture sends its seed again after each reset, which must not end a replay.
+        if self.replaced_seed.as_ref() != Some(&chaos) {
+            self.replaced_seed = None;
+            self.run = Some(Run::seeded(chaos));
+        }
+    }
+
+    /// Returns to the broker's own chaos options after a reset. A plan continues, because it covers a whole test.
+    pub(super) fn reset(&mut self, chaos: Option<Chaos>) {
+        let has_plan = self.run.as_ref().is_some_and(|run| !run.is_seeded());
+        if self.exploration.is_some() || (has_plan && !self.tests.is_empty()) {
+            self.set_paused(false);
+        } else {
+            self.run = chaos.map(Run::seeded);
+        }
+    }
+
+    /// Pauses or resumes chaos. Returns false if it is off.
+    pub(super) fn set_paused(&mut self, is_paused: bool) -> bool {
+        let Some(run) = &mut self.run else { return false };
+        if run.report.state == ChaosState::Off {
+            return false;
+        }
+        run.report.state = if is_paused { ChaosState::Paused } else { ChaosState::Running };
+        true
+    }
+
+    pub(super) fn replay(&mut self, faults: Replay) -> Result<(), String> {
+        if self.exploration.is_some() {
+            tracing::info!("the faults are not replayed, because `streamkeeper chaos` chooses the faults");
+            return Ok(());
+        }
+        let run = self.run.get_or_insert_with(Run::counting);
+        let seed = run.report.options.clone();
+        run.replay(faults)?;
+        if seed.is_some() && !self.tests.is_empty() {
+            self.replaced_seed = seed;
+        }
+        Ok(())
+    }
+
+    pub(super) fn begin_test(&mut self, name: String, language: Option<Language>) -> BegunTest {
+        self.last_test_id += 1;
+        let id = self.last_test_id;
+        if self.is_one_test() {
+            return BegunTest { id, is_new_run: false };
+        }
+
+        let is_alone = self.tests.is_empty();
+        if let Some(exploration) = &mut self.exploration {
+            exploration.log(&name, TestEvent::Began(language));
+            if !is_alone {
+                exploration.log(&name, TestEvent::Overlapped);
+            }
+        }
+        if is_alone {
+            self.run = Some(self.run_for_test(&name));
+        }
+        if self.tests.len() == TESTS_MAX {
+            self.tests.pop_first();
+        }
+        self.tests.insert(id, name);
+        BegunTest { id, is_new_run: is_alone }
+    }
+
+    /// Ends a test and its plan. Returns false if no test had this id.
+    pub(super) fn end_test(&mut self, id: u64, outcome: TestOutcome, error: TestError, observed: Observation) -> bool {
+        let Some(name) = self.tests.remove(&id) else { return (1..=self.last_test_id).contains(&id) };
+        if let Some(exploration) = &mut self.exploration {
+            for event in observed.into_events() {
+                exploration.log(&name, event);
+            }
+            if outcome == TestOutcome::Failed {
+                exploration.log(&name, TestEvent::Error(error));
+            }
+            exploration.log(&name, TestEvent::Ended(outcome));
+        }
+        if self.tests.is_empty() {
+            self.run = match &self.exploration {
+                Some(_) => Some(Run::planned(Vec::new())),
+                None => self.run.take().filter(Run::is_seeded).or_else(|| self.replaced_seed.take().map(Run::seeded)),
+            };
+        }
+        true
+    }
+
+    /// Whether a client's requests get no faults. That includes an application that the test is stopping.
+    pub(super) fn spares(&mut self, context: &Context) -> bool {
+        if context.caller.as_ref().is_some_and(|caller| caller.application.is_stopping()) {
+            return true;
+        }
+        let explored = self.exploration.iter().flat_map(|exploration| &exploration.plan.spared);
+        let mut patterns = explored.chain(self.run.iter().flat_map(|run| &run.spared));
+        let Some(pattern) = patterns.find(|pattern| pattern.matches(&context.client_id)) else { return false };
+        if self.is_recording() {
+            self.log(TestEvent::Spared(pattern.clone()));
+        }
+        true
+    }
+
+    /// Logs the faults that apply to a request, if `streamkeeper chaos` is recording.
+    pub(super) fn record(&mut self, request: &Request, context: &Context, number: u64) {
+        if !self.is_recording() {
+            return;
+        }
+        let is_new = |run: &mut Run| context.caller.is_some() && run.active_applications.insert(context.port);
+        if self.run.as_mut().is_some_and(is_new) {
+            self.log(TestEvent::ApplicationActive);
+        }
+        let api = request.api();
+        let limit = recorded_max(api);
+        if number <= limit {
+            let faults = catalog::explored_faults(request, context.version)
+                .into_iter()
+                .chain(self.unseeded_faults(request, context, number));
+            self.log(TestEvent::Request(faults.map(|fault| PlannedFault { api, request: number, fault }).collect()));
+        } else if number == limit + 1 {
+            self.log(TestEvent::Truncated { api: api.name().to_owned(), limit });
+        }
+    }
+
+    fn unseeded_faults(&self, request: &Request, context: &Context, number: u64) -> Vec<ChaosFault> {
+        let (Some(exploration), Some(run)) = (&self.exploration, &self.run) else { return Vec::new() };
+        let may_fail = exploration.plan.fails_any_producer || context.caller.is_some();
+        let mut faults = deployment::explored_faults(request, number, context, run.may_refuse);
+        faults.retain(|fault| may_fail || *fault != ChaosFault::FinalError);
+        faults
+    }
+
+    /// Like [`Self::record`], for the faults that count only the fetches that return records.
+    pub(super) fn record_delivery(&mut self, api: ApiKey, number: u64, faults: &[ChaosFault]) {
+        if number <= recorded_max(api) {
+            let faults = faults.iter().map(|&fault| PlannedFault { api, request: number, fault });
+            self.log_if_recording(TestEvent::Delivery(faults.collect()));
+        }
+    }
+
+    pub(super) fn log_if_recording(&mut self, event: TestEvent) {
+        if self.is_recording() {
+            self.log(event);
+        }
+    }
+
+    /// Logs an event of the oldest running test, if `streamkeeper chaos` directs this broker.
+    pub(super) fn log(&mut self, event: TestEvent) {
+        if let Some(exploration) = &mut self.exploration {
+            let test = self.tests.values().next().map_or(WHOLE_COMMAND, String::as_str);
+            exploration.log(test, event);
+        }
+    }
+
+    pub(super) fn is_recording(&self) -> bool {
+        self.exploration.as_ref().is_some_and(|exploration| exploration.plan.is_recording)
+    }
+
+    fn is_one_test(&self) -> bool {
+        self.exploration.as_ref().is_some_and(|exploration| exploration.plan.is_one_test)
+    }
+
+    /// A seed's schedule starts again with each test, so that the test can be repeated alone.
+    fn run_for_test(&self, name: &str) -> Run {
+        if let Some(exploration) = &self.exploration {
+            return explored_run(exploration, name);
+        }
+        let Some(report) = self.run.as_ref().map(|run| &run.report) else { return Run::counting() };
+        let Some(chaos) = &report.options else { return Run::counting() };
+        let mut run = Run::seeded(chaos.clone());
+        run.report.state = report.state;
+        run
+    }
+}
+
+fn explored_run(exploration: &Exploration, test: &str) -> Run {
+    match exploration.plan.trials.get(test) {
+        None => Run::planned(Vec::new()),
+        Some(Trial::Faults(plan)) => Run::planned(plan.clone()),
+        Some(Trial::Seed { seed, kinds }) => {
+            Run::seeded(Chaos::new(*seed).intensity(ChaosIntensity::High).kinds(kinds.iter().copied()))
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! What a fault knows about the request that it may hit.
+
+use std::sync::Arc;
+
+use streamkeeper_protocol::messages::{FetchRequest, MetadataRequest, MetadataResponse};
+use streamkeeper_runtime::Handle;
+
+use super::applications::Caller;
+
+#[derive(Clone)]
+pub(crate) struct Context {
+    pub(crate) handle: Handle,
+    pub(crate) handlers: Arc<dyn Handlers>,
+    pub(crate) version: i16,
+    pub(crate) frame_bytes: usize,
+    pub(crate) client_id: Arc<str>,
+    pub(crate) client_host: Arc<str>,
+    /// Identifies the client across its connections.
+    pub(crate) client_hash: u64,
+    /// The port advertised to the client.
+    pub(crate) port: u16,
+    /// Lives as long as the connection and its requests.
+    pub(crate) connection: Arc<()>,
+    /// Set on the listener of an application that a test runs.
+    pub(crate) caller: Option<Caller>,
+    /// Whether the client is known to recover from refused connections.
+    pub(crate) tolerates_refusal: bool,
+}
+
+/// The server's answers that faults need. They change nothing.
+pub(crate) trait Handlers: Send + Sync {
+    /// Returns a request that also lists the partitions of its fetch session.
+    fn list_partitions(&self, request: &FetchRequest) -> FetchRequest;
+    fn metadata(&self, request: &MetadataRequest) -> MetadataResponse;
+}

@@ -1,0 +1,352 @@
+//! Fault injection for tests: makes the next requests of an API fail, or delays or drops their responses.
+//!
+//! The server calls this module in `server/connection/faults.rs`.
+//!
+//! # Invariants
+//!
+//! - Nothing here depends on the server. A fault queries it only through [`Handlers`].
+//! - While no fault is pending and chaos is inactive, [`Faults::has_any`] takes no lock.
+//! - At most one pending fault hits a request: the oldest that matches. Chaos intercepts only the other requests.
+//! - At most [`FAULTS_MAX`] faults are pending, and each has passed [`Fault::check`].
+//! - This module only requests a crash, and only one at a time. The server's host executes it.
+//! - The observer records nothing without test control, and it never changes a request or a response.
+
+pub mod applications;
+pub mod chaos;
+mod context;
+mod coordinator;
+mod fault;
+mod follow;
+mod injected;
+mod membership;
+mod observer;
+mod revocation;
+mod selector;
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use applications::Applications;
+use chaos::ChaosControl;
+use chaos::exploration::{Language, Observation, TestError, TestOutcome};
+pub(crate) use context::{Context, Handlers};
+pub(crate) use coordinator::CoordinatorState;
+pub use fault::Fault;
+pub(crate) use fault::{FaultEffect, FaultTarget};
+use injected::Applied;
+pub(crate) use injected::{Handling, Hit, InjectedFault};
+use observer::Observer;
+pub(crate) use observer::ReportScope;
+pub(crate) use observer::{ObservedConnection, ObservedRequest};
+use revocation::Revocations;
+pub(crate) use selector::Selector;
+
+use streamkeeper_base::memory::in_place;
+use streamkeeper_base::types::printable::quoted;
+use streamkeeper_protocol::messages::DeleteTopicsRequest;
+use streamkeeper_protocol::{ApiKey, Request};
+use streamkeeper_runtime::Handle;
+
+/// The maximum number of pending faults, and the number of finished faults that can still be waited for.
+const FAULTS_MAX: usize = 1_000;
+/// The lines of an application's output in a finding of `streamkeeper chaos`.
+const FINDING_LINES_MAX: usize = 15;
+/// How often a wait for a fault checks the applications.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The reason a fault was rejected, or a wait for a fault failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum FaultError {
+    /// The fault's options do not fit together, or the fault can never reach the requested number of hits.
+    #[error("{0}")]
+    Invalid(String),
+    /// Too many faults are pending.
+    #[error("the limit of {FAULTS_MAX} active faults is reached; delete some first")]
+    TooMany,
+    /// No fault has this id.
+    #[error("fault {0} does not exist")]
+    NotFound(u64),
+    /// The wait timed out. The message explains why the fault was not hit.
+    #[error("{0}")]
+    TimedOut(String),
+}
+
+/// The faults that are waiting to be injected.
+#[derive(Debug, Default)]
+pub struct Faults {
+    pending: Mutex<PendingFaults>,
+    /// The number of pending faults, so that requests skip the lock when there are none.
+    count: AtomicUsize,
+    /// Notified when a fault is hit or removed.
+    changed: Notify,
+    /// Decides on the requests that no pending fault affects.
+    pub(crate) chaos: ChaosControl,
+    pub(crate) observer: Observer,
+    pub(crate) applications: Applications,
+    revocations: Revocations,
+}
+
+#[derive(Debug, Default)]
+struct PendingFaults {
+    last_id: u64,
+    /// In the order in which they were added.
+    faults: Vec<Entry>,
+    /// The most recent faults that were used up or removed.
+    finished: VecDeque<Entry>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    id: u64,
+    /// `fault.times` is the number of injections that remain.
+    fault: Fault,
+    hits: u32,
+    /// Why the fault did not match the latest request. A hit clears this.
+    last_miss: Option<String>,
+}
+
+impl Faults {
+    /// Adds a fault after the existing ones and returns its id, or `None` if [`Faults::try_add`] rejects it.
+    pub fn add(&self, fault: Fault) -> Option<u64> {
+        self.try_add(fault).inspect_err(|error| tracing::warn!("a fault was rejected: {error}")).ok()
+    }
+
+    /// Adds a fault after the existing ones and returns its id.
+    ///
+    /// # Errors
+    /// Returns a [`FaultError`] if 1,000 faults are already pending, or if the fault's options do not fit together,
+    /// such as a topic for an API without topics.
+    pub fn try_add(&self, fault: Fault) -> Result<u64, FaultError> {
+        fault.check().map_err(FaultError::Invalid)?;
+        let mut pending = self.pending.lock();
+        if pending.faults.len() >= FAULTS_MAX {
+            return Err(FaultError::TooMany);
+        }
+        pending.last_id += 1;
+        let id = pending.last_id;
+        pending.faults.push(Entry { id, fault, hits: 0, last_miss: None });
+        self.finish(&mut pending, |entry| entry.fault.times == 0);
+        Ok(id)
+    }
+
+    /// Returns the pending faults with their ids. Each fault's `times` is the number of injections that remain.
+    #[must_use]
+    pub fn list(&self) -> Vec<(u64, Fault)> {
+        self.pending.lock().faults.iter().map(|entry| (entry.id, entry.fault.clone())).collect()
+    }
+
+    /// Removes a fault. Returns whether it was pending.
+    pub fn remove(&self, id: u64) -> bool {
+        self.finish(&mut self.pending.lock(), |entry| entry.id == id) > 0
+    }
+
+    /// Removes all pending faults.
+    pub fn clear(&self) {
+        self.finish(&mut self.pending.lock(), |_| true);
+    }
+
+    /// Waits until a fault has affected at least `hits` requests, and returns how many it has affected.
+    ///
+    /// # Errors
+    /// Returns a [`FaultError`] if the fault does not exist or can never reach `hits`, or if `timeout` elapses first.
+    pub async fn wait(&self, id: u64, hits: u32, timeout: Duration) -> Result<u32, FaultError> {
+        let began = Instant::now();
+        loop {
+            let changed = self.changed.notified();
+            let failure = self.applications.failure();
+            let reason = match self.check_hits(id, hits) {
+                Err(FaultError::TimedOut(reason)) => reason,
+                result => return result,
+            };
+            if let Some(failure) = failure {
+                return Err(FaultError::TimedOut(format!("{failure}, and {reason}")));
+            }
+            // The timeout starts again after a fault that stops all progress.
+            let left = timeout.saturating_sub(began.max(self.standstill_end().unwrap_or(began)).elapsed());
+            if left.is_zero() {
+                return Err(FaultError::TimedOut(reason));
+            }
+            let _ = tokio::time::timeout(left.min(CHECK_INTERVAL), changed).await;
+        }
+    }
+
+    /// The result that a wait would have if it ended now. [`FaultError::TimedOut`] means that more hits can still come.
+    fn check_hits(&self, id: u64, wanted: u32) -> Result<u32, FaultError> {
+        let pending = self.pending.lock();
+        let entry = pending.faults.iter().chain(&pending.finished).find(|entry| entry.id == id);
+        let Entry { fault, hits, last_miss, .. } = entry.ok_or(FaultError::NotFound(id))?;
+        if *hits >= wanted {
+            return Ok(*hits);
+        }
+        let progress = format!("fault {id} has {hits} of {wanted} hits");
+        if wanted - hits > fault.times {
+            let left = fault.times;
+            return Err(FaultError::Invalid(format!("{progress} and can affect only {left} more requests")));
+        }
+        let cause = match (last_miss, fault.target) {
+            (Some(miss), _) => miss.clone(),
+            (None, FaultTarget::Api(api)) => format!("no further {} request arrived", api.name()),
+            (None, FaultTarget::Coordinator(_)) => "no further request to a coordinator arrived".to_owned(),
+        };
+        Err(FaultError::TimedOut(format!("{progress}: {cause}")))
+    }
+
+    /// Whether a pending fault or chaos may affect requests of this API.
+    pub(crate) fn has_any(&self, api: ApiKey) -> bool {
+        if self.chaos.covers(api) {
+            return true;
+        }
+        let has_pending = self.count.load(Ordering::Relaxed) > 0;
+        has_pending && self.pending.lock().faults.iter().any(|entry| entry.fault.covers(api))
+    }
+
+    /// Returns the fault that hits a request, if any.
+    pub(crate) async fn intercept(&self, context: &Context, request: Request) -> Option<Hit> {
+        if let Some(hit) = self.take_matching(context, &request) {
+            let is_processed = hit.injected.as_ref().is_none_or(InjectedFault::is_processed);
+            self.chaos.log_preempted(context, request.api(), is_processed);
+            return Some(hit);
+        }
+        self.chaos.intercept(&self.observer, context, &request).await
+    }
+
+    /// Whether an application is restarting, a commit is still failing, or `group` lacks revoked partitions. The stored state
+    /// then proves nothing.
+    pub(crate) fn is_recovering(&self, group: Option<&str>) -> bool {
+        let revocation_end = group.and_then(|group| self.revocations.end(Some(group)));
+        self.recovery_end().max(revocation_end).is_some_and(|end| Instant::now() < end)
+    }
+
+    fn recovery_end(&self) -> Option<Instant> {
+        self.applications.restart_end().max(self.chaos.coordinator_outage_end())
+    }
+
+    /// Whether a member of the group has not finished its revocation in time.
+    pub(crate) fn has_stalled_member(&self, group: &str) -> bool {
+        self.revocations.has_stalled(group)
+    }
+
+    /// The end of the last fault during which an application can make no progress.
+    pub(crate) fn standstill_end(&self) -> Option<Instant> {
+        self.chaos.outage_end().max(self.chaos.refusal_end()).max(self.recovery_end()).max(self.revocations.end(None))
+    }
+
+    /// Waits until the clients have had time to react to the latest fault. A stop before that would hide its effect.
+    pub(crate) async fn await_reaction(&self) {
+        if let Some(end) = self.chaos.reaction_end().max(self.chaos.coordinator_outage_end()) {
+            tokio::time::sleep_until(end).await;
+        }
+        self.revocations.finished().await;
+    }
+
+    /// Waits until no fault of the last requests can disturb what follows.
+    pub(crate) async fn settle(&self) {
+        self.chaos.recovered().await;
+        self.revocations.settle().await;
+    }
+
+    /// Lists the faults since the test began, each with its consequences. The text is empty if there is nothing to
+    /// report. `scope` limits the consequences to those of one test.
+    pub(crate) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> String {
+        in_place(true, || self.observer.report(handle, scope)).text
+    }
+
+    /// Keeps the consequences of faults in topics that are about to be deleted.
+    pub(crate) fn before_deletion(&self, handle: &Handle, request: &DeleteTopicsRequest) {
+        if self.observer.has_faults() {
+            in_place(true, || self.observer.check_before_deletion(handle, request));
+        }
+    }
+
+    /// Begins a test, and returns its id.
+    pub(crate) fn begin_test(&self, name: String, language: Option<Language>) -> u64 {
+        let begun = self.chaos.begin_test(name, language);
+        if begun.is_new_run {
+            self.observer.clear();
+            self.applications.forget_closed();
+        }
+        begun.id
+    }
+
+    /// Ends a test. Returns false if no test had this id. `handle` is `None` if the broker is down.
+    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome, error: TestError, handle: Option<&Handle>) -> bool {
+        self.chaos.end_test(id, outcome, error, self.report_for_exploration(handle))
+    }
+
+    /// Tells `streamkeeper chaos` what the broker observed outside the announced tests.
+    pub(crate) fn end_observation(&self, handle: Option<&Handle>) {
+        self.chaos.log_observed(self.report_for_exploration(handle));
+    }
+
+    /// The report for `streamkeeper chaos`. It is empty unless that command can use it, because it reads the logs.
+    fn report_for_exploration(&self, handle: Option<&Handle>) -> Observation {
+        match handle {
+            Some(handle) if self.chaos.is_exploring() && self.observer.has_faults() => {
+                let mut observed = in_place(true, || self.observer.report(handle, None));
+                observed.text.push_str(&self.applications.output(FINDING_LINES_MAX));
+                observed
+            }
+            _ => Observation::default(),
+        }
+    }
+
+    /// Consumes one occurrence of the first pending fault that matches a request.
+    fn take_matching(&self, context: &Context, request: &Request) -> Option<Hit> {
+        let api = request.api();
+        let mut pending = self.pending.lock();
+        for entry in &mut pending.faults {
+            if !entry.fault.covers(api) {
+                continue;
+            }
+            match entry.hit(context, request) {
+                Ok(Applied { injected, is_hit }) => {
+                    let id =
+                        if is_hit { self.observer.record_hit(entry.id, &entry.fault, context, request) } else { None };
+                    self.finish(&mut pending, |entry| entry.fault.times == 0);
+                    return Some(Hit { id, injected: Some(injected) });
+                }
+                Err(miss) => entry.last_miss = Some(format!("the last {} request {miss}", api.name())),
+            }
+        }
+        None
+    }
+
+    /// Ends the pending faults that meet a condition, and returns how many there were.
+    fn finish(&self, pending: &mut PendingFaults, is_finished: impl Fn(&Entry) -> bool) -> usize {
+        let PendingFaults { faults, finished, .. } = pending;
+        let count = faults.len();
+        for mut entry in faults.extract_if(.., |entry| is_finished(entry)) {
+            entry.fault.times = 0;
+            finished.push_front(entry);
+        }
+        finished.truncate(FAULTS_MAX);
+        self.count.store(faults.len(), Ordering::Relaxed);
+        self.changed.notify_waiters();
+        count - faults.len()
+    }
+}
+
+impl Entry {
+    /// Applies the fault to a request. If the request does not match, the error describes why.
+    fn hit(&mut self, context: &Context, request: &Request) -> Result<Applied, String> {
+        if self.fault.client_id.as_deref().is_some_and(|id| id != &*context.client_id) {
+            return Err(format!("was from client {}", quoted(&context.client_id)));
+        }
+        let split = self.fault.selector.split(context, request)?;
+        let Some(applied) = InjectedFault::apply(&self.fault, context, request, split) else {
+            return Err("had nothing that the error applies to".to_owned());
+        };
+        if applied.is_hit {
+            self.fault.times -= 1;
+            self.hits += 1;
+            self.last_miss = None;
+        }
+        Ok(applied)
+    }
+}

@@ -1,0 +1,159 @@
+//! Warnings about problems that a group's state does not show: a full disk, missing topics, idle members, tags and rising lag.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use streamkeeper_base::types::MetadataImage;
+use streamkeeper_base::types::printable::pluralize;
+use streamkeeper_runtime::Handle;
+use streamkeeper_state::coordinator::GroupType;
+use streamkeeper_state::coordinator::stats::GroupStats;
+use streamkeeper_state::coordinator::streams::stats::StreamsDetails;
+
+use super::{nearest_topic, tags, with_suggestion};
+use crate::http::sampler::LagRise;
+use crate::server::lookups::Lookup;
+
+/// Maximum number of clients named in hints about missing topics.
+const CLIENTS_MAX: usize = 3;
+
+/// Returns all warnings for a group.
+pub(in crate::http) fn for_group(
+    stats: &GroupStats,
+    streams: Option<&StreamsDetails>,
+    rise: Option<LagRise>,
+    handle: &Handle,
+) -> Vec<String> {
+    let mut warnings = Vec::from_iter(about_disk(handle));
+    let image = handle.image();
+    warnings.extend(about_topics(stats, &image));
+    warnings.extend(streams.and_then(|streams| about_uneven_sources(streams, &image)));
+    warnings.extend(idle_members(stats));
+    warnings.extend(streams.into_iter().flat_map(tags::warnings));
+    if let Some(LagRise { from, to, over }) = rise {
+        let seconds = over.as_secs();
+        let no_members_note = if stats.membership.member_count == 0 { ", and the group has no members" } else { "" };
+        warnings.push(format!(
+            "Lag keeps rising: from {from:.0} to {to:.0} in the last {seconds} s of samples{no_members_note}."
+        ));
+    }
+    warnings
+}
+
+/// Returns a warning if the disk is nearly full, which stalls every application that writes or commits.
+pub(in crate::http) fn about_disk(handle: &Handle) -> Option<String> {
+    handle.low_disk_space().map(|low_space| format!("The broker rejects records and commits, because {low_space}."))
+}
+
+/// Returns a warning if a subtopology with tasks reads topics of different partition counts. With the streams protocol,
+/// the 4.4.0 client waits for the lag of the partitions that the smaller topic lacks.
+pub(in crate::http) fn about_uneven_sources(streams: &StreamsDetails, image: &MetadataImage) -> Option<String> {
+    let uneven = streams.subtopologies.iter().find(|subtopology| {
+        let counts: BTreeSet<i32> =
+            subtopology.inputs().filter_map(|name| Some(image.topic(name)?.partition_count)).collect();
+        counts.len() > 1 && streams.task_counts.contains_key(&subtopology.subtopology_id)
+    })?;
+    Some(format!(
+        "Subtopology {} reads topics with different partition counts. Kafka Streams 4.4.0 may never process the extra \
+         partitions, unless max.task.idle.ms=-1.",
+        uneven.subtopology_id
+    ))
+}
+
+/// Returns a short form of the most important warning, for the group list.
+pub(in crate::http) fn summary(stats: &GroupStats, rise: Option<LagRise>) -> Option<String> {
+    let findings = &stats.findings;
+    if let Some(topic) = findings.missing_topics.first.first() {
+        return Some(format!("Topic {} does not exist", display_name(topic)));
+    }
+    if let Some(pattern) = findings.unmatched_regexes.first.first() {
+        return Some(format!("No topic matches {pattern}"));
+    }
+    if rise.is_some() {
+        return Some("Lag keeps rising".to_owned());
+    }
+    match findings.idle_members.count {
+        0 => None,
+        idle => Some(format!("{} without {}s", pluralize(idle, "idle member"), assignment_unit(stats))),
+    }
+}
+
+/// Returns warnings about subscribed topics that do not exist and regexes that match no topic.
+pub(in crate::http) fn about_topics(stats: &GroupStats, image: &MetadataImage) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let missing = &stats.findings.missing_topics;
+    for topic in &missing.first {
+        let text = format!("Topic {} does not exist", display_name(topic));
+        let text = with_suggestion(text, nearest_topic(image, topic).as_deref());
+        warnings.push(format!("{text}."));
+    }
+    if missing.count > missing.first.len() {
+        warnings.push(format!("{} topics are missing in total.", missing.count));
+    }
+
+    for pattern in &stats.findings.unmatched_regexes.first {
+        warnings.push(format!(
+            "No topic matches the regex {pattern}. It must match the entire name of a topic that the member is \
+             authorized to describe."
+        ));
+    }
+    warnings
+}
+
+/// Returns hints for a group that has no members or does not exist. Each hint names a connected client that requests a
+/// missing topic, because that client may be one of the group's consumers.
+pub(in crate::http) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &MetadataImage) -> Vec<String> {
+    let mut missing = BTreeSet::new();
+    for lookup in lookups.iter().filter(|lookup| lookup.prevents_join()) {
+        if let Some(topic) = lookup.missing(image).next() {
+            missing.insert((&lookup.client, topic));
+        }
+    }
+
+    let mut hints = Vec::new();
+    for ((client_id, host), topic) in missing.into_iter().take(CLIENTS_MAX) {
+        let host = host.trim_start_matches('/');
+        let text = format!("Client {client_id} on {host} requests topic {}, which does not exist", display_name(topic));
+        let text = with_suggestion(text, nearest_topic(image, topic).as_deref());
+        hints.push(format!(
+            "{text}. A missing topic can prevent a consumer from joining its group. The client may be \
+             unrelated to this group."
+        ));
+    }
+    hints
+}
+
+fn idle_members(stats: &GroupStats) -> Option<String> {
+    let idle = &stats.findings.idle_members;
+    let subject = match idle.count {
+        0 => return None,
+        1 => format!("Member {} is", idle.listed()),
+        _ => format!("Members {} are", idle.listed()),
+    };
+
+    let unit = assignment_unit(stats);
+    let assigned_count = stats.findings.assigned_count;
+    let member_count = stats.membership.member_count;
+    let reason = if assigned_count == 0 {
+        format!("the group has no {unit}s assigned")
+    } else if assigned_count < member_count {
+        format!("the group has {member_count} members but only {}", pluralize(assigned_count, unit))
+    } else {
+        format!(
+            "the assignor gave all {assigned_count} {unit}s to the other members; check the assignor and the \
+             subscriptions"
+        )
+    };
+    Some(format!("{subject} idle: {reason}."))
+}
+
+/// Quotes a topic name if it has spaces or other characters that are easy to overlook.
+fn display_name(topic: &str) -> String {
+    let is_plain = !topic.is_empty() && topic.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char));
+    if is_plain { topic.to_owned() } else { format!("{topic:?}") }
+}
+
+/// The unit of assignment: "task" or "partition".
+fn assignment_unit(stats: &GroupStats) -> &'static str {
+    if stats.label.group_type() == GroupType::Streams { "task" } else { "partition" }
+}

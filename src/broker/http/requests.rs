@@ -1,0 +1,65 @@
+//! Kafka requests that the broker sends to its own runtime, without a connection and without authorization.
+
+use streamkeeper_base::config::NewTopic;
+use streamkeeper_base::types::{Authorizer, ErrorCode};
+use streamkeeper_protocol::messages::CreateTopicsRequest;
+use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::{Response, message};
+use streamkeeper_runtime::{Handle, Input, Unavailable};
+use streamkeeper_state::{RequestContext, metadata};
+
+const CREATE_TOPICS_VERSION: i16 = 7;
+
+/// A topic that could not be created.
+pub(crate) struct Rejection {
+    pub(crate) name: String,
+    pub(crate) reason: String,
+    pub(crate) already_exists: bool,
+}
+
+/// Submits a request as the runtime input that `input` builds, and waits for the response.
+pub(super) async fn submit<R>(
+    handle: &Handle,
+    version: i16,
+    request: R,
+    input: fn(RequestContext<R>) -> Input,
+) -> Result<Response, Unavailable> {
+    let client_id = "streamkeeper".into();
+    let client_host = "".into();
+    let authorizer = Authorizer::default();
+    let context = |to| RequestContext { to, version, client_id, client_host, authorizer, request };
+    let slot = handle.reserve().await?;
+    slot.submit(|to| input(context(to))).await
+}
+
+/// Creates topics. Returns the first topic that was rejected, if any.
+pub(crate) async fn create_topics(
+    handle: &Handle,
+    topics: &[&NewTopic],
+    validate_only: bool,
+) -> Result<Option<Rejection>, Unavailable> {
+    let topics = topics.iter().copied().map(creatable).collect();
+    let request = message!(CreateTopicsRequest { topics: topics, validate_only: validate_only });
+    let input = |context| Input::Metadata(metadata::Input::CreateTopics(context));
+    let Response::CreateTopics(response) = submit(handle, CREATE_TOPICS_VERSION, request, input).await? else {
+        return Err(Unavailable::unexpected_reply("Response::CreateTopics"));
+    };
+    let rejected = response.topics.iter().find(|topic| topic.error_code != ErrorCode::None.code());
+    Ok(rejected.map(|topic| Rejection {
+        name: topic.name.to_string(),
+        reason: topic.error_message.as_ref().map(ToString::to_string).unwrap_or_default(),
+        already_exists: topic.error_code == ErrorCode::TopicAlreadyExists.code(),
+    }))
+}
+
+fn creatable(topic: &NewTopic) -> CreatableTopic {
+    let config = |(key, value): (&String, &String)| {
+        message!(CreatableTopicConfig { name: key.as_str().into(), value: Some(value.as_str().into()) })
+    };
+    message!(CreatableTopic {
+        name: topic.name.as_str().into(),
+        num_partitions: topic.partition_count.unwrap_or(-1),
+        replication_factor: topic.replication_factor.unwrap_or(-1),
+        configs: topic.configs.iter().map(config).collect(),
+    })
+}

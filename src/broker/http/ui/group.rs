@@ -1,0 +1,180 @@
+//! `/api/group`: the current state of one group.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::groups::GroupRow;
+use super::listing::{ListQuery, Listing};
+pub use super::streams::StreamsView;
+use streamkeeper_base::types::{CollectMap, TopicName};
+use streamkeeper_runtime::Unavailable;
+use streamkeeper_state::coordinator::GroupExplanation;
+use streamkeeper_state::coordinator::stats::GroupDetails;
+
+use super::to_json;
+use crate::http::call::Call;
+use crate::http::explain::{Commands, Explanation, diagnoses, find_group, is_gateway, to_explanation, warnings};
+use crate::http::parameters::{Parameter, ParameterValue, invalid};
+use crate::http::responses::HttpError;
+use crate::http::sampler::{GroupSample, TopicSample};
+use crate::server::lookups;
+
+pub(in crate::http) const ID: Parameter<String> =
+    Parameter::new("id").if_missing("missing parameter 'id': the group id");
+pub(in crate::http) const SORT: Parameter<PartitionOrder> = Parameter::new("sort").default("lag");
+
+#[derive(PartialEq, Eq)]
+pub(in crate::http) enum PartitionOrder {
+    Lag,
+    Name,
+}
+
+impl ParameterValue for PartitionOrder {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        match text {
+            "lag" => Ok(Self::Lag),
+            "name" => Ok(Self::Name),
+            _ => Err(invalid(name, text, "lag or name")),
+        }
+    }
+}
+
+/// The detailed view of a group.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct GroupView {
+    pub summary: GroupRow,
+    /// The explanation's `tasks` field is left empty, because `streams` lists the tasks.
+    pub explanation: Explanation,
+    pub streams: Option<StreamsView>,
+    pub(crate) lag_by_topic: BTreeMap<TopicName, i64>,
+    /// The number of assigned partitions that the lag leaves out: they have records, but no committed offset.
+    #[serde(default)]
+    pub uncommitted_partitions: usize,
+    pub partitions: Listing<PartitionRow>,
+}
+
+/// A partition that is assigned to the group or has a committed offset.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PartitionRow {
+    pub topic: TopicName,
+    pub partition: i32,
+    pub offset: Option<i64>,
+    /// `None` in a gateway.
+    pub end: Option<i64>,
+    pub lag: Option<i64>,
+    /// The members assigned to the partition, as indexes into the explanation's members.
+    pub members: Vec<usize>,
+    /// The lag at each history step, oldest first.
+    pub trail: Vec<f64>,
+}
+
+/// Member indexes by topic and partition.
+type PartitionOwners = BTreeMap<(TopicName, i32), Vec<usize>>;
+
+pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let id = call.get(&ID)?;
+    let list_query = ListQuery::of(call)?;
+    let order = call.get(&SORT)?;
+
+    let ui = &call.context.ui;
+    let running = call.running()?;
+    let handle = &running.handle;
+    let (mut stats, GroupDetails { explained, streams }) = find_group(handle, &id).await?;
+    ui.sampler.mark_viewed(&stats.id);
+    let mut explanation = to_explanation(handle, &id, &explained).ok_or(Unavailable::Panicked)?;
+    let owners = partition_owners(&explained, &explanation);
+    explanation.tasks.clear();
+
+    let image = handle.image();
+    lookups::attribute_missing_topics(&mut stats.findings, &ui.connections.lookups.all(), &image);
+    let rise = ui.sampler.history().lag_rise(&id);
+    explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, handle);
+    explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, &running, &id), handle.now());
+
+    let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
+    let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
+    let existing = names.into_iter().filter_map(|name| image.topic(name));
+    let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect_map();
+    let group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
+
+    let mut rows = partition_rows(&group, owners, &topics, !is_gateway(handle));
+    let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();
+    rows.retain(|row| list_query.matches(&format!("{}-{}", row.topic, row.partition)));
+    if order == PartitionOrder::Lag {
+        rows.sort_by_key(|row| Reverse(row.lag));
+    }
+    let history = ui.sampler.history();
+    let summary = GroupRow::of(&group, &history, handle.wall());
+    let partitions = list_query
+        .paginate(rows, |row| PartitionRow { trail: history.partition_lag(&id, &row.topic, row.partition), ..row });
+    drop(history);
+    to_json(&GroupView {
+        summary,
+        explanation,
+        streams: streams.map(|details| StreamsView::of(details, &group.stats.health, handle)),
+        lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect_map(),
+        uncommitted_partitions,
+        partitions,
+    })
+}
+
+fn is_missing_from_lag(row: &PartitionRow, topics: &BTreeMap<TopicName, TopicSample>) -> bool {
+    let Some(topic) = topics.get(&row.topic) else { return false };
+    let Ok(index) = usize::try_from(row.partition) else { return false };
+    let has_records = topic.partitions.get(index).is_some_and(|log| log.start < log.end);
+    has_records && row.offset.is_none()
+}
+
+fn partition_owners(explained: &GroupExplanation, explanation: &Explanation) -> PartitionOwners {
+    let mut owners = PartitionOwners::new();
+    if let GroupExplanation::Streams(group) = explained {
+        for (index, member) in group.members.iter().enumerate() {
+            for (subtopology, partition, _) in member.tasks.active.iter() {
+                for topic in group.sources.get(subtopology).into_iter().flatten() {
+                    owners.entry((topic.clone(), partition)).or_default().push(index);
+                }
+            }
+        }
+    }
+    let indexes: BTreeMap<&String, usize> = explanation.members.iter().map(|member| &member.id).zip(0..).collect_map();
+    for assigned in &explanation.partitions {
+        let topic = TopicName::from(assigned.topic.as_str());
+        for partition in &assigned.partitions {
+            owners.entry((topic.clone(), *partition)).or_default().extend(indexes.get(&assigned.member));
+        }
+    }
+    owners
+}
+
+/// Builds the rows, sorted by topic and partition.
+fn partition_rows(
+    group: &GroupSample,
+    mut owners: PartitionOwners,
+    topics: &BTreeMap<TopicName, TopicSample>,
+    has_logs: bool,
+) -> Vec<PartitionRow> {
+    let mut positions = BTreeMap::new();
+    for topic in &group.topics {
+        for position in &topic.partitions {
+            let key = (topic.topic.clone(), position.partition);
+            // A partition with a committed offset gets a row even if it has no owner.
+            owners.entry(key.clone()).or_default();
+            positions.insert(key, position);
+        }
+    }
+
+    let mut rows = Vec::new();
+    for (key, members) in owners {
+        let position = positions.get(&key);
+        let (topic, partition) = key;
+        let Some(end) = topics.get(&topic).and_then(|logs| logs.end(partition)) else { continue };
+        let end = has_logs.then_some(end);
+        let offset = position.map(|position| position.offset);
+        let lag = position.map(|position| position.lag);
+        rows.push(PartitionRow { topic, partition, offset, end, lag, members, trail: Vec::new() });
+    }
+    rows
+}

@@ -1,0 +1,110 @@
+//! The conditions that a group can be waited for.
+
+/// The group state to wait for. [`GroupWait`] has more conditions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupGoal {
+    /// The group has members, and all of them have received their assignment.
+    Stable,
+    /// The group has no members or does not exist.
+    Empty,
+    /// The group has committed offsets and no records left to read. This covers every partition that is assigned to
+    /// the group or has a committed offset. During a rebalance, and once the members have gone, it covers all
+    /// partitions of the group's topics. The changelog topics that Faust and Quix Streams applications assign to
+    /// themselves are ignored.
+    CaughtUp,
+}
+
+/// A condition on a group: a state, and optionally a number of members.
+///
+/// ```
+/// use streamkeeper::GroupWait;
+///
+/// let both_are_reading = GroupWait::consuming().members(2);
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GroupWait {
+    pub(super) goal: Goal,
+    pub(super) members: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    Stable,
+    Consuming,
+    Empty,
+    CaughtUp,
+}
+
+impl GroupWait {
+    /// All states, with their names in the HTTP API and the CLI.
+    #[doc(hidden)]
+    pub const NAMED: [(&str, Self); 4] = [
+        ("stable", Self::stable()),
+        ("consuming", Self::consuming()),
+        ("empty", Self::empty()),
+        ("caught-up", Self::caught_up()),
+    ];
+
+    /// See [`GroupGoal::Stable`].
+    #[must_use]
+    pub const fn stable() -> Self {
+        Self { goal: Goal::Stable, members: None }
+    }
+
+    /// The group has finished rebalancing, and every assigned partition has been fetched since it was assigned. A
+    /// record produced from now on is delivered even with `auto.offset.reset=latest`, unless the group rebalances
+    /// before its first commit.
+    #[must_use]
+    pub const fn consuming() -> Self {
+        Self { goal: Goal::Consuming, members: None }
+    }
+
+    /// See [`GroupGoal::Empty`].
+    #[must_use]
+    pub const fn empty() -> Self {
+        Self { goal: Goal::Empty, members: None }
+    }
+
+    /// See [`GroupGoal::CaughtUp`].
+    #[must_use]
+    pub const fn caught_up() -> Self {
+        Self { goal: Goal::CaughtUp, members: None }
+    }
+
+    /// Also requires that the group has exactly `count` members and has finished rebalancing.
+    #[must_use]
+    pub const fn members(mut self, count: usize) -> Self {
+        self.members = Some(count);
+        self
+    }
+
+    /// The query parameters of this wait in the HTTP API.
+    pub(crate) fn query(self) -> String {
+        let named = Self::NAMED.into_iter().find(|(_, named)| named.goal == self.goal);
+        let (name, _) = named.expect("every goal has a name");
+        match self.members {
+            Some(count) => format!("for={name}&members={count}"),
+            None => format!("for={name}"),
+        }
+    }
+
+    /// The reason why the condition can never be met, if there is one.
+    pub(super) fn conflict(self) -> Option<&'static str> {
+        match (self.goal, self.members) {
+            (Goal::Empty, Some(_)) => Some("'members' cannot be combined with 'empty'"),
+            (_, Some(0)) => Some("'members' must be at least 1; to wait until no members are left, wait for 'empty'"),
+            _ => None,
+        }
+    }
+}
+
+impl From<GroupGoal> for GroupWait {
+    fn from(goal: GroupGoal) -> Self {
+        match goal {
+            GroupGoal::Stable => Self::stable(),
+            GroupGoal::Empty => Self::empty(),
+            GroupGoal::CaughtUp => Self::caught_up(),
+        }
+    }
+}

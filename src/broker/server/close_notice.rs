@@ -1,0 +1,44 @@
+//! Tells the runtime that a connection has closed.
+
+use streamkeeper_runtime::{Handle, Input};
+use tokio_util::sync::CancellationToken;
+
+/// Submits an input when it is dropped.
+pub(super) struct CloseNotice {
+    input: Option<Box<dyn FnOnce() -> Input + Send + Sync>>,
+    handle: Handle,
+    /// Cancelled when the server stops.
+    stop: CancellationToken,
+}
+
+impl CloseNotice {
+    pub(super) fn new(
+        handle: &Handle,
+        stop: &CancellationToken,
+        input: impl FnOnce() -> Input + Send + Sync + 'static,
+    ) -> Self {
+        Self { input: Some(Box::new(input)), handle: handle.clone(), stop: stop.clone() }
+    }
+
+    pub(super) fn cancel(mut self) {
+        self.input = None;
+    }
+}
+
+impl Drop for CloseNotice {
+    fn drop(&mut self) {
+        let Some(input) = self.input.take() else { return };
+        // A shutdown is not the client's failure. It must not count as a failed delivery of acquired records.
+        if self.stop.is_cancelled() {
+            return;
+        }
+
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let handle = self.handle.clone();
+        runtime.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            if let Ok(slot) = handle.reserve().await {
+                slot.submit_detached(input());
+            }
+        }));
+    }
+}

@@ -1,0 +1,37 @@
+//! The reasons for which a connection closes, during authentication or after it.
+
+use streamkeeper_protocol::{ApiKey, WireError};
+
+use super::frames::FrameError;
+
+/// Why a connection was closed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum CloseReason {
+    #[error("the client closed it")]
+    Closed,
+    #[error("{0}")]
+    Io(#[from] std::io::Error),
+    #[error("{0}")]
+    Frame(#[from] FrameError),
+    #[error("{0}")]
+    Wire(#[from] WireError),
+    #[error("it was idle for too long")]
+    Idle,
+    #[error("a frame did not arrive in time")]
+    FrameTimeout,
+    #[error("the client is not reading its responses")]
+    NotReading,
+    #[error("it was too slow while holding memory that other clients need")]
+    Stalled,
+    #[error("a {} request needs more than the {max} bytes that the process's memory limit allows", api.name())]
+    OutOfMemory { api: ApiKey, max: usize },
+    #[error("{0}")]
+    Rejected(&'static str),
+    /// The client did not complete the TLS handshake or the initial SASL authentication.
+    #[error("{0}")]
+    Unauthenticated(String),
+    #[error("the server is stopping")]
+    Stopping,
+    #[error("it was closed by test control")]
+    ClosedByTest,
+}

@@ -1,0 +1,154 @@
+//! The Kafka protocol server: listeners, connections, authentication (TLS and SASL), authorization (ACLs), quotas and
+//! request handlers.
+//!
+//! A connection reads frames, passes each request to its handler ([`dispatch`]) and writes the responses in request
+//! order. Requests that change state, or that query groups, offsets or transactions, go to the runtime
+//! ([`streamkeeper_runtime`]), which replies once the result is durable. Records and metadata are read directly from the logs
+//! and the metadata image. A step that takes long ([`cost`]) runs on a blocking thread ([`offload`]).
+//!
+//! # Invariants
+//!
+//! - A connection has a bounded number of requests in flight, and starts none after a pending fetch or parked request.
+//! - A connection waits for request memory only while it has nothing in flight, so it never waits for itself.
+//! - Whatever counts against a limit (memory, connections, the partitions of fetch sessions) is released exactly once.
+
+mod admission;
+mod append_queue;
+pub(crate) mod authentication;
+mod authorization;
+mod blocking;
+mod close_notice;
+mod close_reason;
+mod connection;
+mod context;
+mod cost;
+mod dispatch;
+mod fetch_memory;
+mod frames;
+mod handlers;
+mod lifecycle;
+pub(crate) mod limits;
+mod listener;
+pub(crate) mod lookups;
+mod member_size;
+pub(crate) mod offload;
+pub(crate) mod recent_fetches;
+mod recent_producers;
+mod registry;
+mod rejection_log;
+mod share_connection;
+pub(crate) mod spool;
+mod state_cost;
+#[cfg(test)]
+pub(crate) mod testing;
+mod throttle;
+mod unavailable;
+mod waiting_since;
+
+use std::sync::Arc;
+
+use streamkeeper_base::config::AuthorizerConfig;
+use streamkeeper_protocol::{Numbering, StrBytes};
+use streamkeeper_runtime::Handle;
+use streamkeeper_runtime::metrics::Metrics;
+use tokio_util::sync::CancellationToken;
+
+use crate::faults::Faults;
+use authentication::AuthState;
+pub(crate) use authentication::{ListenerSecurity, check_client_auth_applies};
+use blocking::ReadPool;
+use handlers::fetch::FetchSessionCache;
+use handlers::produce::RulesCache;
+pub(crate) use handlers::produce::TopicRules;
+pub(crate) use lifecycle::Running;
+pub use lifecycle::ServerState;
+pub(crate) use listener::{KafkaListener, refuse_connections, reject_connections};
+use offload::Offload;
+pub(crate) use registry::ConnectionRegistry;
+use rejection_log::RejectionLog;
+use spool::Spool;
+
+/// The host and port advertised to clients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Endpoint {
+    pub(crate) host: StrBytes,
+    pub(crate) port: u16,
+}
+
+/// The inputs for starting a server.
+pub(crate) struct Options {
+    /// The handle to the runtime.
+    pub(crate) handle: Handle,
+    pub(crate) metrics: Arc<Metrics>,
+    /// Seeds the fetch session ids. It must differ on every start, so that a session id from before a restart does not
+    /// match a new session.
+    pub(crate) seed: u64,
+    /// Faults injected by tests.
+    pub(crate) faults: Arc<Faults>,
+    pub(crate) registry: Arc<ConnectionRegistry>,
+    pub(crate) spool: Arc<Spool>,
+}
+
+/// State shared by all connections.
+struct Shared {
+    handle: Handle,
+    metrics: Arc<Metrics>,
+    authorizer: Option<AuthorizerConfig>,
+    denial_log: authorization::DenialLog,
+    buckets: throttle::Buckets,
+    fetch_sessions: FetchSessionCache,
+    share_fetch_locks: handlers::share::ShareFetchLocks,
+    produce_rules: RulesCache,
+    append_queue: append_queue::AppendQueue,
+    read_pool: ReadPool,
+    /// The threads for the long requests of authenticated clients.
+    offload: Offload,
+    /// Held while a slow regex of `ListTransactions` is matched.
+    slow_listing: tokio::sync::Mutex<()>,
+    rejection_log: RejectionLog,
+    auth: AuthState,
+    faults: Arc<Faults>,
+    registry: Arc<ConnectionRegistry>,
+    spool: Arc<Spool>,
+}
+
+impl Shared {
+    fn new(options: Options) -> Self {
+        let config = options.handle.config();
+        let session_slots = usize::try_from(config.max_incremental_fetch_session_cache_slots).unwrap_or(0);
+        Self {
+            authorizer: config.authorizer(),
+            denial_log: authorization::DenialLog::default(),
+            buckets: throttle::Buckets::new(config),
+            fetch_sessions: FetchSessionCache::new(session_slots, options.seed),
+            share_fetch_locks: handlers::share::ShareFetchLocks::default(),
+            produce_rules: RulesCache::default(),
+            append_queue: append_queue::AppendQueue::default(),
+            read_pool: ReadPool::new(options.handle.memory()),
+            offload: Offload::default(),
+            slow_listing: tokio::sync::Mutex::default(),
+            spool: options.spool,
+            rejection_log: RejectionLog::default(),
+            auth: AuthState::default(),
+            faults: options.faults,
+            registry: options.registry,
+            handle: options.handle,
+            metrics: options.metrics,
+        }
+    }
+
+    /// The mapping between APIs and API keys, which is configurable for unstable APIs.
+    fn numbering(&self) -> Numbering {
+        let config = self.handle.config();
+        Numbering::new(config.unstable_api_versions_enable.then_some(config.unstable_api_keys_from))
+    }
+}
+
+/// Serves Kafka clients until `stop` is cancelled, then gives in-flight requests a few seconds to finish. All
+/// connections are closed when this returns. If the caller keeps the listeners open, new clients wait in the listen
+/// backlog.
+pub(crate) async fn serve(listeners: Arc<[KafkaListener]>, options: Options, stop: CancellationToken) {
+    let mut shared = Shared::new(options);
+    shared.auth.secured_listeners = authentication::secured(&listeners);
+    listener::serve(listeners, Arc::new(shared), stop).await;
+}

@@ -1,0 +1,285 @@
+//! Explores suites whose bugs are known, and compares the verdicts with that truth.
+
+mod model;
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use streamkeeper_base::types::{Rng, seeds};
+use streamkeeper_broker::faults::chaos::ChaosKind;
+use streamkeeper_broker::faults::chaos::exploration::WHOLE_COMMAND;
+use streamkeeper_broker::faults::chaos::plan::PlannedFault;
+
+use super::acceptance::{Acceptance, accepting_line};
+use super::explore::{Explorer, Options, Stop};
+use super::finding::{Finding, HANG, Standing};
+use super::report::Report;
+use super::scope::{Scope, Shard};
+use super::search::Verdict;
+use super::{ChaosError, jobs};
+use model::{Bug, FENCE, Job, Model, Test, faults_at, lost_response};
+
+fn options() -> Options {
+    let scope = Scope { kinds: ChaosKind::ALL.to_vec(), outage: None, seeds: 2, shard: Shard { number: 1, count: 1 } };
+    Options { scope, time: Duration::from_hours(100), runs: None, isolates: false, acceptance: Acceptance::default() }
+}
+
+fn explore(model: &Model, options: Options, job_count: u64) -> Result<Explorer, ChaosError> {
+    model.flaked.take();
+    model.tried.take();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
+    runtime.block_on(async {
+        let mut jobs: Vec<Job<'_>> = (0..job_count).map(|_| Job::new(model)).collect();
+        let explorer = Explorer::record(&mut jobs[0], options).await?;
+        explorer.check_recording()?;
+        let explorer = RefCell::new(explorer);
+        jobs::explore(&explorer, &mut jobs, std::future::pending()).await?;
+        Ok(explorer.into_inner())
+    })
+}
+
+fn below(rng: &mut Rng, bound: usize) -> usize {
+    rng.below(bound as u64).try_into().unwrap()
+}
+
+fn generate(rng: &mut Rng) -> Model {
+    let test =
+        |index| Test { name: format!("shop.py::sells[{index}]"), request_count: rng.below(5), ..Test::default() };
+    let mut tests: Vec<Test> = (0..6).map(test).collect();
+    tests.truncate(1 + below(rng, 6));
+    tests[0].request_count += 1;
+    let count = tests.len();
+    let special = below(rng, count);
+    let mut stops_at_failure = rng.chance(20);
+    match rng.below(6) {
+        0 => tests[special].name = WHOLE_COMMAND.to_owned(),
+        1 => tests[special].failure_period = Some(2 + u32::try_from(rng.below(6)).unwrap()),
+        2 => (tests[special].failure_period, stops_at_failure) = (Some(1), false),
+        _ => {}
+    }
+
+    // No explorer can tell what a fault does to a test that also fails without faults.
+    let stable: Vec<usize> = (0..count).filter(|index| tests[*index].failure_period.is_none()).collect();
+    for (position, &index) in stable.iter().enumerate() {
+        tests[index].has_heartbeat = tests[index].request_count > 0 && rng.chance(20);
+        if tests[index].has_heartbeat && rng.chance(50) {
+            tests[index].bugs.push(Bug {
+                faults: vec![FENCE],
+                victim: index,
+                topic: format!("t{index}"),
+                hangs: false,
+            });
+        }
+        let mut requests = 1..=tests[index].request_count;
+        while let Some(request) = requests.next() {
+            let faults = match rng.below(12) {
+                0 | 1 => vec![faults_at(request)[below(rng, 2)]],
+                2 => [request].into_iter().chain(requests.next_back()).map(lost_response).collect(),
+                _ => continue,
+            };
+            let victim = if rng.chance(60) { index } else { stable[position + below(rng, stable.len() - position)] };
+            tests[index].bugs.push(Bug { faults, victim, topic: format!("t{index}r{request}"), hangs: rng.chance(10) });
+        }
+    }
+    let leak_round = rng.chance(30).then(|| 2 + u32::try_from(rng.below(8)).unwrap());
+    Model { tests, stops_at_failure, can_repeat: rng.chance(50), leak_round, ..Model::default() }
+}
+
+/// The verdict of a complete search.
+fn truth(model: &Model, test: &Test) -> Option<Verdict> {
+    match test.failure_period {
+        Some(1) => Some(Verdict::Failing),
+        Some(_) if model.flaked.borrow().contains(&test.name) => Some(Verdict::Flaky),
+        _ if !test.bugs.is_empty() => Some(Verdict::Broken),
+        _ => (test.request_count > 0).then_some(Verdict::Passed),
+    }
+}
+
+fn findings(explorer: &Explorer) -> impl Iterator<Item = &Finding> {
+    explorer.tests.values().flat_map(|search| &search.findings)
+}
+
+/// Describes each confirmed finding: the test, the faults, the test that fails, and whether it hangs.
+fn found(explorer: &Explorer) -> BTreeSet<String> {
+    let confirmed = findings(explorer).filter(|finding| finding.standing == Standing::Confirmed);
+    let describe = |Finding { failure, .. }: &Finding| {
+        let cause = &failure.cause;
+        assert!(failure.quote.iter().all(|line| *line == cause.failed_test), "another test is quoted");
+        format!("{:?}", (&failure.test, failure.faults(), &cause.failed_test, cause.symptoms.contains(HANG)))
+    };
+    confirmed.map(describe).collect()
+}
+
+fn planted(model: &Model) -> BTreeSet<String> {
+    let bugs = model.tests.iter().flat_map(|test| test.bugs.iter().map(move |bug| (test, bug)));
+    bugs.map(|(test, bug)| format!("{:?}", (&test.name, &bug.faults, &model.tests[bug.victim].name, bug.hangs)))
+        .collect()
+}
+
+/// A flaky test can escape notice if it fails only while another test's failure is replayed.
+fn is_true(verdict: Option<Verdict>, model: &Model, test: &Test) -> bool {
+    let as_if_stable = Test { failure_period: test.failure_period.filter(|period| *period == 1), ..test.clone() };
+    verdict == truth(model, test) || (verdict == truth(model, &as_if_stable) && !planted(model).is_empty())
+}
+
+fn check_budget(model: &Model, runs: u64, jobs: u64) {
+    let explorer = explore(model, Options { runs: Some(runs), ..options() }, jobs).unwrap();
+    assert!(found(&explorer).is_subset(&planted(model)));
+    for test in &model.tests {
+        let verdict = explorer.tests[&test.name].verdict();
+        assert!(verdict == Some(Verdict::Incomplete) || is_true(verdict, model, test), "{verdict:?} {test:?}");
+        if verdict == Some(Verdict::Passed) {
+            let tried = model.tried.borrow().iter().filter(|(name, _)| *name == test.name).count();
+            assert_eq!(tried as u64, test.request_count * 2 + u64::from(test.has_heartbeat));
+        }
+    }
+    assert!(planted(model).is_empty() || Report::new(&explorer, true).exit_code() != 0);
+}
+
+fn check_shards(model: &Model, count: u16) {
+    let mut all = BTreeSet::new();
+    for number in 1..=count {
+        let scope = Scope { shard: Shard { number, count }, ..options().scope };
+        let explorer = explore(model, Options { scope, ..options() }, 1).unwrap();
+        assert!(explorer.verdicts().all(|verdict| verdict >= Verdict::Partial));
+        all.extend(found(&explorer));
+    }
+    assert_eq!(all, planted(model));
+}
+
+/// Accepts some findings with their printed lines. Exactly the others must remain.
+fn check_acceptance(model: &Model, mut first: Explorer, rng: &mut Rng) {
+    let mut lines = Vec::new();
+    for search in first.tests.values_mut() {
+        lines.extend(search.findings.extract_if(.., |_| rng.chance(70)).map(|it| accepting_line(&it.failure.cause)));
+    }
+    let acceptance = Acceptance::parse(&lines.join("\n")).unwrap();
+    let explorer = explore(model, Options { acceptance, ..options() }, 1).unwrap();
+    assert_eq!(found(&explorer), found(&first));
+    assert!(!Report::new(&explorer, true).text().contains("Stale"));
+    for test in model.tests.iter().filter(|test| !test.bugs.is_empty() && first.tests[&test.name].findings.is_empty()) {
+        let verdict = explorer.tests[&test.name].verdict().unwrap();
+        let can_stop_suite = model.stops_at_failure || test.bugs.iter().any(|bug| bug.hangs);
+        assert!(verdict == Verdict::Accepted || (can_stop_suite && verdict == Verdict::Incomplete), "{verdict:?}");
+    }
+}
+
+/// Adds requests that the tests' own faults hit. A test with a processed one must not pass.
+fn check_own_faults(mut model: Model, rng: &mut Rng) {
+    for test in &mut model.tests {
+        test.preempted = (0..rng.below(3)).map(|_| rng.chance(50)).collect();
+    }
+    let explorer = explore(&model, options(), 1).unwrap();
+    for test in model.tests.iter().filter(|test| test.preempted.contains(&true)) {
+        assert!(explorer.tests[&test.name].verdict() >= Some(Verdict::Incomplete), "{test:?}");
+    }
+}
+
+#[test]
+fn generated_suites_get_their_planted_verdicts() {
+    seeds::for_each(500, |seed, prints| {
+        let rng = &mut Rng::from_seed(seed);
+        let model = generate(rng);
+        let jobs = 1 + rng.below(3);
+        let explorer = explore(&model, options(), jobs).unwrap();
+        if prints {
+            println!("{model:?}\n{jobs} jobs\n{}", Report::new(&explorer, true).text());
+        }
+        assert_eq!(found(&explorer), planted(&model));
+        for test in &model.tests {
+            let verdict = explorer.tests[&test.name].verdict();
+            assert!(is_true(verdict, &model, test), "{verdict:?} {test:?}");
+        }
+        let simulated_ms = i64::try_from(explorer.runs).unwrap() * 1_000;
+        check_acceptance(&model, explorer, rng);
+        check_budget(&model, 1 + rng.below(8), jobs);
+        check_shards(&model, 3);
+        check_own_faults(model, rng);
+        simulated_ms
+    });
+}
+
+fn one_bug(request_count: u64, faults: Vec<PlannedFault>, hangs: bool) -> Model {
+    let bugs = vec![Bug { faults, victim: 0, topic: "orders".to_owned(), hangs }];
+    Model { tests: vec![Test { name: "a".to_owned(), request_count, bugs, ..Test::default() }], ..Model::default() }
+}
+
+#[test]
+fn any_two_faults_among_many_are_isolated() {
+    for count in 2..=12 {
+        for first in 1..count {
+            for second in first + 1..=count {
+                let model = one_bug(count, vec![lost_response(first), lost_response(second)], false);
+                assert_eq!(found(&explore(&model, options(), 1).unwrap()), planted(&model));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_failure_that_does_not_recur_is_not_confirmed() {
+    let model = Model { failures_left: Some(1).into(), ..one_bug(2, vec![lost_response(1)], false) };
+    let explorer = explore(&model, options(), 1).unwrap();
+    assert_eq!(explorer.verdicts().collect::<Vec<_>>(), [Verdict::Undecided]);
+    let finding = findings(&explorer).next().unwrap();
+    assert_eq!((finding.replays, finding.failed_replays, finding.controls), (5, 0, 10));
+}
+
+#[test]
+fn a_hang_in_a_reused_process_is_no_pass_if_it_does_not_recur() {
+    let model = Model { can_repeat: true, failures_left: Some(1).into(), ..one_bug(4, vec![lost_response(1)], true) };
+    let explorer = explore(&model, options(), 1).unwrap();
+    assert!(explorer.repeated_runs > 0);
+    assert_eq!(explorer.verdicts().collect::<Vec<_>>(), [Verdict::Undecided]);
+}
+
+#[test]
+fn faults_that_only_come_together_leave_the_search_incomplete() {
+    for name in [WHOLE_COMMAND, "twin"] {
+        let tests = [name, name, "other"].map(|name| Test { name: name.into(), request_count: 1, ..Test::default() });
+        let explorer = explore(&Model { tests: tests.into(), ..Model::default() }, options(), 1).unwrap();
+        let verdicts = [name, "other"].map(|name| explorer.tests[name].verdict().unwrap());
+        assert_eq!(verdicts, [Verdict::Incomplete, Verdict::Passed]);
+    }
+}
+
+#[test]
+fn a_request_with_the_tests_own_fault_is_reported_and_prevents_a_pass_if_it_is_processed() {
+    for (request_count, is_processed, verdict) in
+        [(1, false, Verdict::Passed), (1, true, Verdict::Incomplete), (0, true, Verdict::Undecided)]
+    {
+        let test = Test { name: "a".to_owned(), request_count, preempted: vec![is_processed], ..Test::default() };
+        let explorer = explore(&Model { tests: vec![test], ..Model::default() }, options(), 1).unwrap();
+        assert_eq!(explorer.tests["a"].verdict(), Some(verdict));
+        let report = Report::new(&explorer, true).text();
+        assert!(report.contains("own faults hit: 1 in a.") && !report.contains("the test's requests."), "{report}");
+    }
+}
+
+#[test]
+fn a_hung_first_run_ends_at_the_deadline() {
+    let options = Options { time: Duration::from_secs(2), ..options() };
+    let error = explore(&one_bug(1, Vec::new(), true), options, 1).err().unwrap();
+    assert!(error.to_string().contains("stopped in a after 62 s"), "{error}");
+}
+
+#[test]
+fn a_hang_that_the_deadline_interrupts_is_no_pass() {
+    for (seconds, verdict) in [(10, Verdict::Incomplete), (60, Verdict::Undecided)] {
+        let options = Options { time: Duration::from_secs(seconds), ..options() };
+        let explorer = explore(&one_bug(2, vec![lost_response(2)], true), options, 1).unwrap();
+        assert_eq!((explorer.stop, explorer.tests["a"].verdict()), (Some(Stop::Deadline), Some(verdict)));
+        assert_eq!(Report::new(&explorer, false).exit_code(), 3);
+    }
+}
+
+#[test]
+fn more_time_is_not_advised_once_the_runs_are_used_up() {
+    let tests = vec![Test { name: "sells".to_owned(), request_count: 2, ..Test::default() }];
+    let mut explorer =
+        explore(&Model { tests, ..Model::default() }, Options { runs: Some(1), ..options() }, 1).unwrap();
+    explorer.options.time = Duration::ZERO;
+    assert!(explorer.next_attempts().is_none());
+    assert_eq!(explorer.stop, Some(Stop::Runs));
+}
