@@ -7,10 +7,14 @@ use tokio::sync::oneshot;
 
 use crate::platform::signals::{Signal, SignalKind, is_hangup_ignored, signal};
 
+/// Returns `None` if the process ignores SIGHUP, as under `nohup`, because a handler would undo `nohup`. Also returns
+/// `None` if it is unknown whether SIGHUP is ignored.
+fn hangup() -> io::Result<Option<Signal>> {
+    (is_hangup_ignored() == Some(false)).then(|| signal(SignalKind::hangup())).transpose()
+}
+
 /// Listens for SIGTERM, SIGHUP, and either SIGINT or EOF on stdin.
 pub struct StopSignals {
-    /// `None` if the process ignores SIGHUP, as under `nohup`, because a handler would undo `nohup`. Also `None` if it
-    /// is unknown whether SIGHUP is ignored.
     hangup: Option<Signal>,
     terminate: Signal,
     interrupt: Signal,
@@ -20,9 +24,8 @@ pub struct StopSignals {
 
 impl StopSignals {
     pub fn new() -> io::Result<Self> {
-        let hangup = if is_hangup_ignored() == Some(false) { Some(signal(SignalKind::hangup())?) } else { None };
         Ok(Self {
-            hangup,
+            hangup: hangup()?,
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             stdin: None,
@@ -57,20 +60,26 @@ pub fn stdin_closed() -> io::Result<oneshot::Receiver<()>> {
     Ok(receiver)
 }
 
-/// Listens for SIGINT and SIGTERM from the moment it is created.
+/// Listens for SIGHUP, SIGINT and SIGTERM from the moment it is created.
 pub struct Signals {
+    hangup: Option<Signal>,
     interrupt: Signal,
     terminate: Signal,
 }
 
 impl Signals {
     pub fn new() -> io::Result<Self> {
-        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
+        Ok(Self {
+            hangup: hangup()?,
+            interrupt: signal(SignalKind::interrupt())?,
+            terminate: signal(SignalKind::terminate())?,
+        })
     }
 
-    /// Waits for either signal and returns the conventional exit code, 128 plus the signal number.
+    /// Waits for one of the signals and returns the conventional exit code, 128 plus the signal number.
     pub async fn received(&mut self) -> u8 {
         tokio::select! {
+            Some(_) = OptionFuture::from(self.hangup.as_mut().map(Signal::recv)) => 129,
             _ = self.interrupt.recv() => 130,
             _ = self.terminate.recv() => 143,
         }

@@ -103,7 +103,7 @@ struct Demo<'a> {
 pub(super) fn run(arguments: &DemoArguments) -> Result<(), DemoError> {
     let DemoArguments { bootstrap_server, command_config, timeout, .. } = arguments;
     let credentials = http::AuthArguments { command_config: command_config.as_ref().map(Into::into) }.read()?;
-    match scrape(&arguments.http, &credentials) {
+    match get(&arguments.http, &credentials, "/metrics") {
         Err(error) if !error.is_denied => {
             return Err(DemoError::Failed(format!("the demo needs a running `streamkeeper serve`: {error}")));
         }
@@ -125,23 +125,23 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), DemoError> {
     };
 
     let played = demo.play();
-    let removed = demo.act(Application::remove);
-    let Names { group, source, changelog } = &demo.names;
-    let created = format!("the group {group} and the topics {source} and {changelog}");
-    match removed {
-        Ok(()) => print(format_args!("\nRemoved {created}.\n"))?,
-        Err(error) => {
-            let cause = played.err().unwrap_or(error);
-            return Err(DemoError::Failed(format!("{cause}; delete what is left of {created}")));
-        }
+    let Names { group, source, changelog } = demo.names.clone();
+    // The terminal may be gone, and the removal must not depend on it.
+    let _ = print(format_args!("\nRemoving the group {group} and its topics.\n"));
+    if let Err(error) = demo.act(Application::remove) {
+        return Err(DemoError::Failed(format!(
+            "{}; to remove what is left, run `streamkeeper groups delete {group} -b {bootstrap_server}` and \
+             `streamkeeper topics delete {source} {changelog} --if-exists -b {bootstrap_server}`",
+            played.err().unwrap_or(error)
+        )));
     }
     played
 }
 
-fn scrape(address: &http::Endpoint, credentials: &http::Credentials) -> Result<String, RequestFailed> {
-    let (status, body) = http::get(address, credentials, "/metrics", METRICS_TIMEOUT)?;
+fn get(address: &http::Endpoint, credentials: &http::Credentials, path: &str) -> Result<String, RequestFailed> {
+    let (status, body) = http::get(address, credentials, path, METRICS_TIMEOUT)?;
     if status != StatusCode::OK {
-        return Err(RequestFailed::new(address, &format!("/metrics has the status {status}")));
+        return Err(RequestFailed::new(address, &format!("{path} has the status {status}")));
     }
     Ok(String::from_utf8_lossy(&body).into_owned())
 }
@@ -160,6 +160,12 @@ impl Demo<'_> {
 
         print(format_args!("\n1. The member \"first\" joins, and waits for the missing topic {source}.\n"))?;
         self.application.start_instance("first", pause);
+        self.act(Application::step)?;
+        if get(http, &self.credentials, &format!("/groups/{group}/explain")).is_err() {
+            return Err(DemoError::Failed(format!(
+                "the server at {http} does not have the demo's group; give --http and --bootstrap-server of one broker"
+            )));
+        }
         self.until(|demo| demo.view.state == Some(GroupState::NotReady))?;
         self.hold(pause)?;
 
@@ -178,7 +184,9 @@ impl Demo<'_> {
         self.until(|demo| demo.view.is_stable_with(&[TASK_COUNT / 2; 2]))?;
         self.hold(pause / 4)?;
 
-        print("\n4. \"first\" is killed. Its tasks move to \"second\" once its session has expired.\n")?;
+        print(
+            "\n4. \"first\" is killed. Its tasks move to \"second\" once its session has expired, by default in 45 s.\n",
+        )?;
         self.application.kill_instance("first");
         self.until(|demo| demo.view.is_stable_with(&[TASK_COUNT]))?;
         self.hold(pause / 4)?;
@@ -232,18 +240,16 @@ impl Demo<'_> {
                 return Ok(());
             }
             // The state can change between the description and the scrape. Then the next step prints the new one.
-            let error = match scrape(&self.arguments.http, &self.credentials).map(|metrics| view.line(&metrics)) {
-                Ok(Some(line)) => {
-                    let seconds = self.started_at.elapsed().as_secs();
-                    self.view = view;
-                    return Ok(print(format_args!("   {}:{:02}  {line}\n", seconds / 60, seconds % 60))?);
-                }
-                Ok(None) => DemoError::Failed(format!(
-                    "the metrics at {} do not count the demo's group; give --http and --bootstrap-server of one broker",
-                    self.arguments.http
-                )),
-                Err(error) => error.into(),
-            };
+            let error =
+                match get(&self.arguments.http, &self.credentials, "/metrics").map(|metrics| view.line(&metrics)) {
+                    Ok(Some(line)) => {
+                        let seconds = self.started_at.elapsed().as_secs();
+                        self.view = view;
+                        return Ok(print(format_args!("   {}:{:02}  {line}\n", seconds / 60, seconds % 60))?);
+                    }
+                    Ok(None) => DemoError::Failed(format!("{METRIC} does not count the demo's group")),
+                    Err(error) => error.into(),
+                };
             if start.elapsed() > METRICS_TIMEOUT {
                 return Err(error);
             }
