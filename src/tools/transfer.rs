@@ -79,7 +79,7 @@ pub(super) async fn select(
         let selected = session.partitions_of(topics).await?;
         offsets.retain(|partition, _| selected.contains(partition));
     }
-    let missing = |what: &str| Err(ToolError::failed(format!("Group {group_id} has no offsets to copy{what}")));
+    let missing = |what: &str| Err(ToolError::failed(format!("Group {group_id} has no offsets{what}")));
     for argument in topics {
         let mut named = argument.partitions.iter().map(|index| TopicPartition::new(&argument.topic, *index));
         if let Some(partition) = named.find(|partition| !offsets.contains_key(partition)) {
@@ -120,7 +120,9 @@ pub(super) async fn export(session: &mut Session) -> Result<(), ToolError> {
             session.output.object(json!({"group": group_id, "topic": topic, "partition": partition, "offset": offset}));
         }
     } else {
-        session.output.data(&write_offsets(&[GroupOffsets { group_id, offsets }], false, session.options.style));
+        let csv = write_offsets(&[GroupOffsets { group_id, offsets }], false, session.options.style);
+        // Only Kafka's format ends with a blank line.
+        session.output.data(csv.strip_suffix('\n').unwrap_or(&csv));
     }
     Ok(())
 }

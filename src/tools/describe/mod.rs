@@ -14,6 +14,7 @@ use streamkeeper_client::admin::{
 
 use super::command::Session;
 use super::group_lookup::not_found;
+use super::style::Style;
 use super::table::Cell;
 use super::{GroupTool, ToolError, advice};
 
@@ -49,7 +50,17 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let described = session.describe(&group_ids).await?;
     let mut groups_by_tool: BTreeMap<GroupTool, Vec<GroupDetails>> = BTreeMap::new();
     for (group_id, details) in described {
-        let Some(details) = details else { return Err(not_found(&group_id)) };
+        let Some(details) = details else {
+            // Kafka's tools stop at the first missing group.
+            match not_found(&group_id) {
+                ToolError::Failed(failure) if session.options.style == Style::Native => {
+                    let message = session.explain(failure).await;
+                    session.output.failure(message);
+                    continue;
+                }
+                error => return Err(error),
+            }
+        };
         groups_by_tool.entry(GroupTool::for_group(&details)).or_default().push(details);
     }
 

@@ -41,17 +41,17 @@ const INPUT_TOPICS: &[OptionSpec] = &[
     OptionSpec::flag("all-input-topics", "Act on the topology's source topics that the group has offsets for."),
 ];
 
-const VIEWS: &[OptionSpec] = &[
+const OFFSETS_AND_MEMBERS: &[OptionSpec] = &[
     OptionSpec::flag("offsets", "Show the offset and lag of each partition (the default for --describe).")
         .natively("Show the offset and lag of each partition (default)."),
     OptionSpec::flag("members", "Show the members and their assignments."),
-    OptionSpec::new(
-        "state",
-        Arity::Optional("states"),
-        "Show the group state. With --list, optionally filter by state (case-insensitive), for example \
-         stable,empty.",
-    ),
 ];
+const STATES: &[OptionSpec] = &[OptionSpec::new(
+    "state",
+    Arity::Optional("states"),
+    "Show the group state. With --list, optionally filter by state (case-insensitive), for example \
+         stable,empty.",
+)];
 const TYPES: &[OptionSpec] = &[OptionSpec::new(
     "type",
     Arity::Optional("types"),
@@ -111,7 +111,7 @@ pub(crate) static CONSUMER: CommandSpec = CommandSpec {
     sections: &[
         &Section { title: ACTIONS_TITLE, options: &[ACTIONS, VALIDATE_REGEX] },
         &Section { title: SCOPE_TITLE, options: &[GROUPS, TOPICS] },
-        &Section { title: VIEWS_TITLE, options: &[VIEWS, TYPES, VERBOSE] },
+        &Section { title: VIEWS_TITLE, options: &[OFFSETS_AND_MEMBERS, STATES, TYPES, VERBOSE] },
         &TARGETS,
         &Section { title: RESET_TITLE, options: &[RESET] },
         &CONNECTION,
@@ -138,7 +138,7 @@ pub(crate) static SHARE: CommandSpec = CommandSpec {
     sections: &[
         &Section { title: ACTIONS_TITLE, options: &[ACTIONS] },
         &Section { title: SCOPE_TITLE, options: &[GROUPS, TOPICS] },
-        &Section { title: VIEWS_TITLE, options: &[VIEWS, VERBOSE] },
+        &Section { title: VIEWS_TITLE, options: &[OFFSETS_AND_MEMBERS, STATES, VERBOSE] },
         &TARGETS,
         &Section { title: RESET_TITLE, options: &[RESET] },
         &CONNECTION,
@@ -161,7 +161,7 @@ pub(crate) static STREAMS: CommandSpec = CommandSpec {
     sections: &[
         &Section { title: ACTIONS_TITLE, options: &[ACTIONS] },
         &Section { title: SCOPE_TITLE, options: &[GROUPS, INPUT_TOPICS] },
-        &Section { title: VIEWS_TITLE, options: &[VIEWS, TOPOLOGY, VERBOSE] },
+        &Section { title: VIEWS_TITLE, options: &[OFFSETS_AND_MEMBERS, STATES, TOPOLOGY, VERBOSE] },
         &TARGETS,
         &Section { title: RESET_TITLE, options: &[RESET, INTERNAL_TOPICS] },
         &CONNECTION,
@@ -225,7 +225,8 @@ The options below belong to list, describe and delete. Each command has its own 
                     ),
                     OptionSpec::repeated("group", "id", "The group to act on, instead of the GROUP argument."),
                 ],
-                VIEWS,
+                OFFSETS_AND_MEMBERS,
+                &[OptionSpec::flag("state", "Show the group state.")],
                 VERBOSE,
             ],
         },

@@ -27,7 +27,7 @@ async fn offsets_are_copied_between_groups() {
             "streamkeeper groups copy-offsets --from none --to b",
             "err| group 'none' was not found; `streamkeeper groups list -b SERVER` shows those you may see\nexit code 1",
         ),
-        ("streamkeeper groups copy-offsets --from app --to new", "err| Group app has no offsets to copy\nexit code 1"),
+        ("streamkeeper groups copy-offsets --from app --to new", "err| Group app has no offsets\nexit code 1"),
         (
             "streamkeeper groups copy-offsets --from a --to b --topic none",
             "err| topic 'none' was not found; `streamkeeper topics list -b SERVER` shows those you may see\nexit code 1",
@@ -130,12 +130,12 @@ async fn broker_with_each_group_type() -> Broker {
 async fn export_has_only_the_committed_offsets_of_each_group_type() {
     let broker = broker_with_each_group_type().await;
     broker.check(&[
-        ("streamkeeper groups export-offsets billing", "out| tour-in,0,2\nout|\nexit code 0"),
-        ("streamkeeper groups export-offsets app --topic tour-in", "out| tour-in,0,3\nout|\nexit code 0"),
-        ("streamkeeper groups export-offsets mails", "out| tour-in,0,4\nout|\nexit code 0"),
+        ("streamkeeper groups export-offsets billing", "out| tour-in,0,2\nexit code 0"),
+        ("streamkeeper groups export-offsets app --topic tour-in", "out| tour-in,0,3\nexit code 0"),
+        ("streamkeeper groups export-offsets mails", "out| tour-in,0,4\nexit code 0"),
         (
             "streamkeeper groups export-offsets billing --topic tour-in:1",
-            "err| Group billing has no offsets to copy in partition tour-in-1\nexit code 1",
+            "err| Group billing has no offsets in partition tour-in-1\nexit code 1",
         ),
         (
             "streamkeeper groups export-offsets none",
@@ -160,4 +160,12 @@ async fn groups_of_mixed_types_are_described_as_each_is_alone() {
         assert!(alone.iter().all(|lines| lines.len() > 1), "{alone:?}");
         assert_eq!(describe("billing app mails"), alone.concat());
     }
+}
+
+#[tokio::test]
+async fn missing_group_does_not_hide_the_others() {
+    let broker = broker_with_each_group_type().await;
+    let output = broker.call("streamkeeper groups describe --state billing none app");
+    assert!(output.contains("\nout| billing ") && output.contains("\nout| app "), "{output}");
+    assert!(output.contains("err| group 'none' was not found") && output.ends_with("exit code 1"), "{output}");
 }
