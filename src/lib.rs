@@ -57,6 +57,7 @@ pub use streamkeeper_broker::embed::{
     NewSchema, Record, Server, ServerBuilder, WaitError,
 };
 pub use streamkeeper_coordinator::{Coordinator, CoordinatorError, ServerFailed, StartError};
+pub use streamkeeper_protocol::message;
 pub use streamkeeper_runtime::{Loaded, OpenError};
 
 /// A small Kafka client for tools and tests.

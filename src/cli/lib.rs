@@ -5,7 +5,8 @@
 //!
 //! # Invariants
 //!
-//! - Only this crate uses clap. It parses arguments and prints results, and the other crates do the work.
+//! - Only this crate uses clap.
+//! - The help, the completions and the man page are generated from one command tree.
 
 mod backup;
 mod chaos;

@@ -9,7 +9,7 @@
 //! # Invariants
 //!
 //! - The client uses only Kafka's protocol, so it works with any broker.
-//! - Every call of [`Admin`] ends within its timeout, retries included.
+//! - The retries of a request end with the timeout of its call.
 
 pub mod admin;
 pub mod draft;

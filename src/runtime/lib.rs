@@ -78,6 +78,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
+use streamkeeper_base::config::Config;
+use streamkeeper_base::types::{Lsn, TopicId, TopicName};
+use streamkeeper_storage::disk::{Disk, Volume};
+use streamkeeper_storage::log::BackgroundWrite;
+use streamkeeper_storage::store::origin;
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -105,12 +110,6 @@ pub(crate) use recovery::read_only::{
 pub(crate) use recovery::rewrite::rewrite;
 pub use slowness::Slowness;
 pub use turn::{Expense, Turn};
-
-use streamkeeper_base::config::Config;
-use streamkeeper_base::types::{Lsn, TopicId, TopicName};
-use streamkeeper_storage::disk::{Disk, Volume};
-use streamkeeper_storage::log::BackgroundWrite;
-use streamkeeper_storage::store::origin;
 
 use crate::blocking::run_blocking;
 

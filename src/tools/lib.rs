@@ -5,8 +5,8 @@
 //! (`streamkeeper groups`, `topics`, `produce` and `consume`) share their implementation.
 //!
 //! Options, columns and messages match Kafka 4.4.0. `docs/tools.md` lists the main differences. A command
-//! parses and validates its options, sends requests through [`streamkeeper_client::admin`], and prints its buffered output on
-//! exit. `catalog` has the table of all tools.
+//! parses and validates its options, sends requests through [`streamkeeper_client::admin`], and prints its
+//! buffered output on exit. `catalog` has the table of all tools.
 //!
 //! # Invariants
 //!

@@ -28,6 +28,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use streamkeeper_base::memory::in_place;
+use streamkeeper_base::types::printable::quoted;
+use streamkeeper_protocol::messages::DeleteTopicsRequest;
+use streamkeeper_protocol::{ApiKey, Request};
+use streamkeeper_runtime::Handle;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -45,12 +50,6 @@ pub(crate) use observer::ReportScope;
 pub(crate) use observer::{ObservedConnection, ObservedRequest};
 use revocation::Revocations;
 pub(crate) use selector::Selector;
-
-use streamkeeper_base::memory::in_place;
-use streamkeeper_base::types::printable::quoted;
-use streamkeeper_protocol::messages::DeleteTopicsRequest;
-use streamkeeper_protocol::{ApiKey, Request};
-use streamkeeper_runtime::Handle;
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.
 const FAULTS_MAX: usize = 1_000;

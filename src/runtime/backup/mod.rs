@@ -22,17 +22,16 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
+use streamkeeper_base::types::{ClusterId, TimestampMs, TopicId, random_seed};
+use streamkeeper_storage::disk::hint;
+use streamkeeper_storage::log::{Logs, SegmentFile};
+use streamkeeper_storage::store::{ExportedStore, StoreError};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use contents::{BackupContents, StoredGroup, StoredPartition, StoredTopic};
 pub use restore::finish_restore;
 pub(super) use restore::resume_retention_hold;
-
-use streamkeeper_base::types::{ClusterId, TimestampMs, TopicId, random_seed};
-use streamkeeper_storage::disk::hint;
-use streamkeeper_storage::log::{Logs, SegmentFile};
-use streamkeeper_storage::store::{ExportedStore, StoreError};
 
 use self::status::{Attempt, BackupStatus};
 use super::checkpoint::Work;

@@ -13,7 +13,6 @@ pub(crate) mod text;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::stored::envelope::{self, Envelope, EnvelopeError};
 use streamkeeper_base::stored::keys::{KeyError, Kind};

@@ -61,6 +61,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, RwLock};
+use streamkeeper_base::memory::{Budget, Purpose, items_max};
+use streamkeeper_base::types::{Offset, TopicPartition};
 
 pub use aborted::AbortedTxn;
 pub use backup::{SegmentFile, partition_dir};
@@ -86,9 +88,6 @@ pub use watch::Watch;
 pub use watcher::Watcher;
 pub use write_buffer::BackgroundWrite;
 pub use writer::{BatchLocation, LogWriter};
-
-use streamkeeper_base::memory::{Budget, Purpose, items_max};
-use streamkeeper_base::types::{Offset, TopicPartition};
 
 use crate::disk::{Disk, DiskFile};
 use backup::DeferredDeletes;

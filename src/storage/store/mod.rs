@@ -25,6 +25,7 @@ mod scratch;
 mod sled;
 
 use bytes::Bytes;
+use streamkeeper_base::types::Lsn;
 
 pub use self::error::StoreError;
 pub use self::export::{ExportedStore, exported_entries};
@@ -36,8 +37,6 @@ pub use self::scratch::ScratchStore;
 #[cfg(any(test, feature = "test-support"))]
 pub use self::sled::merge_unordered_edits;
 pub use self::sled::{SledStore, StoreBuilder};
-
-use streamkeeper_base::types::Lsn;
 
 /// One write in a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,6 +13,7 @@ use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
+use streamkeeper_base::platform::net::{self, ListenSocket};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
@@ -20,8 +21,6 @@ pub(crate) use application::Application;
 pub use application::{Ending, LINE_BYTES_MAX, LINES_MAX, Order, STOP_GRACE};
 pub(super) use caller::has_records;
 pub(crate) use caller::{Caller, PendingKill};
-
-use streamkeeper_base::platform::net::{self, ListenSocket};
 
 /// Each running application takes one of the HTTP connections.
 const APPLICATIONS_MAX: usize = 16;

@@ -26,13 +26,6 @@ use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::{Request, StatusCode};
 use serde::Serialize;
-use tokio::sync::{Mutex, RwLock, Semaphore, watch};
-use tokio_util::sync::CancellationToken;
-
-pub(crate) use contract::has_rules;
-pub(crate) use limits::{Work, check_parsed_size};
-pub(crate) use parsed::ParsedSchemas;
-
 use streamkeeper_base::memory::{Pool, Purpose};
 use streamkeeper_protocol::schema::SchemaError;
 use streamkeeper_protocol::schema::wire::SchemaKey;
@@ -43,6 +36,12 @@ use streamkeeper_state::registry::{
     Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue,
 };
 use streamkeeper_storage::disk::DescriptorBudget;
+use tokio::sync::{Mutex, RwLock, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use contract::has_rules;
+pub(crate) use limits::{Work, check_parsed_size};
+pub(crate) use parsed::ParsedSchemas;
 
 use super::access::{AccessRule, Pages};
 use super::body::ReceivedBody;

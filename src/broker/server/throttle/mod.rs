@@ -12,15 +12,14 @@ use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Duration;
 
-use tokio::time::{Instant, Sleep};
-
-pub(super) use buckets::Buckets;
-pub(super) use connections::{pace_accepts, throttle_ip};
-
 use streamkeeper_base::types::access::{EntityName, Quota, QuotaEntity};
 use streamkeeper_base::types::{AccessImage, Lsn, Principal};
 use streamkeeper_protocol::{ApiKey, Response};
 use streamkeeper_runtime::BusyTime;
+use tokio::time::{Instant, Sleep};
+
+pub(super) use buckets::Buckets;
+pub(super) use connections::{pace_accepts, throttle_ip};
 
 use super::context::Context;
 use buckets::Allowance;

@@ -16,10 +16,6 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
-
-pub(in crate::server) use rules::RulesCache;
-pub(crate) use rules::TopicRules;
-
 use streamkeeper_base::memory::{Pool, Purpose, StateKind};
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicId, TopicPartition, TransactionalId};
@@ -34,6 +30,9 @@ use streamkeeper_runtime::work::{Outcome, Work};
 use streamkeeper_runtime::{AppendReply, Call, Pending, Slot, Unavailable};
 use streamkeeper_state::transactions::{IfNotAdded, TxnWrite};
 use streamkeeper_state::{ReplyTo, partitions};
+
+pub(in crate::server) use rules::RulesCache;
+pub(crate) use rules::TopicRules;
 
 use super::duplicates::dedup_partitions;
 use super::topics::{self, TopicRef};

@@ -8,9 +8,6 @@ mod locks;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-
-pub(in crate::server) use locks::ShareFetchLocks;
-
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{ErrorCode, TopicId, TopicPartition, group_adjacent};
 use streamkeeper_protocol::messages::share_acknowledge_response::{self, ShareAcknowledgeTopicResponse};
@@ -26,6 +23,8 @@ use streamkeeper_runtime::{Call, Pending, Slot, Unavailable};
 use streamkeeper_state::share_partitions::{
     AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
 };
+
+pub(in crate::server) use locks::ShareFetchLocks;
 
 use crate::server::context::Context;
 use crate::server::cost;
