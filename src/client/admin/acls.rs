@@ -2,8 +2,6 @@
 //!
 //! The types hold wire codes, so that an ACL is listed even if it has a code that this client does not know.
 
-#![allow(missing_docs, reason = "not a public API")]
-
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::create_acls_request::AclCreation;
 use streamkeeper_protocol::messages::delete_acls_request::DeleteAclsFilter;
@@ -14,6 +12,7 @@ use super::{Admin, AdminError};
 
 /// The resources that an ACL applies to. Kafka's counterpart is `ResourcePattern`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
 pub struct ResourcePattern {
     pub resource_type: i8,
     pub name: String,
@@ -22,6 +21,7 @@ pub struct ResourcePattern {
 
 /// The operation that an ACL allows or denies, and to whom. Kafka's counterpart is `AccessControlEntry`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
 pub struct AclEntry {
     pub principal: String,
     pub host: String,
@@ -31,6 +31,7 @@ pub struct AclEntry {
 
 /// Selects ACLs. A part that is `None` matches every ACL.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct AclFilter<'a> {
     pub resource: Option<&'a ResourcePattern>,
     pub entry: Option<&'a AclEntry>,

@@ -1,7 +1,5 @@
 //! Sends requests to the coordinator of a single group or transactional id.
 
-#![allow(missing_docs, reason = "not a public API")]
-
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::messages::FindCoordinatorRequest;
 use streamkeeper_protocol::{Exchange, StrBytes, message};
@@ -19,6 +17,7 @@ const TRANSACTION: i8 = 1;
 /// A coordinator key and its cached coordinator. The caller owns the route, so one route can be used with any [`Admin`]
 /// of the same cluster.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct CoordinatorRoute {
     pub(super) key: StrBytes,
     key_type: i8,

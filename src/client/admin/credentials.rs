@@ -1,7 +1,5 @@
 //! Describes and alters SCRAM credentials (KIP-554). Passwords are salted and hashed here, and are never sent.
 
-#![allow(missing_docs, reason = "not a public API")]
-
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -19,6 +17,7 @@ use super::error::{Subject, check};
 use super::{Admin, AdminError};
 
 /// A password and the iteration count to hash it with. It does not implement `Debug`, so that it cannot be printed.
+#[doc(hidden)]
 pub struct NewCredential {
     pub password: String,
     pub iterations: i32,

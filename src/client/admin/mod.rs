@@ -71,27 +71,17 @@ pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
 pub use self::types::{AclOperation, GroupState, GroupType, Node, TopicPartition};
 
-#[doc(hidden)]
 pub use self::acls::{AclEntry, AclFilter, ResourcePattern};
 use self::cluster::Cluster;
-#[doc(hidden)]
 pub use self::coordinator::CoordinatorRoute;
-#[doc(hidden)]
 pub use self::credentials::NewCredential;
 use self::erased::AdminRequest;
-#[doc(hidden)]
 pub use self::new_topics::creatable_topic;
-#[doc(hidden)]
 pub use self::offset_change::{OffsetChange, OffsetChangeError, Offsets};
-#[doc(hidden)]
 pub use self::quotas::ClientQuotaEntity;
-#[doc(hidden)]
 pub use self::records::FetchPosition;
-#[doc(hidden)]
 pub use self::resource_configs::ConfigResourceType;
-#[doc(hidden)]
 pub use self::static_membership::{StaticMembership, StaticMembershipOptions};
-#[doc(hidden)]
 pub use self::transactions::TransactionalWriter;
 use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};

@@ -95,6 +95,7 @@ impl Admin {
 }
 
 /// Converts a topic to its form in the given `CreateTopics` version.
+#[doc(hidden)]
 pub fn creatable_topic(topic: &NewTopic, version: i16) -> CreatableTopic {
     // Older brokers require explicit values, so send their usual default of 1.
     let default: i16 = if version < DEFAULTS_FROM { 1 } else { -1 };

@@ -1,7 +1,7 @@
 //! Checks, writes and verifies a change to the offsets of a group without members. The commands that restore, copy and
 //! import offsets share these steps.
 
-#![allow(missing_docs, clippy::missing_errors_doc, reason = "not a public API")]
+#![allow(clippy::missing_errors_doc, reason = "not a public API")]
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,11 @@ use super::{
     AclOperation, Admin, AdminError, CommittedOffset, DescribeGroupsOptions, GroupState, GroupType, TopicPartition, all,
 };
 
+#[doc(hidden)]
 pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct OffsetChange {
     pub group_id: String,
     pub is_share_group: bool,
@@ -24,6 +26,7 @@ pub struct OffsetChange {
 }
 
 #[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
 pub enum OffsetChangeError {
     #[error(transparent)]
     Admin(#[from] AdminError),

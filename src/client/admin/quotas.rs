@@ -18,6 +18,7 @@ const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
 /// The names of an entity, by entity type: `user`, `client-id` or `ip`.
+#[doc(hidden)]
 pub type ClientQuotaEntity = BTreeMap<String, EntityName>;
 
 impl Admin {

@@ -1,7 +1,5 @@
 //! Produces and fetches record batches. [`crate::records`] encodes and decodes their contents.
 
-#![allow(missing_docs, reason = "not a public API")]
-
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
@@ -43,6 +41,7 @@ const THROTTLE_MAX: Duration = Duration::from_mins(5);
 
 /// Where a fetch starts in a partition.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct FetchPosition {
     pub offset: i64,
     /// The leader epoch of the previous record. With it, the broker reports a log that has been truncated.

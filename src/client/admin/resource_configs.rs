@@ -1,7 +1,5 @@
 //! Lists, describes and alters the configs of any type of resource.
 
-#![allow(missing_docs, reason = "not a public API")]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::CollectMap;
@@ -22,6 +20,7 @@ const RESOURCES_PER_REQUEST_MAX: usize = 100;
 
 /// A type of resource that has configs, with its wire value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum ConfigResourceType {
     Topic = 2,
     Broker = 4,

@@ -2,8 +2,6 @@
 //!
 //! Each join gets a new member id. The coordinator then fences requests that carry an earlier member id.
 
-#![allow(missing_docs, reason = "not a public API")]
-
 use bytes::Bytes;
 use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use streamkeeper_protocol::messages::leave_group_request::MemberIdentity;
@@ -21,6 +19,7 @@ const LEAVE_VERSION: i16 = 3;
 /// The `JoinGroup` parameters. All clients that compete for the membership must use the same instance id and protocol.
 /// The coordinator rejects a join with a different protocol while the group has a member.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct StaticMembershipOptions {
     pub instance_id: StrBytes,
     pub protocol_type: StrBytes,
@@ -31,6 +30,7 @@ pub struct StaticMembershipOptions {
 
 /// The identity of the current member.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct StaticMembership {
     pub generation: i32,
     pub member_id: StrBytes,

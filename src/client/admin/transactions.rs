@@ -23,6 +23,7 @@ const END_TXN_VERSION: i16 = 3;
 
 /// The sole writer for a transactional id. It must not be used after an error.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct TransactionalWriter {
     admin: Admin,
     route: CoordinatorRoute,

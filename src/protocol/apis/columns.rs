@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 /// The kind of error that an API returns while the broker is stopping, has failed or has a full disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Outage {
     /// Partition leader errors, such as `NOT_LEADER_OR_FOLLOWER`.
     Partition,
@@ -16,6 +17,7 @@ pub enum Outage {
 /// Whether a request carries group member metadata. The coordinator stores that metadata, so the request's size is
 /// limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Membership {
     /// `JoinGroup` or `StreamsGroupInitialize`. Carries member metadata.
     Join,
@@ -28,6 +30,7 @@ pub enum Membership {
 
 /// The kind of data in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Payload {
     /// Record batches. The response may be large or delayed, and counts towards the consumer quota.
     Records,
@@ -39,6 +42,7 @@ pub enum Payload {
 
 /// The coordinators to which clients send requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum CoordinatorType {
     /// The coordinator of a group.
     Group,
@@ -48,6 +52,7 @@ pub enum CoordinatorType {
 
 /// The role of a request in an application's workload. It determines which faults chaos mode injects, and how often.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Traffic {
     Read,
     Write,

@@ -114,6 +114,7 @@ impl Header {
 
 /// Reads `acks` from the start of a `Produce` frame, even if its version is too old to be supported. Returns `None` if
 /// `prefix` is too short or malformed.
+#[doc(hidden)]
 pub fn produce_acks(prefix: &Bytes) -> Option<i16> {
     const TRANSACTIONAL_ID_SINCE: i16 = 3;
     let (Header { version, .. }, body) = Header::decode(prefix, Numbering::default()).ok()?;

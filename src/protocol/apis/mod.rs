@@ -17,19 +17,16 @@ use bytes::{Bytes, BytesMut};
 use kafka_wire::{KafkaMessage, ResponseHeader, RetainedFootprint, RetainedSize};
 use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
-#[doc(hidden)]
 pub use self::columns::{CoordinatorType, Membership, Outage, Payload, Traffic};
 use self::columns::{RecordsField, for_each_field, optional};
 pub use self::error::WireError;
 use self::exchange::Exchange;
 pub(super) use self::frame::decoder;
 use self::frame::{append_frame, request_frame, response_header_version};
-#[doc(hidden)]
 pub use self::header::produce_acks;
 pub use self::header::{Header, Numbering};
 pub(crate) use self::specs::Keep;
 pub(super) use self::specs::Specified;
-#[doc(hidden)]
 pub use self::specs::{Injection, Item, ItemKey};
 use streamkeeper_base::types::ErrorCode;
 
@@ -149,6 +146,7 @@ macro_rules! apis {
         /// A request of an API that has a `chaos` column. Chaos mode matches on it exhaustively.
         #[derive(Clone, Copy, Debug)]
         #[allow(dead_code, reason = "for some APIs, the faults do not depend on the request's content")]
+        #[doc(hidden)]
         pub enum WorkloadRequest<'a> {
             $($(
                 #[doc = stringify!($traffic)]

@@ -18,6 +18,7 @@ const CODEC_BYTES_PER_COST: usize = 8;
 
 /// The work that validation may still do.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Effort {
     /// `None` if there is no limit.
     limit: Option<usize>,

@@ -38,27 +38,19 @@ mod malformed_tests;
 
 pub use builder::{BatchBuilder, NewRecord};
 pub use codec::Compression;
-#[doc(hidden)]
 pub use effort::Effort;
 pub use error::BatchError;
-#[doc(hidden)]
 pub use header::assemble;
 pub use header::{
     Attributes, BatchHeader, BatchMeta, TimestampType, add_to_sequence, set_base_offset, set_leader_epoch,
     set_max_timestamp,
 };
 pub use iter::{RecordIter, RecordShape, RecordShapes, records};
-#[doc(hidden)]
 pub use record::transaction_marker_key;
 pub use record::{Headers, Record};
-#[doc(hidden)]
 pub use retain::retain;
-#[doc(hidden)]
 pub use split::split;
-#[doc(hidden)]
 pub use stream::{Chunk, RecordInfo, RecordStream};
 pub use validate::{Invalid, RecordError, Rules, Validated, decompressed_bytes_max, validate};
-#[doc(hidden)]
 pub use validate::{validate_with_effort, validate_within};
-#[doc(hidden)]
 pub use varint::FieldKind;

@@ -6,6 +6,7 @@ use super::varint::{ByteSource, read_varint, read_varlong, write_varlong};
 use super::{BatchError, FieldKind};
 
 /// The key of the control record that ends a transaction: the version and the marker type, two bytes each.
+#[doc(hidden)]
 pub fn transaction_marker_key(is_commit: bool) -> [u8; 4] {
     [0, 0, 0, u8::from(is_commit)]
 }

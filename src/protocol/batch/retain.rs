@@ -14,6 +14,7 @@ use super::{BatchError, BatchHeader, TimestampType};
 /// producer and codec are preserved. If `delete_horizon` is given, it is set on the new batch.
 ///
 /// The records must have been validated: their fields are copied without being parsed.
+#[doc(hidden)]
 pub fn retain(
     header: &BatchHeader,
     batch: &[u8],

@@ -6,6 +6,7 @@ use super::{BatchError, BatchHeader};
 ///
 /// The iteration ends after the first error. A partial batch yields [`BatchError::Truncated`]. This error is normal at
 /// the end of a `Fetch` response, whose last batch may be cut off.
+#[doc(hidden)]
 pub const fn split(bytes: &[u8]) -> Split<'_> {
     Split { rest: bytes }
 }

@@ -11,6 +11,7 @@ use super::{BatchError, BatchHeader, Compression};
 
 /// A part of a field. An empty field has one empty chunk, and a null field has none.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Chunk<'a> {
     pub kind: FieldKind,
     /// The declared length of the whole field.
@@ -22,6 +23,7 @@ pub struct Chunk<'a> {
 
 /// A record without its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct RecordInfo {
     pub offset: Offset,
     pub timestamp: TimestampMs,
@@ -31,6 +33,7 @@ pub struct RecordInfo {
 }
 
 /// Streams the records of one batch. It holds a [`Purpose::Decompression`] reservation, so its owner must not block.
+#[doc(hidden)]
 pub struct RecordStream<'a> {
     base_offset: Offset,
     cursor: RecordCursor,

@@ -6,6 +6,7 @@ use super::{BatchError, Compression};
 
 /// The variable-length fields of a record, in storage order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum FieldKind {
     Key,
     Value,

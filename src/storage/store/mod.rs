@@ -53,7 +53,7 @@ pub enum Change {
 pub type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError>;
 
 /// A key-value store that is updated by atomic checkpoints. Keys and values are byte strings of any length.
-/// [`Key::Checkpoint`] is reserved for the store's own use.
+/// `Key::Checkpoint` is reserved for the store's own use.
 pub trait KvStore: Send {
     /// The LSN of the last checkpoint, or 0 if there has been none.
     fn checkpoint_lsn(&mut self) -> Result<Lsn, StoreError>;

@@ -12,7 +12,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::process::{OPEN_FILES_MAX, open_file_limit};
 use crate::platform::Usage;
-pub(crate) use crate::platform::not_linux::*;
+pub use crate::platform::not_linux::*;
 
 /// The default limit is only 256. Some versions of macOS reject a limit above [`OPEN_FILES_MAX`].
 pub fn raise_open_file_limit() {

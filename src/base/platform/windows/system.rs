@@ -8,7 +8,7 @@ use winsafe::{FILETIME, HPROCESS};
 
 use super::process::{open_file_limit, own_entry};
 use crate::platform::Usage;
-pub(crate) use crate::platform::not_linux::*;
+pub use crate::platform::not_linux::*;
 
 /// The time from 1601, where Windows starts counting, to the Unix epoch.
 const UNIX_EPOCH: Duration = Duration::from_hours(3_234_576);

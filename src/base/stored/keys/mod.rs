@@ -7,7 +7,7 @@
 //! flipped.
 //!
 //! Spaces, ranks and record types are part of the on-disk format and are never renumbered. Retired and planned ones are
-//! listed in [`RESERVED`].
+//! listed in `RESERVED`.
 
 #[cfg(test)]
 mod tests;

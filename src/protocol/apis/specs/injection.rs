@@ -12,6 +12,7 @@ use crate::Response;
 
 /// How to apply an injected error to a request.
 #[derive(Debug)]
+#[doc(hidden)]
 pub enum Injection {
     /// Send this response instead of handling the request.
     Respond(Response),

@@ -7,6 +7,7 @@ use crate::topic_id;
 
 /// A field of [`Item`] by which a fault can select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum ItemKey {
     Topic,
     Partition,
@@ -16,6 +17,7 @@ pub enum ItemKey {
 
 /// The smallest part of a request that can fail on its own.
 #[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
 pub struct Item<'a> {
     /// Empty if the request identifies the topic only by its id.
     pub topic: Option<&'a str>,

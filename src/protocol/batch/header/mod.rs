@@ -255,6 +255,7 @@ impl BatchHeader {
 }
 
 /// Joins a header and a payload into a batch, filling in the length, magic and CRC.
+#[doc(hidden)]
 pub fn assemble(header: &BatchHeader, payload: &[u8]) -> Result<BytesMut, BatchError> {
     let mut batch = BytesMut::with_capacity(BatchHeader::LEN.saturating_add(payload.len()));
     batch.resize(BatchHeader::LEN, 0);

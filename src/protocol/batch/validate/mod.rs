@@ -137,12 +137,14 @@ pub fn validate(records: &[u8], rules: &Rules<'_>) -> Result<Validated, Invalid>
 
 /// Validates a batch within the memory budget. Waits for the memory that the codecs need, and rejects a batch whose
 /// decoder needs more than the per-operation limit.
+#[doc(hidden)]
 pub fn validate_within(records: &[u8], rules: &Rules<'_>, budget: &Budget) -> Result<Validated, Invalid> {
     validate_with_effort(records, rules, budget, &mut Effort::unlimited()).map(Checked::into_validated)
 }
 
 /// Validates a batch within the memory budget and the limit of `effort`. An unchanged batch is borrowed, not copied.
 /// The caller must discard the result if [`Effort::is_exhausted`].
+#[doc(hidden)]
 pub fn validate_with_effort<'a>(
     records: &'a [u8],
     rules: &Rules<'_>,
