@@ -1,9 +1,9 @@
 //! What all other crates share: ids and other small types, the settings, the memory budget, the clock, the encoding of
-//! stored keys and values, and everything that differs between operating systems.
+//! stored keys and values, and the differences between operating systems.
 //!
 //! # Invariants
 //!
-//! - Only `platform` has code for one operating system.
+//! - In this crate, only `platform` has code for one operating system.
 //! - Only `clock` reads the system's time, and only `stored` uses bincode.
 //! - Each setting is defined in one row of a table in `config`.
 

@@ -1,12 +1,12 @@
 //! Argument definitions and dispatch for the offline commands.
 
 use std::error::Error;
-use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
 use streamkeeper_base::config::Config;
+use streamkeeper_base::platform::fs::stdout_file;
 use streamkeeper_base::platform::permissions::restrict_stdout;
 use streamkeeper_base::progress;
 use streamkeeper_base::stdout::{self, print};
@@ -204,11 +204,11 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         }
         OfflineCommand::Dump { state_only, .. } => stdout::stream(|out| -> Result<(), OfflineError> {
             restrict_stdout();
-            // A bar would garble a dump that goes to the same terminal.
-            if io::stdout().is_terminal() {
-                dump(dir, !state_only, out)?;
-            } else {
+            // A bar would garble a dump that reaches the same terminal, also through a pipe.
+            if stdout_file().and_then(|file| file.metadata()).is_ok_and(|metadata| metadata.is_file()) {
                 dump(dir, !state_only, progress::bytes("dumping", None).wrap_write(out))?;
+            } else {
+                dump(dir, !state_only, out)?;
             }
             Ok(())
         })?,

@@ -8,7 +8,8 @@
 //!
 //! # Invariants
 //!
-//! - The client uses only Kafka's protocol, so it works with any broker.
+//! - The Kafka client uses only Kafka's protocol, so it works with any broker.
+//!   [`http`] is a separate HTTP client.
 //! - The retries of a request end with the timeout of its call.
 
 pub mod admin;

@@ -130,7 +130,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), DemoError> {
     let _ = print(format_args!("\nRemoving the group {group} and its topics.\n"));
     if let Err(error) = demo.act(Application::remove) {
         return Err(DemoError::Failed(format!(
-            "{}; to remove what is left, run `streamkeeper groups delete {group} -b {bootstrap_server}` and \
+            "{}; to remove what is left, wait a minute for the members to expire, then run `streamkeeper groups delete {group} -b {bootstrap_server}` and \
              `streamkeeper topics delete {source} {changelog} --if-exists -b {bootstrap_server}`",
             played.err().unwrap_or(error)
         )));
