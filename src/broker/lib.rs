@@ -27,3 +27,5 @@ pub mod gateway;
 pub mod http;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod server;
+
+mod connection_use;

@@ -216,6 +216,7 @@ impl Coordinator {
             client_id: Arc::clone(&self.client_id),
             client_host: Arc::clone(&self.client_host),
             authorizer: Authorizer::default(),
+            connection: None,
             request,
         };
         slot.submit(|to| to_input(context(to))).await.map_err(to_error)

@@ -62,6 +62,7 @@ impl RemoteRuntime {
 
         let mut engine = Engine::new(Env::new(Arc::new(config), Rng::from_seed(seed), clock.now()));
         engine.has_logs = false;
+        engine.env.has_offsets = false;
 
         for (key, value) in records {
             let (lsn, record) = persist::read(key, Some(value))?;

@@ -115,13 +115,25 @@ pub struct Env {
     /// The broker's configuration. The engine applies the dynamic broker configs to it.
     pub config: Arc<Config>,
     pub limits: Limits,
+    /// False in a gateway, whose committed offsets are on another cluster.
+    pub has_offsets: bool,
 }
 
 impl Env {
     /// An environment without topics, whose monotonic time equals the wall-clock time.
     pub fn new(config: Arc<Config>, rng: Rng, now: TimestampMs) -> Self {
         let (image, limits) = Default::default();
-        Self { now, wall_ahead_ms: 0, recent_jump_ms: 0, retention_hold_end: None, rng, image, config, limits }
+        Self {
+            now,
+            wall_ahead_ms: 0,
+            recent_jump_ms: 0,
+            retention_hold_end: None,
+            rng,
+            image,
+            config,
+            limits,
+            has_offsets: true,
+        }
     }
 
     /// The share of `memory.state.bytes` for a kind of state that takes `used_bytes` now.
@@ -152,6 +164,10 @@ impl Env {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyTo(pub u64);
 
+/// Identifies a client connection. The server assigns these ids and never reuses one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConnectionId(pub u64);
+
 /// A request together with information about its sender.
 #[derive(Clone, Debug)]
 pub struct RequestContext<R> {
@@ -165,6 +181,8 @@ pub struct RequestContext<R> {
     pub client_host: Arc<str>,
     /// Checks the permissions of the client's principal.
     pub authorizer: Authorizer,
+    /// The connection that the request came on, if the state machines will learn that its client has closed it.
+    pub connection: Option<ConnectionId>,
     /// The request itself.
     pub request: R,
 }

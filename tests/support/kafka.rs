@@ -86,8 +86,8 @@ pub async fn delete_prefix(client: &mut Client, topic: &str, partition: i32, off
 pub struct TxnProducer {
     pub client: Client,
     transactional_id: String,
-    producer_id: i64,
-    producer_epoch: i16,
+    pub producer_id: i64,
+    pub producer_epoch: i16,
 }
 
 impl TxnProducer {

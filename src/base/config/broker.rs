@@ -293,14 +293,21 @@ config_table! {
         /// Maximum number of members in a classic group.
         group_max_size: i32 = "group.max.size", "2147483647", Bounds::AtLeast(1), fixed;
 
+        // Consumer, share and streams groups
+        /// Whether a member whose client has closed its connections is removed or replaced before its session timeout.
+        /// With `false`, only the session timeout removes it, as in Kafka.
+        group_disconnect_detection_enable: bool = "group.disconnect.detection.enable", "true", Bounds::Any, dynamic, internal;
+
         // Consumer groups (KIP-848)
-        /// Time without a heartbeat after which a consumer group member is removed, in milliseconds.
+        /// Time without a heartbeat after which a consumer group member is removed, in milliseconds. Unless this is set, a
+        /// member whose connections have closed is removed sooner.
         group_consumer_session_timeout_ms: i32 = "group.consumer.session.timeout.ms", "45000", Bounds::AtLeast(1), fixed;
         /// Minimum session timeout that a consumer group may configure, in milliseconds.
         group_consumer_min_session_timeout_ms: i32 = "group.consumer.min.session.timeout.ms", "45000", Bounds::AtLeast(1), fixed;
         /// Maximum session timeout that a consumer group may configure, in milliseconds.
         group_consumer_max_session_timeout_ms: i32 = "group.consumer.max.session.timeout.ms", "60000", Bounds::AtLeast(1), fixed;
-        /// Heartbeat interval of consumer group members, in milliseconds.
+        /// Heartbeat interval of consumer group members, in milliseconds. Unless this or its minimum is set, members are
+        /// told a shorter one.
         group_consumer_heartbeat_interval_ms: i32 = "group.consumer.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), fixed;
         /// Minimum heartbeat interval that a consumer group may configure, in milliseconds.
         group_consumer_min_heartbeat_interval_ms: i32 = "group.consumer.min.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), fixed;
@@ -312,7 +319,8 @@ config_table! {
         group_consumer_assignors: Vec<ConsumerAssignor> = "group.consumer.assignors", "uniform,range", Bounds::SomeOf(ConsumerAssignor::NAMES), fixed;
         /// Directions in which a group may migrate between the classic and the consumer protocol.
         group_consumer_migration_policy: Spelled<MigrationPolicy> = "group.consumer.migration.policy", "bidirectional", Bounds::OneOfAnyCase(MigrationPolicy::NAMES), fixed;
-        /// Minimum time between two target assignments of a consumer group, in milliseconds.
+        /// Minimum time between two target assignments of a consumer group, in milliseconds. Unless this or its minimum is
+        /// set, it applies only from 100 members.
         group_consumer_assignment_interval_ms: i32 = "group.consumer.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic;
         /// Minimum assignment interval that a consumer group may configure, in milliseconds.
         group_consumer_min_assignment_interval_ms: i32 = "group.consumer.min.assignment.interval.ms", "0", Bounds::AtLeast(0), fixed;
@@ -324,13 +332,15 @@ config_table! {
         group_consumer_assignor_offload_enable: bool = "group.consumer.assignor.offload.enable", "true", Bounds::Any, dynamic, internal;
 
         // Share groups (KIP-932)
-        /// Time without a heartbeat after which a share group member is removed, in milliseconds.
+        /// Time without a heartbeat after which a share group member is removed, in milliseconds. Unless this is set, a
+        /// member whose connections have closed is removed sooner.
         group_share_session_timeout_ms: i32 = "group.share.session.timeout.ms", "45000", Bounds::AtLeast(1), fixed;
         /// Minimum session timeout that a share group may configure, in milliseconds.
         group_share_min_session_timeout_ms: i32 = "group.share.min.session.timeout.ms", "45000", Bounds::AtLeast(1), fixed;
         /// Maximum session timeout that a share group may configure, in milliseconds.
         group_share_max_session_timeout_ms: i32 = "group.share.max.session.timeout.ms", "60000", Bounds::AtLeast(1), fixed;
-        /// Heartbeat interval of share group members, in milliseconds.
+        /// Heartbeat interval of share group members, in milliseconds. Unless this or its minimum is set, members are
+        /// told a shorter one.
         group_share_heartbeat_interval_ms: i32 = "group.share.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), fixed;
         /// Minimum heartbeat interval that a share group may configure, in milliseconds.
         group_share_min_heartbeat_interval_ms: i32 = "group.share.min.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), fixed;
@@ -342,7 +352,8 @@ config_table! {
         group_share_max_share_sessions: i32 = "group.share.max.share.sessions", "2000", Bounds::AtLeast(1), fixed;
         /// Accepted, no effect: `simple` is the only assignor for share groups.
         group_share_assignors: Vec<ShareAssignor> = "group.share.assignors", "simple", Bounds::SomeOf(ShareAssignor::NAMES), fixed;
-        /// Minimum time between two target assignments of a share group, in milliseconds.
+        /// Minimum time between two target assignments of a share group, in milliseconds. Unless this or its minimum is
+        /// set, it applies only from 100 members.
         group_share_assignment_interval_ms: i32 = "group.share.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic;
         /// Minimum assignment interval that a share group may configure, in milliseconds.
         group_share_min_assignment_interval_ms: i32 = "group.share.min.assignment.interval.ms", "0", Bounds::AtLeast(0), fixed;
@@ -374,13 +385,15 @@ config_table! {
         errors_deadletterqueue_topic_name_prefix: String = "errors.deadletterqueue.topic.name.prefix", "dlq.", Bounds::Any, dynamic;
 
         // Streams groups (KIP-1071)
-        /// Time without a heartbeat after which a streams group member is removed, in milliseconds.
+        /// Time without a heartbeat after which a streams group member is removed, in milliseconds. Unless this is set, a
+        /// member whose connections have closed is removed sooner.
         group_streams_session_timeout_ms: i32 = "group.streams.session.timeout.ms", "45000", Bounds::AtLeast(1), fixed;
         /// Minimum session timeout that a streams group may configure, in milliseconds.
         group_streams_min_session_timeout_ms: i32 = "group.streams.min.session.timeout.ms", "45000", Bounds::AtLeast(1), fixed;
         /// Maximum session timeout that a streams group may configure, in milliseconds.
         group_streams_max_session_timeout_ms: i32 = "group.streams.max.session.timeout.ms", "60000", Bounds::AtLeast(1), fixed;
-        /// Heartbeat interval of streams group members, in milliseconds.
+        /// Heartbeat interval of streams group members, in milliseconds. Unless this or its minimum is set, members are
+        /// told a shorter one.
         group_streams_heartbeat_interval_ms: i32 = "group.streams.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), fixed;
         /// Minimum heartbeat interval that a streams group may configure, in milliseconds.
         group_streams_min_heartbeat_interval_ms: i32 = "group.streams.min.heartbeat.interval.ms", "5000", Bounds::AtLeast(1), fixed;
@@ -392,9 +405,11 @@ config_table! {
         group_streams_num_standby_replicas: i32 = "group.streams.num.standby.replicas", "0", Bounds::AtLeast(0), fixed;
         /// Maximum number of standby replicas that a streams group may configure.
         group_streams_max_standby_replicas: i32 = "group.streams.max.standby.replicas", "2", Bounds::AtLeast(0), fixed;
-        /// Time that the first assignment of an empty streams group waits for more members, in milliseconds.
+        /// Time that the first assignment of an empty streams group waits for more members, in milliseconds. Unless this
+        /// is set, a group without committed offsets waits 200 ms.
         group_streams_initial_rebalance_delay_ms: i32 = "group.streams.initial.rebalance.delay.ms", "3000", Bounds::AtLeast(0), fixed;
-        /// Minimum time between two target assignments of a streams group, in milliseconds.
+        /// Minimum time between two target assignments of a streams group, in milliseconds. Unless this or its minimum is
+        /// set, it applies only from 100 members.
         group_streams_assignment_interval_ms: i32 = "group.streams.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic;
         /// Minimum assignment interval that a streams group may configure, in milliseconds.
         group_streams_min_assignment_interval_ms: i32 = "group.streams.min.assignment.interval.ms", "0", Bounds::AtLeast(0), fixed;

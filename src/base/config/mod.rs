@@ -39,7 +39,7 @@ pub use choices::{
     MessageTimestampType, MigrationPolicy, RebalanceProtocol, ShareAssignor, TopologyUpdates,
 };
 pub use environment::{container_listeners, environment_settings};
-pub use group::GroupConfig;
+pub use group::{GroupConfig, Period, Timing};
 pub use key::{ConfigError, OffsetReset};
 pub use listeners::{Address, Listener, parse_address};
 pub use new_topic::NewTopic;

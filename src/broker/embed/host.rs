@@ -475,6 +475,7 @@ async fn allocate_producer_id(handle: &Handle) -> Option<i64> {
         client_id: "".into(),
         client_host: "".into(),
         authorizer: Authorizer::default(),
+        connection: None,
         request,
     };
     let slot = handle.reserve().await.ok()?;

@@ -77,6 +77,7 @@ async fn create(handle: &Handle, name: &str, password: &str) -> Result<(), Strin
         client_id: "".into(),
         client_host: "".into(),
         authorizer: Authorizer::default(),
+        connection: None,
         request,
     };
     let slot = handle.reserve().await.map_err(|error| error.to_string())?;

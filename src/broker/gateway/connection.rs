@@ -39,6 +39,8 @@ const HEAD_BYTES: usize = 8;
 /// How many bytes of a `Produce` request to peek at to find `acks`, which follows the client id and the transactional
 /// id. The first size covers typical ids, and the second the longest possible ones.
 const ACKS_PEEK_BYTES: [usize; 2] = [256, 128 * 1024];
+/// How many bytes of a `Fetch` request to peek at to find its client id.
+const HEADER_PEEK_BYTES: usize = 4 * 1024;
 /// Maximum number of in-flight requests per connection.
 const IN_FLIGHT_MAX: usize = 64;
 /// How long a buffered request may take to arrive.
@@ -62,11 +64,18 @@ pub(super) async fn run(
     let (pending, pending_rx) = mpsc::channel(IN_FLIGHT_MAX);
     let channel = BrokerChannel::new(to_broker, pending);
     let closed = channel.closed.clone();
-    let session = Session::new(gateway, ip, channel);
+    let mut session = Session::new(gateway, ip, channel);
 
     let inbound = async {
-        let result = request_loop(gateway, FrameReader::new(from_client), session).await;
+        let mut client = FrameReader::new(from_client);
+        let result = request_loop(gateway, &mut client, &mut session).await;
+        // A client also closes a connection that the gateway has closed first.
+        let is_closed_by_client = client.is_closed && !closed.is_cancelled();
         closed.cancel();
+        if is_closed_by_client {
+            session.report_close().await;
+        }
+        drop(session);
         result
     };
     let outbound = async {
@@ -86,11 +95,11 @@ pub(super) async fn run(
     response_result.and(request_result)
 }
 
-async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: Session<'_>) -> io::Result<()> {
+async fn request_loop(gateway: &ActiveGateway, client: &mut Reader, session: &mut Session<'_>) -> io::Result<()> {
     let closed = session.broker.closed.clone();
     let client_closed = session.broker.client_closed.clone();
     loop {
-        let forwarding = forward_until_intercepted(gateway, &mut client, &mut session.broker);
+        let forwarding = forward_until_intercepted(gateway, client, session);
         let Some(intercepted) = closed.run_until_cancelled(forwarding).await else { return Ok(()) };
         let (frame, memory) = intercepted?;
 
@@ -123,7 +132,7 @@ async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: 
 async fn forward_until_intercepted<'a>(
     gateway: &'a ActiveGateway,
     client: &mut Reader,
-    broker: &mut BrokerChannel,
+    session: &mut Session<'_>,
 ) -> io::Result<(Bytes, Option<SemaphorePermit<'a>>)> {
     loop {
         let len = client.next_len().await?;
@@ -139,6 +148,10 @@ async fn forward_until_intercepted<'a>(
         let api = ApiKey::from_code(head.get_i16());
         let version = head.get_i16();
         let correlation_id = head.get_i32();
+        if api == Some(ApiKey::Fetch) && !session.used_for.has_fetched {
+            session.add_fetch(client.peek(len.min(HEADER_PEEK_BYTES)).await?);
+        }
+        let broker = &mut session.broker;
         let pending = match api {
             Some(ApiKey::ApiVersions) if version > rewrite::max_version(ApiKey::ApiVersions) => {
                 client.forward(len, &mut tokio::io::sink()).await?;

@@ -5,6 +5,8 @@ use std::io;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use crate::connection_use::is_closed_by_peer;
+
 pub(super) const PREFIX_BYTES: usize = 4;
 /// The size of the read-ahead buffer.
 const READ_BYTES: usize = 8 * 1024;
@@ -14,11 +16,13 @@ const CHUNK_BYTES: usize = 256 * 1024;
 pub(super) struct FrameReader<R> {
     reader: R,
     buffer: BytesMut,
+    /// Whether the peer has closed or reset the connection between two frames, or within a buffered one.
+    pub(super) is_closed: bool,
 }
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
     pub(super) fn new(reader: R) -> Self {
-        Self { reader, buffer: BytesMut::new() }
+        Self { reader, buffer: BytesMut::new(), is_closed: false }
     }
 
     /// Returns the length of the next frame, excluding its prefix, without consuming it. Cancel safe.
@@ -78,7 +82,9 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     async fn fill(&mut self, len: usize) -> io::Result<()> {
         while self.buffer.len() < len {
             self.buffer.reserve(READ_BYTES);
-            if self.reader.read_buf(&mut self.buffer).await? == 0 {
+            let read = self.reader.read_buf(&mut self.buffer).await;
+            self.is_closed |= read.as_ref().map_or_else(is_closed_by_peer, |bytes| *bytes == 0);
+            if read? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }

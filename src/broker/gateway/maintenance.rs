@@ -118,6 +118,7 @@ async fn expire_groups(gateway: Arc<ActiveGateway>) {
                 client_id: Arc::default(),
                 client_host: Arc::default(),
                 authorizer: Authorizer::default(),
+                connection: None,
                 request,
             };
             // If a group has gained members since the inventory was taken, the coordinator rejects its deletion.

@@ -3,6 +3,7 @@
 use streamkeeper_protocol::{ApiKey, WireError};
 
 use super::frames::FrameError;
+use crate::connection_use::is_closed_by_peer;
 
 /// Why a connection was closed.
 #[derive(Debug, thiserror::Error)]
@@ -34,4 +35,10 @@ pub(super) enum CloseReason {
     Stopping,
     #[error("it was closed by test control")]
     ClosedByTest,
+}
+
+impl CloseReason {
+    pub(super) fn is_by_client(&self) -> bool {
+        matches!(self, Self::Closed) || matches!(self, Self::Io(error) if is_closed_by_peer(error))
+    }
 }

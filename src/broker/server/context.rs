@@ -1,12 +1,11 @@
 //! The server state and client identity available to request handlers.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use streamkeeper_base::types::{Authorizer, Principal, TimestampMs};
 use streamkeeper_protocol::StrBytes;
 use streamkeeper_runtime::Handle;
-use streamkeeper_state::{ReplyTo, RequestContext};
+use streamkeeper_state::{ConnectionId, ReplyTo, RequestContext};
 use tokio_util::sync::CancellationToken;
 
 use super::lookups::LastLookup;
@@ -14,6 +13,7 @@ use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
 use super::waiting_since::WaitingSince;
 use super::{Endpoint, Shared};
+use crate::connection_use::{client_hash, next_connection_id};
 use crate::faults::applications::Caller;
 
 /// The context of one request.
@@ -36,6 +36,7 @@ pub(super) struct Context {
     pub(super) client_host: Arc<str>,
     /// The authenticated principal.
     pub(super) principal: Principal,
+    pub(super) connection: ConnectionId,
     /// Closes the connection's share sessions when the connection closes.
     pub(super) share_connection: Arc<ShareConnection>,
     /// The connection's last Metadata request for a missing topic.
@@ -70,6 +71,7 @@ impl Context {
             client_id: "".into(),
             client_host,
             principal: Principal::default(),
+            connection: next_connection_id(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             fetcher: Arc::default(),
@@ -82,11 +84,7 @@ impl Context {
 
     /// Identifies the client across its connections.
     pub(super) fn client_hash(&self) -> u64 {
-        BuildHasherDefault::<DefaultHasher>::new().hash_one((
-            &self.client_host,
-            self.principal.as_str(),
-            &self.client_id,
-        ))
+        client_hash((&self.client_host, self.principal.as_str(), &self.client_id))
     }
 
     /// Logs why this client was rejected.
@@ -149,6 +147,7 @@ impl Context {
             client_id: Arc::clone(&self.client_id),
             client_host: Arc::clone(&self.client_host),
             authorizer: self.authorizer(),
+            connection: Some(self.connection),
             request,
         }
     }

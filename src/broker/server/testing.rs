@@ -270,6 +270,7 @@ impl Fixture {
             may_be_slow: false,
             window_bytes: usize::MAX,
             client_id: "test".into(),
+            connection: crate::connection_use::next_connection_id(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             waiting_since: Arc::default(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, CommittedOffset, Isolation, TopicPartition, all};
 use streamkeeper_client::records::{Producer, Record, RecordReader, Visit, earliest_and_latest_offsets};
 use streamkeeper_client::simulated_member::{REBALANCE_TIMEOUT_MS, SUBTOPOLOGY, SimulatedMember};
@@ -85,7 +85,7 @@ impl Instance {
         }
         self.producer.flush(&mut self.admin).await?;
         match self.admin.commit(&names.group, (self.id, self.epoch), &processed).await.and_then(all) {
-            Err(error) if is_fenced(error.code()) => self.rejoin(),
+            Err(error) if error.is_fenced() => self.rejoin(),
             result => drop(result?),
         }
         Ok(())
@@ -125,7 +125,7 @@ impl Instance {
         request.task_offsets = Some(self.restoring_offsets(|task| task.restored));
         request.task_end_offsets = Some(self.restoring_offsets(|task| task.changelog_end));
         let response = match self.admin.streams_heartbeat(&request).await {
-            Err(error) if is_fenced(error.code()) => {
+            Err(error) if error.is_fenced() => {
                 self.rejoin();
                 return Ok(());
             }
@@ -226,8 +226,4 @@ async fn read(
 
 fn partitions_of(tasks: Option<Vec<TaskIds>>) -> BTreeSet<i32> {
     tasks.into_iter().flatten().flat_map(|tasks| tasks.partitions).collect()
-}
-
-fn is_fenced(code: Option<ErrorCode>) -> bool {
-    matches!(code, Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch | ErrorCode::StaleMemberEpoch))
 }

@@ -130,7 +130,8 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), DemoError> {
     let _ = print(format_args!("\nRemoving the group {group} and its topics.\n"));
     if let Err(error) = demo.act(Application::remove) {
         return Err(DemoError::Failed(format!(
-            "{}; to remove what is left, wait a minute for the members to expire, then run `streamkeeper groups delete {group} -b {bootstrap_server}` and \
+            "{}; to remove what is left, wait a minute for the members to expire, then run \
+             `streamkeeper groups delete {group} -b {bootstrap_server}` and \
              `streamkeeper topics delete {source} {changelog} --if-exists -b {bootstrap_server}`",
             played.err().unwrap_or(error)
         )));
@@ -185,7 +186,7 @@ impl Demo<'_> {
         self.hold(pause / 4)?;
 
         print(
-            "\n4. \"first\" is killed. Its tasks move to \"second\" once its session has expired, by default in 45 s.\n",
+            "\n4. \"first\" is killed. The coordinator sees its connections close, and moves its tasks to \"second\".\n",
         )?;
         self.application.kill_instance("first");
         self.until(|demo| demo.view.is_stable_with(&[TASK_COUNT]))?;

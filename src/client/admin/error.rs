@@ -110,6 +110,14 @@ impl AdminError {
         }
     }
 
+    /// Whether the group no longer accepts this member with its epoch.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_fenced(&self) -> bool {
+        use ErrorCode::{FencedMemberEpoch, StaleMemberEpoch, UnknownMemberId};
+        matches!(self.code(), Some(UnknownMemberId | FencedMemberEpoch | StaleMemberEpoch))
+    }
+
     /// Returns `true` if the error code is `GROUP_ID_NOT_FOUND`.
     #[must_use]
     pub fn is_group_not_found(&self) -> bool {

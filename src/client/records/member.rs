@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use streamkeeper_base::types::{CollectMap, ErrorCode, TopicId};
+use streamkeeper_base::types::{CollectMap, TopicId};
 use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
 use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
@@ -73,7 +73,7 @@ impl Member {
     /// Sends a heartbeat and applies the response.
     pub async fn send_heartbeat(&mut self, admin: &mut Admin) -> Result<HeartbeatOutcome, AdminError> {
         let response = match admin.consumer_heartbeat(&self.heartbeat_request()).await {
-            Err(error) if matches!(error.code(), Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch)) => {
+            Err(error) if error.is_fenced() => {
                 self.epoch = JOIN_EPOCH;
                 self.owned.clear();
                 return Ok(HeartbeatOutcome::Fenced);
@@ -150,10 +150,8 @@ impl Member {
             .map(|(partition, position)| (partition.clone(), CommittedOffset::new(*position)))
             .collect_map();
         let committed = admin.commit(&self.group_id, (&self.id, self.epoch), &offsets).await;
-        let fenced_codes = [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::StaleMemberEpoch];
         let Err(error) = committed.and_then(all) else { return Ok(true) };
-        let is_fenced = error.code().is_some_and(|code| fenced_codes.contains(&code));
-        if is_fenced { Ok(false) } else { Err(error) }
+        if error.is_fenced() { Ok(false) } else { Err(error) }
     }
 
     pub async fn leave(mut self, admin: &mut Admin) -> Result<(), AdminError> {

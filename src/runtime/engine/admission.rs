@@ -112,6 +112,7 @@ fn grows_data(input: &Input) -> bool {
             | transactions::Input::ListTransactions(_)
             | transactions::Input::SkipProducerIds
             | transactions::Input::FenceProducers { .. }
+            | transactions::Input::Abandoned { .. }
             | transactions::Input::Expired(_) => false,
         },
         Input::Metadata(input) => match input {
@@ -132,6 +133,7 @@ fn grows_data(input: &Input) -> bool {
                 DeleteShareGroupOffsets StreamsGroupHeartbeat StreamsGroupJoin StreamsGroupTopologyDescriptionUpdate
                 DraftStreamsGroupHeartbeat StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups
                 DeleteGroups Expired InternalTopicsCreated AssignmentComputed RegexScan TopicsDeleted JoinAbandoned
+                ConnectionClosed
             } => false,
         },
     }

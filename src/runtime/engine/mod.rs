@@ -461,6 +461,9 @@ impl Engine {
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
+                coordinator::Effect::AbortTransaction { id, started_by } => {
+                    step.next.push(Input::Transactions(transactions::Input::Abandoned { id, started_by }));
+                }
                 coordinator::Effect::LogTopologyChange { group, change } => {
                     events::groups::log_topology_change(&group, &change);
                 }

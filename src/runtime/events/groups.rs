@@ -107,6 +107,8 @@ pub(crate) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
             Cause::Left(member) => (Some(member), "member left"),
             Cause::LeftTemporarily(member) => (Some(member), "static member left temporarily"),
             Cause::SessionTimedOut(member) => (Some(member), "member removed: its session timeout expired"),
+            Cause::Disconnected(member) => (Some(member), "member removed: its client closed its connections"),
+            Cause::Replaced(member) => (Some(member), "member removed: its instance has restarted"),
             Cause::FenceInjected(member) => (Some(member), "member removed by an injected fault"),
             Cause::RevocationTimedOut(member) | Cause::MissedRebalance(member) => {
                 (Some(member), "member removed: its rebalance timeout expired")

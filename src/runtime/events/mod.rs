@@ -72,6 +72,7 @@ pub(super) fn log_deleted_records(
 pub(super) fn abort_reason(input: &transactions::Input) -> Option<&'static str> {
     match input {
         transactions::Input::Expired(_) => Some("transaction.timeout.ms exceeded"),
+        transactions::Input::Abandoned { .. } => Some("its streams member was removed, and its producer is gone"),
         transactions::Input::InitProducerId(_) => Some("producer initialized again"),
         transactions::Input::AddPartitionsToTxn(_)
         | transactions::Input::AddOffsetsToTxn(_)

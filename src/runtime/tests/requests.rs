@@ -17,8 +17,9 @@ use streamkeeper_protocol::messages::{
     DeleteTopicsRequest, InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest, ShareGroupHeartbeatRequest,
     StreamsGroupHeartbeatRequest,
 };
+use streamkeeper_state::ConnectionId;
 use streamkeeper_state::coordinator::Input as Groups;
-use streamkeeper_state::share_partitions::{self, ConnectionId, SessionId, ShareRequest};
+use streamkeeper_state::share_partitions::{self, SessionId, ShareRequest};
 use streamkeeper_state::{ReplyTo, metadata, transactions};
 
 use super::workload::context;

@@ -141,6 +141,7 @@ pub(super) fn context<R>(to: ReplyTo, version: i16, request: R) -> RequestContex
         client_id: Arc::from("workload"),
         client_host: Arc::from("/127.0.0.1"),
         authorizer: Authorizer::default(),
+        connection: None,
         request,
     }
 }

@@ -14,7 +14,7 @@ use streamkeeper_base::types::{
 use streamkeeper_protocol::Response;
 
 use super::{AssignmentTask, Computed, Coordinator, Effect, GroupKind, Input, Record, Soft, TimerKey};
-use crate::{Decision, Env, ReplyTo, RequestContext, StateMachine};
+use crate::{ConnectionId, Decision, Env, ReplyTo, RequestContext, StateMachine};
 
 /// A coordinator with its environment and store.
 pub struct Harness {
@@ -31,6 +31,8 @@ pub struct Harness {
     pub effects: Vec<Effect>,
     /// The client id to send with requests.
     pub client_id: String,
+    /// The connection to send requests on.
+    pub connection: Option<ConnectionId>,
     request_count: u64,
     topics_created: u32,
 }
@@ -67,6 +69,7 @@ impl Harness {
             loads: OnceCell::new(),
             effects: Vec::new(),
             client_id: "client".to_owned(),
+            connection: None,
             request_count: 0,
             topics_created: 0,
         }
@@ -115,6 +118,7 @@ impl Harness {
             client_id: self.client_id.as_str().into(),
             client_host: "/127.0.0.1".into(),
             authorizer: Authorizer::default(),
+            connection: self.connection,
             request,
         };
         (to, self.input(input(context)))

@@ -69,7 +69,7 @@ impl Meter {
             | any_of! { Input:
                 JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
                 StreamsGroupTopologyDescriptionUpdate OffsetFetch Describe ListGroups DeleteGroups
-                InternalTopicsCreated RegexScan TopicsDeleted JoinAbandoned
+                InternalTopicsCreated RegexScan TopicsDeleted JoinAbandoned ConnectionClosed
             } => None,
         }
     }

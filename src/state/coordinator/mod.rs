@@ -35,6 +35,8 @@ pub mod unstable;
 
 #[cfg(any(test, feature = "test-support"))]
 pub mod harness;
+#[cfg(test)]
+mod recovery_tests;
 #[cfg(any(test, feature = "test-support"))]
 pub mod test_support;
 #[cfg(test)]
@@ -53,6 +55,7 @@ pub(crate) use error::GroupError;
 pub use explain::GroupExplanation;
 pub use group::GroupType;
 pub(crate) use group::{Group, GroupKind, GroupLabel};
+pub use members::presence::ClosedConnection;
 pub use meters::{Meter, Meters};
 pub use offload::{AssignmentTask, Computed, TaskInput};
 pub use records::{OffsetCommitValue, Record, values};
@@ -61,7 +64,9 @@ pub use streams::StreamsGroupState;
 pub use streams::assignor::Assignors;
 pub(crate) use streams::assignor::Plan;
 
-use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
+use streamkeeper_base::types::{
+    ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition, TransactionalId,
+};
 use streamkeeper_protocol::messages::{
     AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
     DraftStreamsGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest,
@@ -148,6 +153,7 @@ impl Coordinator {
 #[derive(Debug, Default)]
 pub struct Soft {
     timers: Timers<TimerKey>,
+    presence: members::presence::Presence,
     /// When any group was last loaded, which renews its sessions without a heartbeat.
     loaded_at: Option<TimestampMs>,
     classic: classic::LiveGroups,
@@ -252,6 +258,8 @@ pub enum Input {
     JoinGroup(RequestContext<JoinGroupRequest>),
     /// The connection of a parked `JoinGroup` has closed.
     JoinAbandoned(GroupId, ReplyTo),
+    /// A client has closed a connection that it used for heartbeats, fetches or transactional commits.
+    ConnectionClosed(ClosedConnection),
     /// Submits (as the leader) or fetches the assignment of a classic group.
     SyncGroup(RequestContext<SyncGroupRequest>),
     /// A heartbeat from a member of a classic group.
@@ -344,6 +352,7 @@ impl Input {
                 | Self::ConsumerGroupHeartbeat(_)
                 | Self::ShareGroupHeartbeat(_)
                 | Self::OffsetFetch(_)
+                | Self::ConnectionClosed(_)
         )
     }
 }
@@ -363,6 +372,8 @@ pub enum Effect {
     InitializeShareState { group: GroupId, starts: Vec<(TopicPartition, i64)> },
     /// Deletes a group's share partitions for a topic, in the same journal entry as this decision.
     DeleteShareState { group: GroupId, topic: TopicId },
+    /// Aborts the open transaction of a removed member, unless it started after the wall-clock time `started_by`.
+    AbortTransaction { id: TransactionalId, started_by: TimestampMs },
     /// Logs what an accepted topology change does.
     LogTopologyChange { group: GroupId, change: Arc<streams::explain::TopologyChange> },
     /// Requests an [`Input::RegexScan`] in the next commit batch.
@@ -454,6 +465,7 @@ impl StateMachine for Coordinator {
             | Input::DeleteGroups(_)
             | Input::OffsetFetch(_)
             | Input::JoinAbandoned(..)
+            | Input::ConnectionClosed(_)
             | Input::RegexScan
             | Input::TopicsDeleted { .. } => None,
         }
@@ -462,6 +474,7 @@ impl StateMachine for Coordinator {
     fn reset(&self, soft: &mut Soft, env: &mut Env, scope: Option<GroupId>) -> Vec<ReplyTo> {
         let Some(group_id) = scope else { return Vec::new() };
         soft.timers.cancel_matching(|key| key.group() == Some(&group_id));
+        soft.presence.forget_group(&group_id);
         soft.streams.remove(&group_id);
         soft.consumers.remove(&group_id);
         soft.shares.remove(&group_id);
@@ -487,7 +500,7 @@ impl Coordinator {
             return rejection;
         }
 
-        let trigger = members::history::Trigger::of(&input);
+        let trigger = members::history::Trigger::of(&input, soft);
         let noted_group = if input.adds_notes_without_records() { Self::scope(&input) } else { None };
         let mut decision = self.dispatch(soft, env, input);
         if let Some(trigger) = trigger {
@@ -497,6 +510,7 @@ impl Coordinator {
         convert::replace_empty_group(self, soft, &mut decision.records);
         convert::downgrade(self, soft, env, &mut decision.records);
         self.assert_valid_changes(&decision.records);
+        decision.effects.extend(soft.presence.take_aborts());
 
         let changed_group = decision.records.first().filter(|record| record.group_type().is_some()).map(Record::group);
         if let Some(group_id) = changed_group.or(noted_group.as_ref()) {
@@ -522,6 +536,18 @@ impl Coordinator {
                 // A member has left, or has inherited the offsets of the static member that it replaces.
                 Record::StreamsGroupMemberMetadata { group, member, .. } => {
                     streams::account_task_offsets(soft, env, group, member);
+                }
+                Record::ConsumerGroupTargetAssignmentMember { group, member, value: Some(target) }
+                    if !target.topic_partitions.is_empty()
+                        && self.consumer_group(group).is_some_and(|group| group.is_idle(member)) =>
+                {
+                    soft.presence.on_first_work(group, member);
+                }
+                Record::StreamsGroupTargetAssignmentMember { group, member, value: Some(target) }
+                    if !target.tasks.active.is_empty()
+                        && self.streams_group(group).is_some_and(|group| group.is_idle(member)) =>
+                {
+                    soft.presence.on_first_work(group, member);
                 }
                 _ => {}
             }
@@ -584,6 +610,10 @@ impl Coordinator {
             Input::JoinGroup(context) => convert::join_group(self, soft, env, &context),
             Input::JoinAbandoned(group_id, to) => {
                 soft.classic.abandon_join(group_id, to);
+                Decision::empty()
+            }
+            Input::ConnectionClosed(connection) => {
+                soft.presence.on_closed(env, connection);
                 Decision::empty()
             }
             Input::SyncGroup(context) => convert::sync_group(self, soft, env, &context),

@@ -290,7 +290,7 @@ fn response_depends_on_the_last_change_to_the_state_it_read() {
 fn heartbeat_returns_intervals_and_the_recovery_lag_field_of_its_version() {
     let mut harness = harness();
     let response = heartbeat(&mut harness, 1, "streams", 2);
-    assert_eq!((response.heartbeat_interval_ms, response.task_offset_interval_ms), (5000, 60_000));
+    assert_eq!((response.heartbeat_interval_ms, response.task_offset_interval_ms), (500, 60_000));
     assert_eq!((response.acceptable_recovery_lag, response.acceptable_recovery_lag_legacy), (10_000, 0));
     assert!(!response.topology_description_required);
     let response = heartbeat(&mut harness, 0, "streams", 2);

@@ -29,7 +29,7 @@ use std::ops::{Bound, Range};
 pub use acknowledge::{AcknowledgeError, AcknowledgeType, Acknowledgement};
 pub use acquire::{AcquireLimits, AcquiredRecords, Available, FetchedBatch};
 pub use dead_letters::DeadLetters;
-pub use sessions::{CLOSE_EPOCH, ConnectionId, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest};
+pub use sessions::{CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest};
 pub(crate) use soft::{Meters, Soft};
 pub(crate) use window::NO_START_OFFSET;
 pub use window::{RecordState, Run, SharePartitionValue};
@@ -37,7 +37,7 @@ pub use window::{RecordState, Run, SharePartitionValue};
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, TimestampMs, TopicId, TopicPartition};
 
-use crate::{Decision, Env, ReplyTo, StateMachine, StoredSize};
+use crate::{ConnectionId, Decision, Env, ReplyTo, StateMachine, StoredSize};
 
 /// The hard state of all share partitions.
 #[derive(Debug, Default)]

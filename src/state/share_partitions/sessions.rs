@@ -11,7 +11,7 @@ use streamkeeper_base::types::{
 
 use super::acknowledge::{AcknowledgeError, Acknowledgement, Acknowledger};
 use super::{Reply, SharePartitions, Soft};
-use crate::{Decision, Env, ReplyTo};
+use crate::{ConnectionId, Decision, Env, ReplyTo};
 
 /// The epoch of a request that opens a session or replaces an existing one.
 pub const OPEN_EPOCH: i32 = 0;
@@ -29,10 +29,6 @@ pub struct SessionId {
     pub group: GroupId,
     pub member: MemberId,
 }
-
-/// Uniquely identifies a client connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ConnectionId(pub u64);
 
 #[derive(Debug)]
 pub(super) struct Session {

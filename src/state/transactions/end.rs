@@ -1,6 +1,6 @@
 //! Ends transactions: on `EndTxn`, on timeout, or when a new producer initializes the same transactional id.
 
-use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, TransactionalId};
+use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition, TransactionalId};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{EndTxnRequest, EndTxnResponse};
 
@@ -138,6 +138,21 @@ impl TransactionCoordinator {
             value.previous = Some(txn.producer);
         }
         Ok((value, CompletedTxn { producer_id, producer_epoch, is_commit, partitions }))
+    }
+
+    /// Treats a transaction that was open at `started_by` as timed out.
+    pub(super) fn abort_abandoned(
+        &self,
+        soft: &mut Soft,
+        env: &Env,
+        id: &TransactionalId,
+        started_by: TimestampMs,
+    ) -> Decision<Self> {
+        if self.transactions.get(id).is_none_or(|txn| txn.started > started_by) {
+            return Decision::empty();
+        }
+        soft.timers.cancel(&TimerKey::TransactionTimeout(id.clone()));
+        self.abort_timed_out(soft, env, id)
     }
 
     /// Aborts a transaction that has exceeded its timeout, and fences the producer.

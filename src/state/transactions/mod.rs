@@ -82,6 +82,12 @@ pub enum Input {
     FenceProducers {
         after: Option<TransactionalId>,
     },
+    /// Aborts the open transaction of a producer that is gone, unless it started after the wall-clock time `started_by`.
+    /// A later transaction belongs to a producer that has reconnected or restarted.
+    Abandoned {
+        id: TransactionalId,
+        started_by: TimestampMs,
+    },
     /// A timer has expired.
     Expired(TimerKey),
 }
@@ -150,6 +156,7 @@ impl StateMachine for TransactionCoordinator {
                 Decision { records: vec![record], ..Decision::empty() }
             }
             Input::FenceProducers { after } => self.fence_producers(env, after.as_ref()),
+            Input::Abandoned { id, started_by } => self.abort_abandoned(soft, env, &id, started_by),
             Input::Expired(TimerKey::TransactionTimeout(id)) => self.abort_timed_out(soft, env, &id),
             Input::Expired(TimerKey::IdExpiration) => self.expire_ids(soft, env),
         };

@@ -8,6 +8,7 @@ mod assignors;
 mod chaos;
 mod control;
 mod coordinator;
+mod disconnects;
 mod draft;
 mod explain;
 mod failure_report;

@@ -143,13 +143,14 @@ async fn member_is_removed_after_the_session_timeout() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_are_sent_the_configured_intervals() {
-    for (group_type, setting) in [
-        (GroupType::Consumer, "consumer.heartbeat.interval.ms=7000"),
-        (GroupType::Share, "share.heartbeat.interval.ms=7000"),
-        (GroupType::Streams, "streams.heartbeat.interval.ms=7000"),
+    for (group_type, setting, default_ms) in [
+        (GroupType::Consumer, "consumer.heartbeat.interval.ms=7000", 500),
+        // The first member of a share group waits for its partitions to be initialized.
+        (GroupType::Share, "share.heartbeat.interval.ms=7000", 100),
+        (GroupType::Streams, "streams.heartbeat.interval.ms=7000", 500),
     ] {
         let interval_ms = async |broker: &mut Broker| heartbeat(broker, group_type, "a", 0).await.interval_ms;
-        assert_effect(&[NO_DELAY], setting, interval_ms, [5000, 7000]).await;
+        assert_effect(&[NO_DELAY], setting, interval_ms, [default_ms, 7000]).await;
     }
     let interval_ms = async |broker: &mut Broker| join_streams(broker).await.task_offset_interval_ms;
     assert_effect(&[NO_DELAY], "streams.task.offset.interval.ms=20000", interval_ms, [60_000, 20_000]).await;

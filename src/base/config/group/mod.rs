@@ -3,10 +3,13 @@
 //! Kafka's counterpart is `GroupConfig`.
 
 mod draft_names;
+mod timing;
 mod topology_updates;
 
 use std::collections::BTreeMap;
 
+use self::timing::Named;
+pub use self::timing::{Period, Timing};
 use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
 use super::key::{Bounds, list_elements};
 use super::table::config_table;
@@ -15,7 +18,7 @@ use crate::types::{CollectMap, MetadataImage};
 
 config_table! {
     /// The settings that a group may override.
-    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE {
+    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE, also named: Named {
         /// Time without a heartbeat after which a consumer group member is removed, in milliseconds.
         consumer_session_timeout_ms: i32 = "consumer.session.timeout.ms", "45000", Bounds::AtLeast(1), dynamic like "group.consumer.session.timeout.ms";
         /// Heartbeat interval of consumer group members, in milliseconds.
@@ -164,7 +167,10 @@ impl GroupConfig {
     /// already include the dynamic broker configs.
     #[doc(hidden)]
     pub fn from_metadata(broker: &Config, image: &MetadataImage, group: &str) -> Self {
-        Self::effective(broker, image.group_configs.get(group).into_iter().flat_map(|configs| pairs(configs)))
+        let overrides = image.group_configs.get(group).into_iter().flat_map(|configs| pairs(configs));
+        let mut config = Self::effective(broker, overrides);
+        config.named.add_broker_settings(image.broker_configs.keys());
+        config
     }
 
     /// Applies a group's overrides to the broker's defaults and clamps the result to the broker's limits.
@@ -194,8 +200,10 @@ impl GroupConfig {
     pub fn unclamped<'a>(broker: &Config, overrides: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let mut unclamped = Self::from_broker(broker);
         for (name, value) in overrides {
+            let name = Self::released_name(name);
             // Stored values were validated when they were set. Ignore any that no longer parses.
-            let _ = unclamped.assign(Self::released_name(name), value);
+            let _ = unclamped.assign(name, value);
+            unclamped.named.add(name);
         }
         unclamped
     }
@@ -225,6 +233,7 @@ impl GroupConfig {
             streams_num_warmup_replicas: broker.group_streams_num_warmup_replicas,
             streams_acceptable_recovery_lag: broker.group_streams_acceptable_recovery_lag,
             streams_assignor_name: broker.streams_assignors().next().cloned(),
+            named: Named::of(broker),
             ..Self::default()
         }
     }

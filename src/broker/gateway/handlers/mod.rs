@@ -21,13 +21,14 @@ use streamkeeper_protocol::{ApiKey, Exchange, Numbering, Request, Response, Wire
 use streamkeeper_runtime::Input;
 use streamkeeper_runtime::metrics::RequestMetrics;
 use streamkeeper_state::coordinator::Input as Groups;
-use streamkeeper_state::{ReplyTo, RequestContext};
+use streamkeeper_state::{ConnectionId, ReplyTo, RequestContext};
 use tokio::time::Instant;
 
 use super::active::ActiveGateway;
 use super::broker_channel::BrokerChannel;
 use super::coordinator::UNEXPECTED_REPLY;
 use super::request_error::RequestError;
+use crate::connection_use::{ConnectionUse, client_hash, next_connection_id};
 
 /// The response, or `None` to forward the request to the upstream cluster.
 type HandlerResult = Result<Option<Response>, RequestError>;
@@ -36,6 +37,8 @@ type HandlerResult = Result<Option<Response>, RequestError>;
 pub(super) struct Session<'a> {
     gateway: &'a ActiveGateway,
     pub(super) broker: BrokerChannel,
+    connection: ConnectionId,
+    pub(super) used_for: ConnectionUse,
     client_host: Arc<str>,
     /// The groups on which the client has READ permission, and when the upstream cluster last confirmed it.
     readable_groups: BTreeMap<GroupId, Instant>,
@@ -81,6 +84,8 @@ impl<'a> Session<'a> {
         Self {
             gateway,
             broker,
+            connection: next_connection_id(),
+            used_for: ConnectionUse::default(),
             client_host: format!("/{ip}").into(),
             readable_groups: BTreeMap::new(),
             client_id: Arc::default(),
@@ -99,6 +104,7 @@ impl<'a> Session<'a> {
         self.version = header.version;
         self.correlation_id = header.correlation_id;
         self.request_bytes = frame.len();
+        self.used_for.add(api);
 
         let timer = RequestMetrics::start(api.name(), api as usize);
         let normalized = request.normalize();
@@ -126,6 +132,21 @@ impl<'a> Session<'a> {
         response.encode(self.version, self.correlation_id).map(Some)
     }
 
+    /// Notes a `Fetch` request that starts with these bytes. It is forwarded without being decoded.
+    pub(super) fn add_fetch(&mut self, start: &[u8]) {
+        if let Ok((header, _)) = Header::decode(&Bytes::copy_from_slice(start), Numbering::default()) {
+            self.client_id = header.client_id.as_deref().unwrap_or_default().into();
+            self.used_for.add(ApiKey::Fetch);
+        }
+    }
+
+    /// Tells the coordinator that the client has closed the connection. Only the upstream cluster knows its principal.
+    pub(super) async fn report_close(&mut self) {
+        if let Some(input) = self.used_for.closed(self.connection, client_hash((&self.client_host, &self.client_id))) {
+            self.gateway.coordinator.notify(input()).await;
+        }
+    }
+
     /// Sends a request on the client's broker connection, so it runs with the client's permissions.
     async fn call_broker<R: Exchange>(&mut self, request: &R, version: i16) -> Result<R::Response, ErrorCode> {
         let on_error = |error: WireError| {
@@ -150,7 +171,15 @@ impl<'a> Session<'a> {
     fn context<R>(&self, to: ReplyTo, request: R) -> RequestContext<R> {
         let client_id = Arc::clone(&self.client_id);
         let client_host = Arc::clone(&self.client_host);
-        RequestContext { to, version: self.version, client_id, client_host, authorizer: Authorizer::default(), request }
+        RequestContext {
+            to,
+            version: self.version,
+            client_id,
+            client_host,
+            authorizer: Authorizer::default(),
+            connection: Some(self.connection),
+            request,
+        }
     }
 
     /// Rejects a request that is too large to journal. A failed journal write would make the gateway step down.

@@ -93,6 +93,7 @@ fn has_lost_member(history: &History) -> bool {
     for cause in history.decisions.iter().flat_map(|entry| &entry.causes).rev() {
         match cause {
             Cause::SessionTimedOut(_)
+            | Cause::Disconnected(_)
             | Cause::FenceInjected(_)
             | Cause::RevocationTimedOut(_)
             | Cause::MissedRebalance(_) => return true,

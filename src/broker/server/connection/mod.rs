@@ -44,6 +44,7 @@ use super::admission::{
     UNRESERVED_FRAME_BYTES,
 };
 use super::authentication::SaslSession;
+use super::close_notice::CloseNotice;
 use super::close_reason::CloseReason;
 use super::context::Context;
 use super::frames::{FrameBuffer, FramePrefix};
@@ -52,6 +53,7 @@ use super::offload::{self, LONG_COST};
 use super::registry::Registration;
 use super::throttle::Throttle;
 use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
+use crate::connection_use::ConnectionUse;
 use crate::faults::applications::Caller;
 use crate::faults::{ObservedConnection, ObservedRequest};
 
@@ -156,6 +158,7 @@ pub(super) struct Connection<S> {
     stream: S,
     context: Context,
     client_hash: u64,
+    used_for: ConnectionUse,
     /// `None` on a listener without SASL.
     sasl: Option<SaslSession>,
     frames: FrameBuffer,
@@ -196,6 +199,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             under_test: faults::UnderTest::default(),
             stream,
             client_hash: context.client_hash(),
+            used_for: ConnectionUse::default(),
             context,
             sasl,
             frames: FrameBuffer::new(frame_bytes_max),
@@ -237,7 +241,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 OptionFuture::from(caller.as_ref().map(|caller| caller.discard(&mut self.stream))).await;
                 CloseReason::Closed
             }
-            closed = self.serve() => closed,
+            closed = self.serve() => {
+                if closed.is_by_client()
+                    && let Some(input) = self.used_for.closed(self.context.connection, self.client_hash)
+                {
+                    drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
+                }
+                closed
+            }
             Some(_) = disconnect => CloseReason::ClosedByTest,
         };
         let Context { shared, client_host, client_id, .. } = &self.context;
@@ -408,6 +419,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let Received { api, header, mut body, frame_bytes, elements, .. } = received;
         self.context.version = header.version;
         self.context.frame_bytes = frame_bytes;
+        self.used_for.add(api);
         if api == ApiKey::SaslHandshake && self.sasl.is_none() {
             self.context.log_rejection(rejection_log::SASL_NOT_ENABLED);
         }

@@ -13,9 +13,10 @@ use std::rc::Rc;
 use streamkeeper_base::types::{CollectMap, ErrorCode, TopicPartition};
 use streamkeeper_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use streamkeeper_protocol::{Response, message, topic_id};
+use streamkeeper_state::ConnectionId;
 use streamkeeper_state::share_partitions::{
-    self, AcknowledgeType, AcquireLimits, AcquiredRecords, Available, ConnectionId, FetchedBatch, OPEN_EPOCH,
-    SessionId, SessionUpdate, ShareRequest,
+    self, AcknowledgeType, AcquireLimits, AcquiredRecords, Available, FetchedBatch, OPEN_EPOCH, SessionId,
+    SessionUpdate, ShareRequest,
 };
 use streamkeeper_state::{ReplyTo, coordinator};
 

@@ -130,6 +130,7 @@ fn parse_join(
     }
 
     Some(MemberRequest {
+        connection: None,
         member_id: member_id.to_owned(),
         is_id_generated: request.member_id.is_empty(),
         member_epoch: JOIN_EPOCH,
@@ -278,7 +279,7 @@ fn assignment_awaits_join(group: &ConsumerGroup, env: &Env, group_id: &GroupId) 
     if group.epoch() <= group.assignment_epoch() {
         return false;
     }
-    let interval_ms = group_config(env, group_id).consumer_assignment_interval_ms;
+    let interval_ms = group.assignment_interval_ms(&group_config(env, group_id));
     let is_classic_or_away = |id: &MemberId| group.is_classic_member(id) || group.epoch_of(id) == LEAVE_STATIC_EPOCH;
     is_interval_over(group.assignment_timestamp(), interval_ms, env.wall())
         && group.members.keys().all(is_classic_or_away)

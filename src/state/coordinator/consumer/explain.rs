@@ -146,7 +146,7 @@ impl Explainer<'_> {
             return Some(AssignmentWait::Assignor { reason });
         }
         let assigned_at = self.group.assignment_timestamp();
-        let interval_ms = self.config.consumer_assignment_interval_ms;
+        let interval_ms = self.group.assignment_interval_ms(&self.config);
         if is_interval_over(assigned_at, interval_ms, self.env.wall()) {
             return Some(AssignmentWait::Heartbeat);
         }

@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::coordinator::members::pace;
 use streamkeeper_base::config::ConsumerAssignor;
+use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{MemberId, TimestampMs, TopicId, TopicName};
 
 use super::reconcile::MemberState;
@@ -134,9 +136,21 @@ impl ConsumerGroup {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::assigned_at(target.assignment_timestamp))
     }
 
+    /// The minimum time between two target assignments.
+    pub(super) fn assignment_interval_ms(&self, config: &GroupConfig) -> i32 {
+        pace::assignment_interval_ms(config.consumer_timing(), self.members.len())
+    }
+
     /// When the last member left, or 0 if the group has had an assignment since.
     pub(in crate::coordinator) fn emptied_at(&self) -> TimestampMs {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
+    }
+
+    /// Whether the member has no partitions, and waits for none.
+    pub(in crate::coordinator) fn is_idle(&self, member_id: &str) -> bool {
+        self.current.get(member_id).is_some_and(|current| {
+            MemberState::from_byte(current.state) == MemberState::Stable && current.assigned_partitions.is_empty()
+        })
     }
 
     /// The member's target assignment, if one has been computed.

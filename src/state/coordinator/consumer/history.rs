@@ -4,7 +4,7 @@ use streamkeeper_base::types::{MemberId, TimestampMs};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 
 use super::ConsumerGroup;
-use crate::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_cause, truncated_id};
+use crate::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_causes, truncated_id};
 use crate::coordinator::{Coordinator, GroupType, Record, Soft};
 
 /// Adds a history entry if the decision affects the whole group. Must be called before the records are applied.
@@ -52,16 +52,18 @@ fn history_entry(
             _ => {}
         }
     }
-    if group_metadata.is_none() && !is_assigned && temporary_leave.is_none() {
+    let was_member = |member: &MemberId| group.members.contains_key(member);
+    let has_left = |member: &MemberId| group.epoch_of(member) == LEAVE_STATIC_EPOCH || group.is_classic_member(member);
+    let mut causes = match temporary_leave {
+        Some(cause) => vec![cause],
+        None => member_causes(trigger, removed_member, written_member, was_member, has_left),
+    };
+    if group_metadata.is_none() && !is_assigned && !causes.iter().any(Cause::is_kept_alone) {
         return None;
     }
-
-    let was_member = |member: &MemberId| group.members.contains_key(member);
-    let cause = match temporary_leave.or_else(|| member_cause(trigger, removed_member, written_member, was_member)) {
-        Some(cause) => cause,
-        None if group_metadata.is_some() => Cause::TopicsChanged,
-        None => Cause::AssignmentDue,
-    };
+    if causes.is_empty() {
+        causes.push(if group_metadata.is_some() { Cause::TopicsChanged } else { Cause::AssignmentDue });
+    }
     let epoch = group_metadata.map_or(group.epoch(), |group_metadata| group_metadata.epoch);
-    Some(HistoryEntry { at: now, epoch, causes: vec![cause], is_assigned })
+    Some(HistoryEntry { at: now, epoch, causes, is_assigned })
 }

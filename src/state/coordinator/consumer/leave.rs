@@ -57,7 +57,7 @@ pub(super) fn fence_member(
     group_id: &GroupId,
     member_id: &MemberId,
 ) -> Vec<Record> {
-    timers::cancel_member(&mut soft.timers, group_id, member_id);
+    timers::end_session(soft, group_id, member_id);
     let is_last = group.members.len() == 1;
     let metadata = group.members.get(member_id);
     let mut records = Vec::from(tombstones(group_id, member_id));
@@ -93,20 +93,27 @@ pub(super) fn fence_member(
     records
 }
 
-/// Handles the temporary leave of a static member. The member keeps its assigned partitions until it rejoins or its
-/// session expires. Its partitions pending revocation count as revoked.
+/// The current assignment of a static member after a temporary leave. The member keeps its assigned partitions until it
+/// rejoins or its session expires. Its partitions pending revocation count as revoked.
 ///
 /// The member that replaces it starts at epoch 0, so the assignment epochs of the partitions are reset to 0.
-fn leave_temporarily(group: &ConsumerGroup, group_id: &GroupId, member_id: &MemberId) -> Vec<Record> {
+pub(super) fn after_temporary_leave(
+    group: &ConsumerGroup,
+    member_id: &MemberId,
+) -> ConsumerGroupCurrentMemberAssignmentValue {
     let stored = group.current.get(member_id).cloned().unwrap_or_else(initial_assignment);
-    let next = ConsumerGroupCurrentMemberAssignmentValue {
+    ConsumerGroupCurrentMemberAssignmentValue {
         member_epoch: LEAVE_STATIC_EPOCH,
         state: MemberState::Stable.to_byte(),
         assigned_partitions: AssignedPartitions::at_epoch(&stored.assigned_partitions.to_set(), JOIN_EPOCH),
         partitions_pending_revocation: AssignedPartitions::default(),
-        ..stored.clone()
-    };
-    if next == stored {
+        ..stored
+    }
+}
+
+fn leave_temporarily(group: &ConsumerGroup, group_id: &GroupId, member_id: &MemberId) -> Vec<Record> {
+    let next = after_temporary_leave(group, member_id);
+    if group.current.get(member_id) == Some(&next) {
         return Vec::new();
     }
     vec![Record::ConsumerGroupCurrentMemberAssignment {

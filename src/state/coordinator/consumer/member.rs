@@ -12,10 +12,10 @@ use streamkeeper_protocol::topic_id;
 
 use super::Partitions;
 use super::records::{ClassicMemberMetadata, ConsumerGroupMemberMetadataValue};
-use crate::RequestContext;
 use crate::coordinator::Record;
 use crate::coordinator::members::timers::CLASSIC_HEARTBEATS_PER_SESSION;
 use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
+use crate::{ConnectionId, RequestContext};
 
 /// The contents of a `ConsumerGroupHeartbeat` or a classic `JoinGroup` request. An optional field is `None` if the
 /// request omits it, and the stored value then stays unchanged. The exception is `classic`, which always replaces the
@@ -32,6 +32,7 @@ pub(in crate::coordinator) struct MemberRequest {
     pub(in crate::coordinator) client_id: Arc<str>,
     pub(in crate::coordinator) client_host: Arc<str>,
     pub(in crate::coordinator) authorizer: Authorizer,
+    pub(in crate::coordinator) connection: Option<ConnectionId>,
     pub(in crate::coordinator) rebalance_timeout_ms: Option<i32>,
     pub(in crate::coordinator) topic_names: Option<BTreeSet<TopicName>>,
     /// The subscription regex. An empty string removes it.
@@ -67,6 +68,7 @@ impl MemberRequest {
             client_id: Arc::clone(&context.client_id),
             client_host: Arc::clone(&context.client_host),
             authorizer: context.authorizer.clone(),
+            connection: context.connection,
             rebalance_timeout_ms,
             topic_names: names.map(|names| names.iter().map(|name| TopicName::from(&**name)).collect()),
             regex: request.subscribed_topic_regex.as_deref().map(str::to_owned),

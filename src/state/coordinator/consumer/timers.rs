@@ -6,7 +6,7 @@ use streamkeeper_base::types::GroupId;
 use super::member::session_timing_ms;
 use super::{ConsumerGroup, leave};
 use crate::coordinator::members::config::group_config;
-use crate::coordinator::members::timers::{arm, cancel_member, rebalance, session};
+use crate::coordinator::members::timers::{arm, end_session, rebalance, session};
 use crate::coordinator::{Coordinator, Soft, TimerKey};
 use crate::{Decision, Env};
 
@@ -25,7 +25,7 @@ pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &Gro
 /// Cancels the timers and drops the soft state of a group that has been converted to another type.
 pub(in crate::coordinator) fn clear_group(soft: &mut Soft, group_id: &GroupId, group: &ConsumerGroup) {
     for member_id in group.members.keys() {
-        cancel_member(&mut soft.timers, group_id, member_id);
+        end_session(soft, group_id, member_id);
     }
     soft.consumers.remove(group_id);
 }

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use streamkeeper_base::types::{ErrorCode, MemberId, TimestampMs};
 use streamkeeper_protocol::{any_of, shortened};
 
-use crate::coordinator::{GroupError, Input, TimerKey};
+use crate::coordinator::{GroupError, Input, Soft, TimerKey};
 
 /// The maximum number of history entries per group.
 const DECISIONS_MAX: usize = 64;
@@ -54,6 +54,10 @@ pub enum Cause {
     LeftTemporarily(MemberId),
     /// A member was fenced because its session timed out.
     SessionTimedOut(MemberId),
+    /// A member was fenced because its client had closed its connections.
+    Disconnected(MemberId),
+    /// A disconnected member was replaced by its restarted instance.
+    Replaced(MemberId),
     /// A member was fenced by test control or chaos mode.
     FenceInjected(MemberId),
     /// A member was fenced because it did not revoke its partitions or tasks within the rebalance timeout.
@@ -101,6 +105,7 @@ pub(in crate::coordinator) enum Trigger {
     /// A heartbeat, or the result of an assignment that a heartbeat requested.
     Heartbeat,
     SessionTimeout,
+    Disconnect,
     RebalanceTimeout,
     InitialDelay,
     /// A `StreamsGroupInitialize` request.
@@ -110,7 +115,7 @@ pub(in crate::coordinator) enum Trigger {
 impl Trigger {
     /// The trigger for an input, or `None` if no history entry is derived from its records.
     #[allow(clippy::unnested_or_patterns, reason = "`any_of!` expands to an or-pattern")]
-    pub(in crate::coordinator) fn of(input: &Input) -> Option<Self> {
+    pub(in crate::coordinator) fn of(input: &Input, soft: &Soft) -> Option<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(_)
             | Input::StreamsGroupHeartbeat(_)
@@ -118,6 +123,9 @@ impl Trigger {
             | Input::DraftStreamsGroupHeartbeat(_)
             | Input::AssignmentComputed { .. } => Some(Self::Heartbeat),
             Input::StreamsGroupInitialize(_) => Some(Self::Topology),
+            Input::Expired(TimerKey::Session(group, member)) if soft.presence.is_dead(group, member) => {
+                Some(Self::Disconnect)
+            }
             Input::Expired(TimerKey::Session(..)) => Some(Self::SessionTimeout),
             Input::Expired(TimerKey::Rebalance(..)) => Some(Self::RebalanceTimeout),
             Input::Expired(TimerKey::StreamsInitialRebalance(_) | TimerKey::StreamsHeldJoin(..)) => {
@@ -129,13 +137,18 @@ impl Trigger {
                 JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat AlterShareGroupOffsets
                 DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate OffsetCommit TxnOffsetCommit OffsetFetch
                 OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated RegexScan TopicsDeleted
-                JoinAbandoned
+                JoinAbandoned ConnectionClosed
             } => None,
         }
     }
 }
 
 impl Cause {
+    /// Whether the cause gets an entry even if the group keeps its epoch and its assignment.
+    pub(in crate::coordinator) fn is_kept_alone(&self) -> bool {
+        matches!(self, Self::LeftTemporarily(_) | Self::Replaced(_))
+    }
+
     /// The member id or the setting that the cause names, if any.
     fn text(&self) -> &str {
         match self {
@@ -145,6 +158,8 @@ impl Cause {
             | Self::Left(member_id)
             | Self::LeftTemporarily(member_id)
             | Self::SessionTimedOut(member_id)
+            | Self::Disconnected(member_id)
+            | Self::Replaced(member_id)
             | Self::FenceInjected(member_id)
             | Self::RevocationTimedOut(member_id)
             | Self::MissedRebalance(member_id)
@@ -210,26 +225,32 @@ impl History {
     }
 }
 
-/// Derives the cause of a decision from the member metadata records that it removes and writes. A decision that both
-/// removes and writes such a record replaces a static member. `was_member` returns whether `written_member` was already
-/// in the group.
-pub(in crate::coordinator) fn member_cause(
+/// Derives the causes of a decision from the member metadata records that it removes and writes. A decision that both
+/// removes and writes such a record replaces a member. `was_member` returns whether `written_member` was already in the
+/// group, and `has_left` whether `removed_member` had left temporarily or could not have done so.
+pub(in crate::coordinator) fn member_causes(
     trigger: Trigger,
     removed_member: Option<&MemberId>,
     written_member: Option<&MemberId>,
     was_member: impl FnOnce(&MemberId) -> bool,
-) -> Option<Cause> {
-    Some(match (removed_member, written_member) {
-        (None, None) => return None,
+    has_left: impl FnOnce(&MemberId) -> bool,
+) -> Vec<Cause> {
+    let cause = match (removed_member, written_member) {
+        (None, None) => return Vec::new(),
+        (Some(removed), Some(member)) if removed != member && !has_left(removed) => {
+            return vec![Cause::Joined(truncated_id(member)), Cause::Replaced(truncated_id(removed))];
+        }
         (Some(_), Some(member)) => Cause::StaticRejoined(truncated_id(member)),
         (None, Some(member)) if was_member(member) => Cause::Changed(truncated_id(member)),
         (None, Some(member)) => Cause::Joined(truncated_id(member)),
         (Some(member), None) => match trigger {
             Trigger::SessionTimeout => Cause::SessionTimedOut(truncated_id(member)),
+            Trigger::Disconnect => Cause::Disconnected(truncated_id(member)),
             Trigger::RebalanceTimeout => Cause::RevocationTimedOut(truncated_id(member)),
             Trigger::Heartbeat | Trigger::InitialDelay | Trigger::Topology => Cause::Left(truncated_id(member)),
         },
-    })
+    };
+    vec![cause]
 }
 
 /// Truncates an excessively long member id, because the history keeps the id after the member has left.

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{ErrorCode, InstanceId, MemberId};
-use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 
 use crate::coordinator::GroupError;
 
@@ -12,15 +11,15 @@ use crate::coordinator::GroupError;
 pub(in crate::coordinator) type StaticMembers = BTreeMap<InstanceId, MemberId>;
 
 /// Returns the member that a joining static member replaces, or `None` if the instance id is unused. Fails with
-/// `UNRELEASED_INSTANCE_ID` unless the current owner has left temporarily. `epoch_of` returns a member's epoch.
+/// `UNRELEASED_INSTANCE_ID` unless the current owner is gone: it has left temporarily, or is disconnected.
 pub(in crate::coordinator) fn member_to_replace<'a>(
     instances: &'a StaticMembers,
     instance_id: &str,
     member_id: &str,
-    epoch_of: impl FnOnce(&MemberId) -> i32,
+    is_gone: impl FnOnce(&MemberId) -> bool,
 ) -> Result<Option<&'a MemberId>, GroupError> {
     let Some(owner) = instances.get(instance_id) else { return Ok(None) };
-    if epoch_of(owner) == LEAVE_STATIC_EPOCH {
+    if is_gone(owner) {
         return Ok(Some(owner));
     }
     let text = format!(

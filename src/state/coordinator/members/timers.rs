@@ -4,7 +4,7 @@
 use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
 
 use crate::Timers;
-use crate::coordinator::TimerKey;
+use crate::coordinator::{Soft, TimerKey};
 
 /// A member is reported as overdue after this many heartbeat intervals without a heartbeat.
 const MISSED_HEARTBEATS: i64 = 2;
@@ -62,8 +62,9 @@ pub(in crate::coordinator) fn arm(timers: &mut Timers<TimerKey>, key: TimerKey, 
     timers.set(key, now.plus_ms(i64::from(timeout_ms)));
 }
 
-/// Cancels both timers of a member.
-pub(in crate::coordinator) fn cancel_member(timers: &mut Timers<TimerKey>, group_id: &GroupId, member_id: &MemberId) {
-    timers.cancel(&session(group_id, member_id));
-    timers.cancel(&rebalance(group_id, member_id));
+/// Cancels both timers of a member that is no longer in its group, and forgets its connections.
+pub(in crate::coordinator) fn end_session(soft: &mut Soft, group_id: &GroupId, member_id: &MemberId) {
+    soft.timers.cancel(&session(group_id, member_id));
+    soft.timers.cancel(&rebalance(group_id, member_id));
+    soft.presence.forget(group_id, member_id);
 }

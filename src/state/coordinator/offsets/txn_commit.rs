@@ -3,7 +3,7 @@
 //!
 //! It differs from `OffsetCommit` mainly in the records it writes, so the request is converted and shares that code.
 
-use streamkeeper_base::types::{ErrorCode, GroupId, ProducerId};
+use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, ProducerId};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper_protocol::messages::txn_offset_commit_response::{
@@ -28,7 +28,7 @@ pub fn needs_txn_verification(env: &Env, context: &RequestContext<TxnOffsetCommi
 /// Handles a `TxnOffsetCommit` request. `txn_error` is the transaction coordinator's verification error, if any.
 pub(crate) fn decide(
     coordinator: &Coordinator,
-    soft: &Soft,
+    soft: &mut Soft,
     env: &Env,
     context: &RequestContext<TxnOffsetCommitRequest>,
     txn_error: Option<ErrorCode>,
@@ -60,6 +60,13 @@ pub(crate) fn decide(
     };
     if let Err(code) = fits {
         return Decision::respond(context, to_txn_response(commit.evaluate(Some(code)).0), required_lsn);
+    }
+    if let Some(connection) = context.connection
+        && !records.is_empty()
+        && coordinator.streams_group(&group).is_some()
+    {
+        let member = (group, MemberId::from(&*request.member_id));
+        soft.presence.on_transactional_commit(member, &context.request.transactional_id, connection);
     }
     Decision { records, ..Decision::respond(context, to_txn_response(response), required_lsn) }
 }

@@ -17,8 +17,8 @@ use crate::coordinator::members::config::group_config;
 use crate::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
 use crate::coordinator::members::history::{Cause, HistoryEntry};
 use crate::coordinator::members::schedule::is_interval_over;
-use crate::coordinator::members::timers;
 use crate::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
+use crate::coordinator::members::{pace, presence};
 use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
 use crate::{Decision, Env, RequestContext};
 
@@ -84,20 +84,37 @@ fn handle(
     let accepted =
         epochs::accept_or_fence(GroupType::Share.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
 
-    let config = group_config(env, group_id);
+    let timing = group_config(env, group_id).share_timing();
     let stored_metadata = group.members.get(member_id);
     if stored_metadata.is_none() {
         capacity::check_room(env, group_id, member_id, group.members.len())?;
     }
     let metadata = &updated_metadata(stored_metadata, context);
     let hash_check = soft.shares.get(group_id).map(|soft| soft.hash_check).unwrap_or_default();
-    let mut heartbeat =
-        Heartbeat { env, group, group_id, member_id, metadata, decision, hash_check, history_entry: None };
-    let next = heartbeat.run(current, config.share_assignment_interval_ms);
+    let mut heartbeat = Heartbeat {
+        env,
+        group,
+        group_id,
+        member_id,
+        metadata,
+        decision,
+        hash_check,
+        history_entry: None,
+        is_waiting: false,
+    };
+    let next = heartbeat.run(current, pace::assignment_interval_ms(timing, group.members.len()));
     capacity::check_fits(coordinator, env, &heartbeat.decision.records)?;
 
-    let session = timers::session(group_id, member_id);
-    soft.timers.set_session(session, env.now, config.share_session_timeout_ms, config.share_heartbeat_interval_ms);
+    let renewal = presence::Heartbeat {
+        group_id,
+        member_id,
+        connection: context.connection,
+        timing,
+        is_new: stored_metadata.is_none(),
+        is_static: false,
+        is_waiting: heartbeat.is_waiting,
+    };
+    response.heartbeat_interval_ms = presence::renew(soft, env, renewal);
     let soft_group = soft.shares.entry(group_id.clone()).or_default();
     soft_group.hash_check = heartbeat.hash_check;
     if let Some(entry) = heartbeat.history_entry {
@@ -109,7 +126,6 @@ fn handle(
         || accepted == AcceptedEpoch::LostResponse
         || latest_assignment.assigned_partitions != current.assigned_partitions;
     response.member_epoch = latest_assignment.member_epoch;
-    response.heartbeat_interval_ms = config.share_heartbeat_interval_ms;
     if includes_assignment {
         response.assignment = Some(assignment(&latest_assignment.assigned_partitions));
     }
@@ -183,6 +199,8 @@ struct Heartbeat<'a> {
     /// The changes to the soft state, which are applied only if the decision fits.
     hash_check: HashCheck,
     history_entry: Option<HistoryEntry>,
+    /// Whether a later heartbeat will compute another target assignment.
+    is_waiting: bool,
 }
 
 impl<'a> Heartbeat<'a> {
@@ -199,6 +217,8 @@ impl<'a> Heartbeat<'a> {
         let (epoch, cause) = self.write_epoch(member_cause);
         let assigns_target = epoch > group.target.assignment_epoch
             && is_interval_over(group.target.assignment_timestamp, interval_ms, env.wall());
+        let has_new_partitions = self.hash_check.initialized_at.is_some();
+        self.is_waiting = has_new_partitions || (epoch > group.target.assignment_epoch && !assigns_target);
         if cause.is_some() || assigns_target {
             let causes = vec![cause.unwrap_or(Cause::AssignmentDue)];
             self.history_entry = Some(HistoryEntry { at: env.now, epoch, causes, is_assigned: assigns_target });

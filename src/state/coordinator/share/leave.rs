@@ -31,7 +31,8 @@ pub(in crate::coordinator) fn session_expired(
     if !group.has_member(member_id) {
         return Decision::empty();
     }
-    let records = fence_member(group, soft, env, group_id, member_id, Cause::SessionTimedOut);
+    let cause = if soft.presence.is_dead(group_id, member_id) { Cause::Disconnected } else { Cause::SessionTimedOut };
+    let records = fence_member(group, soft, env, group_id, member_id, cause);
     Decision { records, ..Decision::empty() }
 }
 
@@ -45,7 +46,7 @@ pub(super) fn fence_member(
     member_id: &MemberId,
     cause: fn(MemberId) -> Cause,
 ) -> Vec<Record> {
-    timers::cancel_member(&mut soft.timers, group_id, member_id);
+    timers::end_session(soft, group_id, member_id);
     let mut others = group.subscriptions();
     others.remove(member_id);
     let epoch = group.metadata.epoch.saturating_add(1);

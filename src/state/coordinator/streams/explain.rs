@@ -189,7 +189,7 @@ impl Explainer<'_> {
         }
 
         let assigned_at = self.group.assignment_timestamp();
-        let interval_ms = self.config.streams_assignment_interval_ms;
+        let interval_ms = self.group.assignment_interval_ms(self.config);
         if !is_interval_over(assigned_at, interval_ms, self.env.wall()) {
             let until = self.env.timer_at(assigned_at.plus_ms(i64::from(interval_ms)));
             return StreamsGroupWait::AssignmentInterval { until };

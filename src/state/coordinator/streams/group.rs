@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::coordinator::members::pace;
+use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{MemberId, TimestampMs, TopicName};
 
 use super::ownership::Ownership;
@@ -115,6 +117,11 @@ impl StreamsGroup {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::assigned_at(target.assignment_timestamp))
     }
 
+    /// The minimum time between two target assignments.
+    pub(super) fn assignment_interval_ms(&self, config: &GroupConfig) -> i32 {
+        pace::assignment_interval_ms(config.streams_timing(), self.members.len())
+    }
+
     /// When the last member left, or 0 if the group has had an assignment since.
     pub(in crate::coordinator) fn emptied_at(&self) -> TimestampMs {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
@@ -128,6 +135,13 @@ impl StreamsGroup {
     /// The member epoch, or 0 if the member has none yet.
     pub(super) fn epoch_of(&self, member_id: &str) -> i32 {
         self.current.get(member_id).map_or(0, |current| current.member_epoch)
+    }
+
+    /// Whether the member has no active tasks, and waits for none.
+    pub(in crate::coordinator) fn is_idle(&self, member_id: &str) -> bool {
+        self.current.get(member_id).is_some_and(|current| {
+            MemberState::from_byte(current.state) == MemberState::Stable && current.assigned.active.is_empty()
+        })
     }
 
     /// Whether a member using the KIP-1071 draft dialect has initialized or confirmed the topology.

@@ -17,14 +17,13 @@ use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
-use super::timers;
 use super::wire::NO_ENDPOINT_EPOCH;
+use super::{config, timers};
 use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 use crate::coordinator::{Coordinator, Soft, TimerKey};
 use crate::{Decision, Env, RequestContext};
 
-/// The longest time for which a response is held. If the broker's initial rebalance delay is longer, no response is
-/// held.
+/// The longest time for which a response is held. If the initial rebalance delay is longer, no response is held.
 const HOLD_MS_MAX: i64 = 500;
 /// The memory of a held join without its ids.
 const HELD_JOIN_BYTES: usize = 2048;
@@ -36,11 +35,11 @@ pub(in crate::coordinator) fn join(
     env: &Env,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
-    let delay_ms = i64::from(env.config.group_streams_initial_rebalance_delay_ms);
-    if !(1..=HOLD_MS_MAX).contains(&delay_ms) {
+    let group_id = GroupId::from(&*context.request.group_id);
+    let delay_ms = timers::initial_delay_ms(coordinator, env, &group_id, &config::group_config(env, &group_id));
+    if !(1..=HOLD_MS_MAX).contains(&i64::from(delay_ms)) {
         return heartbeat::decide(coordinator, soft, env, context);
     }
-    let group_id = GroupId::from(&*context.request.group_id);
     let member_id = MemberId::from(&*context.request.member_id);
     let is_retry = is_unanswered(coordinator, soft, &group_id, &member_id);
     let origin = if is_retry { Origin::RetriedJoin } else { Origin::Member };
@@ -76,7 +75,7 @@ fn is_unanswered(coordinator: &Coordinator, soft: &Soft, group_id: &GroupId, mem
 /// Returns the end of the group's initial rebalance delay if a join is to be held until then.
 fn hold_deadline(soft: &Soft, env: &Env, group_id: &GroupId) -> Option<TimestampMs> {
     let deadline = soft.timers.deadline(&TimerKey::StreamsInitialRebalance(group_id.clone()))?;
-    // Check the delay again, because the group's config can override the broker's delay with a longer one.
+    // Check the delay again, because it may have started under a longer setting.
     if deadline > env.now.plus_ms(HOLD_MS_MAX) {
         return None;
     }
@@ -145,6 +144,8 @@ impl HeldJoin {
             client_id: Arc::clone(&join.client_id),
             client_host: Arc::clone(&join.client_host),
             authorizer: join.authorizer.clone(),
+            // The connection may close during the hold.
+            connection: None,
             request,
         };
         Self { next_heartbeat, response }

@@ -7,7 +7,7 @@ use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::StreamsGroupMetadataValue;
 use super::{StreamsGroup, topology};
 pub(crate) use crate::coordinator::members::history::{Cause, History, HistoryEntry};
-use streamkeeper_base::types::{GroupId, TimestampMs};
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
 
 use crate::coordinator::members::history::{Trigger, truncated_id};
 use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, members};
@@ -51,7 +51,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
         causes.push(Cause::TopologyChanged);
         records = join_records;
     }
-    causes.extend(member_cause(group, trigger, records));
+    causes.extend(member_causes(group, trigger, records));
     let mut metadata = None;
     let mut is_assigned = false;
     for record in records {
@@ -70,8 +70,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
     // A group that is not ready gets an empty assignment.
     is_assigned &= metadata.or(group.metadata.as_ref()).is_some_and(is_ready);
 
-    let has_left_temporarily = matches!(causes.first(), Some(Cause::LeftTemporarily(_)));
-    if metadata.is_none() && !is_assigned && !has_left_temporarily {
+    if metadata.is_none() && !is_assigned && !causes.iter().any(Cause::is_kept_alone) {
         return None;
     }
     if causes.is_empty() && is_assigned {
@@ -92,10 +91,10 @@ fn after_topology_update<'a>(group: &StreamsGroup, records: &'a [Record]) -> Opt
     records.get(index + 1..)
 }
 
-/// Returns the member change behind a decision, if any. A decision concerns at most one member.
-fn member_cause(group: &StreamsGroup, trigger: Trigger, records: &[Record]) -> Option<Cause> {
+/// Returns the member changes behind a decision, which concerns at most one member and the one that it replaces.
+fn member_causes(group: &StreamsGroup, trigger: Trigger, records: &[Record]) -> Vec<Cause> {
     if trigger == Trigger::Topology {
-        return Some(Cause::TopologyInitialized);
+        return vec![Cause::TopologyInitialized];
     }
     let mut removed = None;
     let mut updated = None;
@@ -106,12 +105,14 @@ fn member_cause(group: &StreamsGroup, trigger: Trigger, records: &[Record]) -> O
             Record::StreamsGroupCurrentMemberAssignment { member, value: Some(value), .. }
                 if value.member_epoch == LEAVE_STATIC_EPOCH =>
             {
-                return Some(Cause::LeftTemporarily(truncated_id(member)));
+                return vec![Cause::LeftTemporarily(truncated_id(member))];
             }
             _ => {}
         }
     }
-    members::history::member_cause(trigger, removed, updated, |member| group.members.contains_key(member))
+    let was_member = |member: &MemberId| group.members.contains_key(member);
+    let has_left = |member: &MemberId| group.epoch_of(member) == LEAVE_STATIC_EPOCH;
+    members::history::member_causes(trigger, removed, updated, was_member, has_left)
 }
 
 fn is_ready(metadata: &StreamsGroupMetadataValue) -> bool {

@@ -72,7 +72,7 @@ pub(super) fn fence_member(
     member_id: &MemberId,
 ) -> Vec<Record> {
     let is_last = group.members.len() == 1;
-    timers::cancel_member(&mut soft.timers, group_id, member_id);
+    timers::end_session(soft, group_id, member_id);
     if let Some(soft_group) = soft.streams.get_mut(group_id) {
         soft_group.members.remove(member_id);
     }
@@ -110,13 +110,16 @@ pub(super) fn fence_member(
     records
 }
 
-/// Returns the records for a static member that leaves temporarily. The member keeps its assigned tasks until it
+/// The current assignment of a static member after a temporary leave. The member keeps its assigned tasks until it
 /// rejoins or its session expires. Its tasks pending revocation count as revoked.
-fn leave_temporarily(group: &StreamsGroup, group_id: &GroupId, member_id: &MemberId) -> Vec<Record> {
+pub(super) fn after_temporary_leave(
+    group: &StreamsGroup,
+    member_id: &MemberId,
+) -> StreamsGroupCurrentMemberAssignmentValue {
     let stored = group.current.get(member_id).cloned().unwrap_or_else(initial_assignment);
-    let mut assigned = stored.assigned.clone();
+    let mut assigned = stored.assigned;
     assigned.active = ActiveTasks::at_epoch(&assigned.active.to_set(), JOIN_EPOCH);
-    let next = StreamsGroupCurrentMemberAssignmentValue {
+    StreamsGroupCurrentMemberAssignmentValue {
         member_epoch: LEAVE_STATIC_EPOCH,
         previous_member_epoch: stored.previous_member_epoch,
         state: MemberState::Stable.to_byte(),
@@ -124,8 +127,12 @@ fn leave_temporarily(group: &StreamsGroup, group_id: &GroupId, member_id: &Membe
         active_pending_revocation: ActiveTasks::default(),
         standby_pending_revocation: TaskSet::default(),
         warmup_pending_revocation: TaskSet::default(),
-    };
-    if next == stored {
+    }
+}
+
+fn leave_temporarily(group: &StreamsGroup, group_id: &GroupId, member_id: &MemberId) -> Vec<Record> {
+    let next = after_temporary_leave(group, member_id);
+    if group.current.get(member_id) == Some(&next) {
         return Vec::new();
     }
     vec![Record::StreamsGroupCurrentMemberAssignment {

@@ -4,6 +4,7 @@
 //! Timers are soft state. After a restart, the session and rebalance timeouts start again in full, and the initial
 //! delay is skipped.
 
+use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{GroupId, MemberId};
 
 use super::reconcile::MemberState;
@@ -12,6 +13,9 @@ use super::{StreamsGroup, config, leave, target};
 use crate::coordinator::members::timers::{arm, rebalance, session};
 use crate::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
 use crate::{Decision, Env};
+
+/// The default initial rebalance delay of a group without committed offsets.
+const FIRST_START_DELAY_MS: i32 = 200;
 
 /// Arms the timers of a group that was just loaded.
 pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {
@@ -26,6 +30,14 @@ pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &Gro
             soft_group.members.entry(member_id.clone()).or_default().rebalance_epoch = Some(current.member_epoch);
         }
     }
+}
+
+/// The initial rebalance delay. Instances that restart together need the whole default to get their own tasks back. A
+/// group without committed offsets has no state to return to.
+pub(super) fn initial_delay_ms(coordinator: &Coordinator, env: &Env, group_id: &str, config: &GroupConfig) -> i32 {
+    let has_run = !env.has_offsets || coordinator.groups.get(group_id).is_some_and(|group| !group.offsets.is_empty());
+    let delay = config.initial_delay();
+    if has_run { delay.ms } else { delay.unless_set(FIRST_START_DELAY_MS) }
 }
 
 /// Whether the initial rebalance delay is running.

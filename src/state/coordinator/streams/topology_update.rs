@@ -304,7 +304,7 @@ impl TopologyUpdate {
         soft_group.forget_topology();
         soft_group.topology_changes.record(Arc::clone(&self.change));
         for member_id in group.members.keys() {
-            timers::cancel_member(&mut soft.timers, group_id, member_id);
+            timers::end_session(soft, group_id, member_id);
         }
         Effect::LogTopologyChange { group: group_id.clone(), change: Arc::clone(&self.change) }
     }

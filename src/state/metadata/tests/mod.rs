@@ -153,6 +153,7 @@ fn request_context<R>(version: i16, request: R) -> RequestContext<R> {
         client_id: "test".into(),
         client_host: "/127.0.0.1".into(),
         authorizer: Authorizer::default(),
+        connection: None,
         request,
     }
 }

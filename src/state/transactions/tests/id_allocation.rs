@@ -16,6 +16,7 @@ impl Fixture {
             client_id: Arc::from(""),
             client_host: Arc::from(""),
             authorizer: Authorizer::default(),
+            connection: None,
             request: idempotent_init_request(),
         };
         self.decide(Input::InitProducerId(context))

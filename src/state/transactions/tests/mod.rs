@@ -72,6 +72,7 @@ impl Fixture {
             client_id: Arc::from(""),
             client_host: Arc::from("/127.0.0.1"),
             authorizer: Authorizer::default(),
+            connection: None,
             request,
         };
         let mut decision = self.decide(input(context));

@@ -282,3 +282,18 @@ fn offsets_partition_matches_kafka() {
         assert_eq!(offsets_partition(group).partition, partition, "{group}");
     }
 }
+
+#[test]
+fn abandoned_transaction_is_aborted_but_a_later_one_is_not() {
+    let mut fixture = Fixture::new();
+    let (_, id, epoch) = fixture.init("t");
+    let closed_at = fixture.env.wall();
+    fixture.advance_ms(1);
+    assert_eq!(fixture.write("t", (id, epoch), 0), ErrorCode::None);
+    fixture.decide(Input::Abandoned { id: "t".into(), started_by: closed_at });
+    assert_eq!(fixture.state("t"), State::Ongoing);
+
+    fixture.decide(Input::Abandoned { id: "t".into(), started_by: fixture.env.wall() });
+    assert_eq!(fixture.state("t"), State::CompleteAbort);
+    assert_ne!(fixture.write("t", (id, epoch), 0), ErrorCode::None, "the producer is fenced");
+}

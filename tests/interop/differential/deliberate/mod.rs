@@ -27,6 +27,9 @@ enum Detection {
 
 /// Each difference, identified by the first words of its item in the docs.
 const DIFFERENCES: &[(&str, Detection)] = &[
+    // Consumer, share and streams groups
+    ("By default, members are told", NotGenerated),
+    ("A member whose client has closed", NotGenerated),
     // Consumer and classic groups
     ("A regex subscription is resolved", NotGenerated),
     ("A regex with deeply nested groups", NotGenerated),

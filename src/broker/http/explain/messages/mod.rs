@@ -218,6 +218,8 @@ fn cause(cause: &Cause) -> String {
         Cause::Left(member) => format!("{member} left"),
         Cause::LeftTemporarily(member) => format!("{member} left temporarily"),
         Cause::SessionTimedOut(member) => format!("{member} was fenced because its session timed out"),
+        Cause::Disconnected(member) => format!("{member} was fenced because its client closed its connections"),
+        Cause::Replaced(member) => format!("{member} was replaced because its instance has restarted"),
         Cause::FenceInjected(member) => format!("{member} was fenced by an injected fault, or with its application"),
         Cause::RevocationTimedOut(member) => {
             format!("{member} was fenced because it did not complete revocation in time")

@@ -5,20 +5,15 @@ use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::GroupId;
 
 use super::plan::HeartbeatPlan;
-use crate::Env;
 use crate::coordinator::Soft;
 use crate::coordinator::consumer::member::session_timing_ms;
 use crate::coordinator::consumer::reconcile::MemberState;
 use crate::coordinator::consumer::soft::SoftGroup;
+use crate::coordinator::members::presence::{self, Heartbeat};
 use crate::coordinator::members::timers;
+use crate::{ConnectionId, Env};
 
-pub(super) fn update_soft_state(
-    soft: &mut Soft,
-    env: &Env,
-    config: &GroupConfig,
-    group_id: &GroupId,
-    plan: &HeartbeatPlan<'_>,
-) {
+pub(super) fn update_soft_state(soft: &mut Soft, env: &Env, group_id: &GroupId, plan: &HeartbeatPlan<'_>) {
     if plan.is_new_group || !soft.consumers.contains_key(group_id) {
         soft.consumers.insert(group_id.clone(), SoftGroup::default());
     }
@@ -40,7 +35,7 @@ pub(super) fn update_soft_state(
 
     let member_id = &plan.member.member_id;
     if let Some(replaced) = plan.member.replaces {
-        timers::cancel_member(&mut soft.timers, group_id, replaced);
+        timers::end_session(soft, group_id, replaced);
     }
     if let Some(next) = &plan.next_current {
         let rebalance = timers::rebalance(group_id, member_id);
@@ -50,7 +45,33 @@ pub(super) fn update_soft_state(
             soft.timers.cancel(&rebalance);
         }
     }
-    let session = timers::session(group_id, member_id);
-    let (timeout_ms, interval_ms) = session_timing_ms(plan.metadata(), config);
-    soft.timers.set_session(session, env.now, timeout_ms, interval_ms);
+}
+
+/// Renews the member's session, and returns its heartbeat interval.
+pub(super) fn renew_session(
+    soft: &mut Soft,
+    env: &Env,
+    config: &GroupConfig,
+    group_id: &GroupId,
+    plan: &HeartbeatPlan<'_>,
+    connection: Option<ConnectionId>,
+) -> i32 {
+    let member_id = &plan.member.member_id;
+    // A classic client chooses its own interval, and may close its connection at every rebalance.
+    if plan.metadata().classic_member_metadata.is_some() {
+        let (timeout_ms, interval_ms) = session_timing_ms(plan.metadata(), config);
+        soft.timers.set_session(timers::session(group_id, member_id), env.now, timeout_ms, interval_ms);
+        soft.presence.forget(group_id, member_id);
+        return interval_ms;
+    }
+    let heartbeat = Heartbeat {
+        group_id,
+        member_id,
+        connection,
+        timing: config.consumer_timing(),
+        is_new: !plan.group.members.contains_key(member_id),
+        is_static: plan.metadata().instance_id.is_some(),
+        is_waiting: plan.is_waiting(),
+    };
+    presence::renew(soft, env, heartbeat)
 }

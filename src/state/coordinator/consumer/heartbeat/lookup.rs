@@ -4,10 +4,11 @@
 use std::borrow::Cow;
 
 use streamkeeper_base::types::MemberId;
-use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 
 use super::HeartbeatView;
 use crate::coordinator::consumer::group::initial_assignment;
+use crate::coordinator::consumer::leave::after_temporary_leave;
 use crate::coordinator::consumer::member::{self, MemberRequest};
 use crate::coordinator::consumer::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
@@ -53,11 +54,13 @@ pub(super) fn resolve_member<'a>(
     if let Some(owner) = group.instances.get(instance_id)
         && (is_classic || group.is_classic_member(owner))
     {
-        return Ok(replace_static_member(group, owner, &request.member_id));
+        return Ok(replace_static_member(group, owner, &request.member_id, current_of(group, owner).into_owned()));
     }
-    let epoch_of = |owner: &MemberId| group.epoch_of(owner);
-    match static_members::member_to_replace(&group.instances, instance_id, &request.member_id, epoch_of)? {
-        Some(owner) => Ok(replace_static_member(group, owner, &request.member_id)),
+    let is_gone = |owner: &MemberId| {
+        group.epoch_of(owner) == LEAVE_STATIC_EPOCH || view.presence.is_disconnected(&view.group_id, owner)
+    };
+    match static_members::member_to_replace(&group.instances, instance_id, &request.member_id, is_gone)? {
+        Some(owner) => Ok(replace_static_member(group, owner, &request.member_id, after_temporary_leave(group, owner))),
         None => resolve_by_member_id(view, request),
     }
 }
@@ -103,11 +106,16 @@ fn resolve_by_member_id<'a>(
 
 /// Lets a rejoining static member inherit the metadata, current assignment and target assignment of the previous
 /// `owner` of its instance id.
-fn replace_static_member<'a>(group: &'a ConsumerGroup, owner: &'a MemberId, member_id: &str) -> ResolvedMember<'a> {
+fn replace_static_member<'a>(
+    group: &'a ConsumerGroup,
+    owner: &'a MemberId,
+    member_id: &str,
+    inherited: ConsumerGroupCurrentMemberAssignmentValue,
+) -> ResolvedMember<'a> {
     let current = ConsumerGroupCurrentMemberAssignmentValue {
         member_epoch: JOIN_EPOCH,
         previous_member_epoch: JOIN_EPOCH,
-        ..current_of(group, owner).into_owned()
+        ..inherited
     };
     ResolvedMember {
         member_id: MemberId::from(member_id),

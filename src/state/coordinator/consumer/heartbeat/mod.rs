@@ -1,8 +1,8 @@
 //! Handles `ConsumerGroupHeartbeat` (KIP-848; Kafka's `GroupMetadataManager.consumerGroupHeartbeat`).
 //!
 //! A heartbeat is processed in three phases. The first validates the request against the group and the topics and
-//! produces a `HeartbeatPlan` or an error, without changing any state. The second builds the response and the records
-//! from the plan. The third applies the plan to the soft state. A rejected heartbeat therefore changes nothing, except
+//! produces a `HeartbeatPlan` or an error, without changing any state. The second builds the records from the plan. The
+//! third applies the plan to the soft state and builds the response. A rejected heartbeat therefore changes nothing, except
 //! that a rejected join is recorded in the group's history.
 
 mod apply;
@@ -21,6 +21,7 @@ use super::member::MemberRequest;
 use super::soft::SoftGroup;
 use super::{ConsumerGroup, SlowRegexes, leave};
 use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::presence::Presence;
 use crate::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, capacity};
 use crate::{Decision, Env, RequestContext};
 
@@ -34,6 +35,7 @@ struct HeartbeatView<'a, 's> {
     is_new_group: bool,
     soft: Option<&'s SoftGroup>,
     slow_regexes: &'s SlowRegexes,
+    presence: &'s Presence,
 }
 
 /// Handles a join, a regular heartbeat or a leave. A `group_lookup` of `Ok(None)` means that the heartbeat may create
@@ -107,6 +109,7 @@ pub(super) fn update_member(
         // Ignore soft state left over from an earlier group with the same id.
         soft: if existing_group.is_some() { soft.consumers.get(&group_id) } else { None },
         slow_regexes: &soft.slow_regexes,
+        presence: &soft.presence,
         group_id,
     };
     let plan = plan::build(&view, request)?;
@@ -118,9 +121,10 @@ pub(super) fn update_member(
         }
         capacity::check_fits(coordinator, env, &records)?;
     }
-    let response = response::from_plan(&plan, &view.config, request);
     let HeartbeatView { config, group_id, .. } = view;
-    apply::update_soft_state(soft, env, &config, &group_id, &plan);
+    apply::update_soft_state(soft, env, &group_id, &plan);
+    let interval_ms = apply::renew_session(soft, env, &config, &group_id, &plan, request.connection);
+    let response = response::from_plan(&plan, interval_ms, request);
     let effects = plan.offloaded.map(Effect::ComputeAssignment).into_iter().collect();
     Ok((response, Decision { records, effects, ..Decision::empty() }))
 }

@@ -51,6 +51,13 @@ impl HeartbeatPlan<'_> {
         self.next_current.as_ref().unwrap_or(&self.member.current)
     }
 
+    /// Whether the member waits for a target assignment, or for partitions that others still own.
+    pub(super) fn is_waiting(&self) -> bool {
+        let epoch = self.next_group_metadata.as_ref().map_or(self.group.epoch(), |metadata| metadata.epoch);
+        let awaits_target = self.next_target.is_none() && epoch > self.group.assignment_epoch();
+        awaits_target || MemberState::from_byte(self.current().state) == MemberState::UnreleasedPartitions
+    }
+
     fn topics(&self) -> SubscribedTopics<'_> {
         SubscribedTopics { group: self.group, resolved_regex: self.resolved_regex.as_ref() }
     }
@@ -171,8 +178,9 @@ fn changes_assignor(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> b
 fn plan_target(view: &HeartbeatView<'_, '_>, plan: &mut HeartbeatPlan<'_>) {
     let HeartbeatView { group, env, .. } = *view;
     let epoch = plan.next_group_metadata.as_ref().map_or(group.epoch(), |metadata| metadata.epoch);
-    let is_due = epoch > group.assignment_epoch()
-        && is_interval_over(group.assignment_timestamp(), view.config.consumer_assignment_interval_ms, env.wall());
+    let interval_ms = group.assignment_interval_ms(&view.config);
+    let is_due =
+        epoch > group.assignment_epoch() && is_interval_over(group.assignment_timestamp(), interval_ms, env.wall());
     if !is_due || view.soft.is_some_and(|soft| soft.offload_delay(epoch, env.now).is_some()) {
         return;
     }

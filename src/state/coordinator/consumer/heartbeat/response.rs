@@ -1,6 +1,5 @@
 //! Builds the `ConsumerGroupHeartbeat` response.
 
-use streamkeeper_base::config::GroupConfig;
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::ConsumerGroupHeartbeatResponse;
 use streamkeeper_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
@@ -22,14 +21,14 @@ pub(super) fn from_error(error: GroupError) -> ConsumerGroupHeartbeatResponse {
 /// The response to a join or a regular heartbeat.
 pub(super) fn from_plan(
     plan: &HeartbeatPlan<'_>,
-    config: &GroupConfig,
+    heartbeat_interval_ms: i32,
     request: &MemberRequest,
 ) -> ConsumerGroupHeartbeatResponse {
     let assigned = plan.current().assigned_partitions.to_set();
     message!(ConsumerGroupHeartbeatResponse {
         member_id: Some(plan.member.member_id.as_str().into()),
         member_epoch: plan.current().member_epoch,
-        heartbeat_interval_ms: config.consumer_heartbeat_interval_ms,
+        heartbeat_interval_ms: heartbeat_interval_ms,
         assignment: if includes_assignment(plan, request, &assigned) { Some(assignment(&assigned)) } else { None },
     })
 }

@@ -71,6 +71,7 @@ impl Fixture {
             client_id: "client".into(),
             client_host: "/127.0.0.1".into(),
             authorizer: Authorizer::default(),
+            connection: None,
             request,
         };
         let result = self.harness.input(input(context));

@@ -14,7 +14,7 @@ use super::translate;
 use crate::coordinator::members::validation::{check_not_blank, invalid};
 use crate::coordinator::streams::soft::draft::{Initializer, LastSent};
 use crate::coordinator::streams::wire::NO_ENDPOINT_EPOCH;
-use crate::coordinator::streams::{SoftGroup, StreamsGroup, heartbeat};
+use crate::coordinator::streams::{SoftGroup, StreamsGroup, config, heartbeat};
 use crate::coordinator::{Coordinator, GroupError, Soft};
 use crate::{Decision, Env, RequestContext};
 
@@ -76,6 +76,7 @@ fn handle(
         client_id: Arc::clone(&context.client_id),
         client_host: Arc::clone(&context.client_host),
         authorizer: context.authorizer.clone(),
+        connection: context.connection,
         request: translate::heartbeat(request, &member_id, endpoint_epoch)?,
     };
     let origin = topology_id.map_or(heartbeat::Origin::Member, heartbeat::Origin::Draft);
@@ -93,7 +94,7 @@ fn handle(
     let mut response =
         delta_response(group, soft_group, &member_id, member_topology, is_full_request, &released_response);
     if member_topology.is_some() {
-        let interval_ms = released_response.heartbeat_interval_ms;
+        let interval_ms = config::group_config(env, &request.group_id).streams_heartbeat_interval_ms;
         response.should_initialize_topology = should_initialize(group, soft_group, &member_id, env.now, interval_ms);
     }
     if is_join {

@@ -3,17 +3,25 @@
 
 use std::sync::Arc;
 
-use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::config::{GroupConfig, Period};
 use streamkeeper_base::types::GroupId;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 
 use super::plan::HeartbeatPlan;
-use super::{report, response};
+use super::report;
+use crate::coordinator::members::presence::{self, Heartbeat};
 use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::restores::Restores;
 use crate::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
+use crate::coordinator::streams::status::Status;
 use crate::coordinator::{Effect, Soft, TimerKey, members};
 use crate::{Env, RequestContext, Timers};
+
+/// The minimum heartbeat interval, in milliseconds, while source topics are missing. The Java client shuts down if the
+/// topics are still missing after two intervals, so a short interval would leave no time to create them.
+const MISSING_TOPICS_INTERVAL_MS: i32 = 2_500;
+/// An interval that is raised for missing source topics still allows this many heartbeats per session timeout.
+const HEARTBEATS_PER_SESSION: i32 = 3;
 
 /// Applies `plan` to the soft state. Returns the effects for the runtime to carry out.
 pub(super) fn update_soft_state(
@@ -28,9 +36,12 @@ pub(super) fn update_soft_state(
     if plan.is_new_group || !soft.streams.contains_key(group_id) {
         soft.streams.insert(group_id.clone(), SoftGroup::default());
     }
+    if let Some(replaced) = &plan.member.replaces {
+        members::timers::end_session(soft, group_id, replaced);
+    }
     let group = soft.streams.get_mut(group_id).expect("the group's soft state exists or has just been added");
 
-    replace_static_member(&mut soft.timers, group, group_id, plan);
+    inherit_soft_state(group, plan);
     group.configured =
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     soft.meters.streams_warmups += newly_warmed_up_count(group, plan);
@@ -56,15 +67,10 @@ pub(super) fn update_soft_state(
         group.endpoint_epoch = group.endpoint_epoch.wrapping_add(1);
     }
 
-    if plan.starts_initial_delay {
-        let delay_ms = i64::from(config.streams_initial_rebalance_delay_ms);
-        soft.timers.set(TimerKey::StreamsInitialRebalance(group_id.clone()), env.now.plus_ms(delay_ms));
+    if let Some(delay_ms) = plan.initial_delay_ms {
+        members::timers::arm(&mut soft.timers, TimerKey::StreamsInitialRebalance(group_id.clone()), env.now, delay_ms);
     }
     update_rebalance_timeout(&mut soft.timers, env, group, group_id, plan);
-    let session = members::timers::session(group_id, member_id);
-    // The short interval of a handover does not make a member overdue sooner.
-    let interval_ms = response::heartbeat_interval_ms(plan, config).max(config.streams_heartbeat_interval_ms);
-    soft.timers.set_session(session, env.now, config.streams_session_timeout_ms, interval_ms);
 
     let effect = group.creations.request(group_id, &plan.configured.missing_internal, &context.authorizer, env.now);
     if plan.offsets.offsets.is_some() || plan.offsets.end_offsets.is_some() {
@@ -73,15 +79,35 @@ pub(super) fn update_soft_state(
     effect.into_iter().collect()
 }
 
-/// When a static member rejoins, moves the replaced member's soft state to the new member id and cancels its timers.
-fn replace_static_member(
-    timers: &mut Timers<TimerKey>,
-    group: &mut SoftGroup,
+/// Renews the member's session, and returns its heartbeat interval.
+pub(super) fn renew_session(
+    soft: &mut Soft,
+    env: &Env,
+    config: &GroupConfig,
     group_id: &GroupId,
     plan: &HeartbeatPlan<'_>,
-) {
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
+) -> i32 {
+    let mut timing = config.streams_timing();
+    if plan.problem() == Some(Status::MissingSourceTopics) {
+        let minimum_ms = MISSING_TOPICS_INTERVAL_MS.min(timing.session_timeout.ms / HEARTBEATS_PER_SESSION);
+        timing.heartbeat_interval = Period { ms: timing.heartbeat_interval.ms.max(minimum_ms), is_set: true };
+    }
+    let heartbeat = Heartbeat {
+        group_id,
+        member_id: &plan.member.member_id,
+        connection: context.connection,
+        timing,
+        is_new: !plan.group.members.contains_key(&plan.member.member_id),
+        is_static: plan.metadata().instance_id.is_some(),
+        is_waiting: plan.is_waiting(),
+    };
+    presence::renew(soft, env, heartbeat)
+}
+
+/// Moves the soft state of a replaced member to its successor.
+fn inherit_soft_state(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) {
     let Some(replaced) = &plan.member.replaces else { return };
-    members::timers::cancel_member(timers, group_id, replaced);
     if let Some(soft_member) = group.members.remove(replaced) {
         group.members.insert(plan.member.member_id.clone(), soft_member);
     } else {

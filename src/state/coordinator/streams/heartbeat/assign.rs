@@ -28,14 +28,14 @@ pub(super) fn update_target(
     let Some(metadata) = plan.next_group_metadata.as_ref().or(group.metadata.as_ref()) else {
         return Ok(TargetUpdate::default());
     };
-    let interval_ms = view.config.streams_assignment_interval_ms;
+    let interval_ms = group.assignment_interval_ms(&view.config);
     let is_interval_over = is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall());
     if target::is_probe(group, metadata) {
         let is_wanted = is_computing(view, metadata.epoch) || (is_interval_over && should_probe(view, plan));
         if !is_wanted {
             return Ok(TargetUpdate::default());
         }
-    } else if view.initial_delay_is_running || plan.starts_initial_delay {
+    } else if view.initial_delay_is_running || plan.initial_delay_ms.is_some() {
         return Ok(TargetUpdate::delayed(Delay::Initial));
     } else if !is_interval_over {
         return Ok(TargetUpdate::delayed(Delay::Interval));
@@ -60,7 +60,7 @@ fn should_probe(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> bool 
     let steps = view.soft.map_or(&no_steps, |soft| &soft.steps);
     let works_in_steps = AssignorKind::of(&view.config) == AssignorKind::Stepwise;
     let is_due = plan.offsets.has_news || steps.is_probe_due(works_in_steps, &view.config, view.env.now);
-    let is_allowed = steps.is_older_than(view.config.streams_assignment_interval_ms, view.env.now);
+    let is_allowed = steps.is_older_than(view.group.assignment_interval_ms(&view.config), view.env.now);
     is_due && is_allowed && plan.configured.is_ready()
 }
 
@@ -96,6 +96,9 @@ fn offload(
 /// Returns the members to assign tasks to, with this heartbeat's changes applied.
 fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> BTreeMap<MemberId, Candidate<'p>> {
     let mut candidates = target::candidates(view.group, view.soft, |member_id| view.is_unresponsive(member_id));
+    for (member_id, candidate) in &mut candidates {
+        candidate.may_be_replaced |= view.is_disconnected(member_id);
+    }
     for member_id in &plan.predecessors {
         candidates.get_mut(*member_id).expect("every member is a candidate").may_be_replaced = true;
     }

@@ -8,16 +8,17 @@ use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 
 use super::HeartbeatView;
+use crate::RequestContext;
 use crate::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
 use crate::coordinator::members::static_members;
 use crate::coordinator::streams::group::initial_assignment;
 use crate::coordinator::streams::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
 use crate::coordinator::streams::tasks::Tasks;
-use crate::coordinator::streams::{StreamsGroup, member};
+use crate::coordinator::streams::{StreamsGroup, leave, member};
 use crate::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Soft};
 
-/// The member that sent the heartbeat, in its state before the heartbeat. A rejoining static member inherits the state
-/// of the member it replaces.
+/// The member that sent the heartbeat, in its state before the heartbeat. A restarted member inherits the state of the
+/// member it replaces.
 pub(super) struct ResolvedMember<'a> {
     pub(super) member_id: MemberId,
     pub(super) metadata: Cow<'a, StreamsGroupMemberMetadataValue>,
@@ -25,7 +26,7 @@ pub(super) struct ResolvedMember<'a> {
     pub(super) current: Cow<'a, StreamsGroupCurrentMemberAssignmentValue>,
     /// The target assignment, if one has been computed.
     pub(super) target: Option<&'a Tasks>,
-    /// The static member that this member replaces.
+    /// The member that this member replaces.
     pub(super) replaces: Option<MemberId>,
     /// Whether the request has the previous member epoch, which means that the last response was lost.
     pub(super) lost_response: bool,
@@ -104,13 +105,14 @@ pub(super) fn resolve_member<'a>(
         return by_member_id(view, request, owned);
     }
 
-    let epoch_of = |holder_id: &MemberId| view.group.epoch_of(holder_id);
-    let is_present = |holder_id: &MemberId| **holder_id == *member_id && epoch_of(holder_id) != LEAVE_STATIC_EPOCH;
+    let has_left = |holder_id: &MemberId| view.group.epoch_of(holder_id) == LEAVE_STATIC_EPOCH;
+    let is_present = |holder_id: &MemberId| **holder_id == *member_id && !has_left(holder_id);
     if view.is_retried_join && instances.get(instance_id).is_some_and(is_present) {
         return by_member_id(view, request, owned);
     }
-    match static_members::member_to_replace(instances, instance_id, member_id, epoch_of)? {
-        Some(holder_id) => Ok(replace_static_member(view.group, holder_id, member_id)),
+    let is_gone = |holder_id: &MemberId| has_left(holder_id) || view.is_disconnected(holder_id);
+    match static_members::member_to_replace(instances, instance_id, member_id, is_gone)? {
+        Some(holder_id) => Ok(replace_member(view.group, holder_id, member_id)),
         None => by_member_id(view, request, owned),
     }
 }
@@ -150,14 +152,33 @@ fn by_member_id<'a>(
     })
 }
 
-/// Resolves a rejoining static member. It inherits the metadata, current assignment and target assignment of
-/// `replaced_id`, the member that had its instance id.
-fn replace_static_member<'a>(group: &'a StreamsGroup, replaced_id: &MemberId, member_id: &str) -> ResolvedMember<'a> {
+/// Resolves the join of a dynamic member whose instance has restarted with its state directory. It replaces the
+/// disconnected member that has its process id and its client id, which names the stream thread.
+pub(super) fn resolve_restarted<'a>(
+    view: &HeartbeatView<'a, '_>,
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
+) -> Option<ResolvedMember<'a>> {
+    let request = &context.request;
+    let members = &view.group.members;
+    if request.member_epoch != JOIN_EPOCH || request.instance_id.is_some() || members.contains_key(&*request.member_id)
+    {
+        return None;
+    }
+    let process_id = request.process_id.as_deref()?;
+    let (predecessor, _) = members.iter().find(|(member_id, other)| {
+        let is_same_thread = *other.process_id == *process_id && other.client_id == *context.client_id;
+        is_same_thread && other.instance_id.is_none() && view.is_disconnected(member_id)
+    })?;
+    Some(replace_member(view.group, predecessor, &request.member_id))
+}
+
+/// Resolves a member that inherits the metadata, current assignment and target assignment of `replaced_id`.
+fn replace_member<'a>(group: &'a StreamsGroup, replaced_id: &MemberId, member_id: &str) -> ResolvedMember<'a> {
     let metadata = group.members.get(replaced_id).map_or_else(|| Cow::Owned(member::initial_metadata()), Cow::Borrowed);
     let current = StreamsGroupCurrentMemberAssignmentValue {
         member_epoch: JOIN_EPOCH,
         previous_member_epoch: JOIN_EPOCH,
-        ..current_of(group, replaced_id).into_owned()
+        ..leave::after_temporary_leave(group, replaced_id)
     };
     ResolvedMember {
         member_id: MemberId::from(member_id),

@@ -28,6 +28,7 @@ use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
 use super::{StreamsGroup, config, explain, history, leave, offload, timers, topology_description};
+use crate::coordinator::members::presence::Presence;
 use crate::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
 use crate::{Decision, Env, RequestContext, Timers};
 
@@ -55,6 +56,9 @@ struct HeartbeatView<'a, 's> {
     is_new_group: bool,
     soft: Option<&'s SoftGroup>,
     timers: &'s Timers<TimerKey>,
+    presence: &'s Presence,
+    /// The initial rebalance delay that a join to the empty group starts.
+    initial_delay_ms: i32,
     /// Whether the initial rebalance delay is still running.
     initial_delay_is_running: bool,
     /// The member's topology id, which a draft-dialect member sends instead of the topology.
@@ -72,6 +76,10 @@ impl<'s> HeartbeatView<'_, 's> {
     /// Whether the member has missed heartbeats or has left temporarily.
     fn is_unresponsive(&self, member_id: &MemberId) -> bool {
         explain::session_wait(self.timers, (&self.group_id, self.group), member_id, self.env.now).is_some()
+    }
+
+    fn is_disconnected(&self, member_id: &MemberId) -> bool {
+        self.presence.is_disconnected(&self.group_id, member_id)
     }
 }
 
@@ -159,15 +167,18 @@ fn update_member(
     // After an update, the group already has the offered topology.
     let offered = if update.is_some() { OfferedTopology::NothingNew } else { offered };
     let group = update.as_ref().map_or(stored, |update| &update.next_group);
+    let config = config::effective(env, &group_id, group);
     let view = HeartbeatView {
         env,
         authorizer: &context.authorizer,
-        config: config::effective(env, &group_id, group),
+        initial_delay_ms: timers::initial_delay_ms(coordinator, env, &group_id, &config),
+        config,
         group,
         is_new_group: existing.is_none(),
         // Ignore soft state left over from a deleted group with the same id, or from a replaced topology.
         soft: if existing.is_some() && update.is_none() { soft.streams.get(&group_id) } else { None },
         timers: &soft.timers,
+        presence: &soft.presence,
         initial_delay_is_running: existing.is_some() && timers::initial_delay_is_running(soft, &group_id),
         topology_id,
         is_retried_join: origin == Origin::RetriedJoin,
@@ -188,6 +199,7 @@ fn update_member(
 
     let log_update = update.as_ref().map(|update| update.apply(stored, soft, &group_id));
     let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
+    let interval_ms = apply::renew_session(soft, env, &config, &group_id, &plan, context);
     effects.extend(log_update);
     if let Some(task) = plan.target.offloaded.take() {
         effects.push(offload::begin(soft, task));
@@ -195,6 +207,7 @@ fn update_member(
 
     let soft_group = soft.streams.get_mut(&group_id).expect("applying a plan creates the group's soft state");
     let mut response = response::from_plan(&plan, soft_group, env, &config, context);
+    response.heartbeat_interval_ms = interval_ms;
     if lacks_description(&plan, env, context.version) {
         response.topology_description_required =
             soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now);

@@ -24,6 +24,7 @@ use crate::coordinator::streams::records::{
     StreamsGroupTopologyValue,
 };
 use crate::coordinator::streams::soft::configured;
+use crate::coordinator::streams::status::Status;
 use crate::coordinator::streams::target::{Delay, Target};
 use crate::coordinator::streams::tasks::Tasks;
 use crate::coordinator::streams::topology_update::OfferedTopology;
@@ -47,7 +48,8 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) owned_fingerprint: Option<u64>,
     pub(super) offsets: ReportedOffsets,
     pub(super) next_group_metadata: Option<StreamsGroupMetadataValue>,
-    pub(super) starts_initial_delay: bool,
+    /// The length of the initial rebalance delay, if this heartbeat starts it.
+    pub(super) initial_delay_ms: Option<i32>,
     pub(super) target: TargetUpdate,
     pub(super) next_current: Option<StreamsGroupCurrentMemberAssignmentValue>,
 }
@@ -93,6 +95,18 @@ impl HeartbeatPlan<'_> {
         self.target.computed.as_ref().map_or(self.group.assignment_epoch(), |target| target.metadata.assignment_epoch)
     }
 
+    /// Whether the member waits for internal topics, for a target assignment, or for tasks that others still own.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.problem() == Some(Status::MissingInternalTopics)
+            || self.target.delay.is_some()
+            || MemberState::from_byte(self.current().state) == MemberState::UnreleasedTasks
+    }
+
+    /// What keeps the topology from running, if anything does.
+    pub(super) fn problem(&self) -> Option<Status> {
+        self.configured.problem.as_ref().map(|problem| problem.status)
+    }
+
     /// Whether the heartbeat changes the member's assigned tasks.
     pub(super) fn assigned_tasks_change(&self) -> bool {
         self.current().assigned != self.member.current.assigned
@@ -106,9 +120,13 @@ pub(super) fn build<'a>(
     offered: OfferedTopology,
 ) -> Result<HeartbeatPlan<'a>, GroupError> {
     let request = &context.request;
-    lookup::check_size(view, request)?;
     let owned = wire::owned_tasks(request);
-    let member = lookup::resolve_member(view, request, owned.as_ref())?;
+    let member = if let Some(successor) = lookup::resolve_restarted(view, context) {
+        successor
+    } else {
+        lookup::check_size(view, request)?;
+        lookup::resolve_member(view, request, owned.as_ref())?
+    };
     let next_metadata = member::updated(&member.metadata, context, view.group, view.topology_id);
 
     let next_topology = next_topology(view, offered)?;
@@ -134,8 +152,7 @@ pub(super) fn build<'a>(
         || member.abandoned_metadata(view.group).is_some();
     let next = NextMetadata::new(view.group, &view.config, &configured);
     let next_group_metadata = if member_changed || next.has_changed() { Some(next.bump_epoch()) } else { None };
-    let starts_initial_delay =
-        view.group.is_empty() && view.config.streams_initial_rebalance_delay_ms > 0 && !view.initial_delay_is_running;
+    let starts_initial_delay = view.group.is_empty() && view.initial_delay_ms > 0 && !view.initial_delay_is_running;
 
     Ok(HeartbeatPlan {
         group: view.group,
@@ -150,7 +167,7 @@ pub(super) fn build<'a>(
         owned_fingerprint,
         offsets,
         next_group_metadata,
-        starts_initial_delay,
+        initial_delay_ms: starts_initial_delay.then_some(view.initial_delay_ms),
         target: TargetUpdate::default(),
         next_current: None,
         member,

@@ -10,7 +10,7 @@ use crate::coordinator::streams::target;
 /// Returns the records for `plan`. A heartbeat that changes nothing has none.
 pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {
     let group = group_id.clone();
-    let mut records = static_replacement_records(group_id, plan);
+    let mut records = replacement_records(group_id, plan);
     if let Some(metadata) = &plan.next_metadata {
         let member = plan.member.member_id.clone();
         records.push(Record::StreamsGroupMemberMetadata {
@@ -39,8 +39,8 @@ pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Rec
     records
 }
 
-/// Moves the records of a replaced static member to the rejoining member, whose member id may be the same.
-fn static_replacement_records(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {
+/// Moves the records of a replaced member to its successor, whose member id may be the same.
+fn replacement_records(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {
     let Some(replaced) = &plan.member.replaces else { return Vec::new() };
     let group = group_id.clone();
     let member = plan.member.member_id.clone();

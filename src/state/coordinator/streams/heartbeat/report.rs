@@ -90,13 +90,19 @@ fn track_restores(
 ) {
     let Some(target) = member.target else { return };
     let kind = AssignorKind::of(&view.config);
-    if kind == AssignorKind::Immediate || reported.omits_offsets {
+    if kind == AssignorKind::Immediate {
         // Only an assignor that the group no longer uses can have assigned these warm-up tasks.
-        reported.has_news = kind == AssignorKind::Immediate && !target.warmup.is_empty();
+        reported.has_news = !target.warmup.is_empty();
         return;
     }
     let no_reports = SoftMember::default();
     let before = view.soft_state_of(member).unwrap_or(&no_reports);
+    // The moves that wait for this heartbeat are not known yet if their assignment is still being computed.
+    let was_disconnected = view.is_disconnected(member.replaces.as_ref().unwrap_or(&member.member_id));
+    reported.has_news = before.may_be_replaced || (was_disconnected && kind == AssignorKind::Stepwise);
+    if reported.omits_offsets {
+        return;
+    }
     let seen = Observation {
         target,
         assigned: &member.current.assigned,
@@ -113,9 +119,7 @@ fn track_restores(
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);
     let may_act = || kind == AssignorKind::Custom || has_pending_moves || has_stalled_task || is_any_task_stalled(view);
     let has_returned = view.is_unresponsive(&member.member_id);
-    reported.has_news = (has_returned || restores.has_news(&before.restores, target)) && may_act();
-    // The moves that wait for this heartbeat are not known yet if their assignment is still being computed.
-    reported.has_news |= before.may_be_replaced;
+    reported.has_news |= (has_returned || restores.has_news(&before.restores, target)) && may_act();
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = Arc::new(restores);
 }

@@ -1,6 +1,6 @@
 //! Builds the `StreamsGroupHeartbeat` response.
 
-use streamkeeper_base::config::{GroupConfig, HIGHLY_AVAILABLE};
+use streamkeeper_base::config::GroupConfig;
 use streamkeeper_protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
@@ -9,22 +9,11 @@ use streamkeeper_protocol::{StrBytes, message};
 use super::endpoints;
 use super::plan::HeartbeatPlan;
 use crate::coordinator::GroupError;
-use crate::coordinator::streams::config::assignor_name;
-use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::SoftGroup;
 use crate::coordinator::streams::status::Status;
 use crate::coordinator::streams::target::Delay;
 use crate::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
 use crate::{Env, RequestContext};
-
-/// The maximum heartbeat interval, in milliseconds, of a member that is waiting for a task to be released. It applies
-/// only with the `highly_available` assignor.
-const HANDOVER_INTERVAL_MS: i32 = 250;
-/// The minimum heartbeat interval, in milliseconds, while source topics are missing. The Java client shuts down if the
-/// topics are still missing after two intervals, so a short interval would leave no time to create them.
-const MISSING_TOPICS_INTERVAL_MS: i32 = 2_500;
-/// An interval that is raised for missing source topics still allows this many heartbeats per session timeout.
-const HEARTBEATS_PER_SESSION: i32 = 3;
 
 /// The first version whose clients support `MISSING_CLIENT_TAGS` (KAFKA-20744).
 const FIRST_VERSION_WITH_TAGS_STATUS: i16 = 1;
@@ -37,7 +26,7 @@ pub(super) fn from_error(error: GroupError) -> StreamsGroupHeartbeatResponse {
     })
 }
 
-/// Builds a successful response that has the group's settings, and no status, tasks or endpoints.
+/// Builds a successful response that has the group's settings, and no heartbeat interval, status, tasks or endpoints.
 pub(super) fn with_settings(
     member_id: StrBytes,
     member_epoch: i32,
@@ -47,7 +36,6 @@ pub(super) fn with_settings(
     let mut response = message!(StreamsGroupHeartbeatResponse {
         member_id: member_id,
         member_epoch: member_epoch,
-        heartbeat_interval_ms: config.streams_heartbeat_interval_ms,
         task_offset_interval_ms: config.streams_task_offset_interval_ms,
         status: Some(Vec::new()),
     });
@@ -71,7 +59,6 @@ pub(super) fn from_plan(
     }
     let member_id = plan.member.member_id.as_str().into();
     let mut response = with_settings(member_id, plan.current().member_epoch, config, context.version);
-    response.heartbeat_interval_ms = heartbeat_interval_ms(plan, config);
     // A client reports a standby's progress only at this interval, and the next move may be waiting for it.
     if plan.offsets.is_restoring || soft.steps.has_pending_moves() {
         response.task_offset_interval_ms = response.task_offset_interval_ms.min(config.streams_heartbeat_interval_ms);
@@ -92,25 +79,6 @@ pub(super) fn from_plan(
         response.partitions_by_user_endpoint = Some(endpoints::entries(plan, &env.image));
     }
     response
-}
-
-/// Returns the heartbeat interval to send to the member. This is the configured interval, as in Kafka, with two
-/// exceptions.
-///
-/// With `highly_available`, a member that is waiting for a task gets a shorter interval, because a released task is not
-/// processed until its new owner's next heartbeat. While source topics are missing, members get a longer interval.
-pub(super) fn heartbeat_interval_ms(plan: &HeartbeatPlan<'_>, config: &GroupConfig) -> i32 {
-    let awaits_release = MemberState::from_byte(plan.current().state) == MemberState::UnreleasedTasks;
-    let interval_ms = config.streams_heartbeat_interval_ms;
-    if awaits_release && assignor_name(config) == HIGHLY_AVAILABLE {
-        return interval_ms.min(HANDOVER_INTERVAL_MS);
-    }
-    let problem = plan.configured.problem.as_ref().map(|problem| problem.status);
-    if problem == Some(Status::MissingSourceTopics) {
-        let minimum_ms = MISSING_TOPICS_INTERVAL_MS.min(config.streams_session_timeout_ms / HEARTBEATS_PER_SESSION);
-        return interval_ms.max(minimum_ms);
-    }
-    interval_ms
 }
 
 /// Whether the response includes the member's tasks: on a join, when the tasks change, after a lost response, or when

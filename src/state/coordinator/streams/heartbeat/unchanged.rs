@@ -10,6 +10,7 @@ use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroup
 
 use super::plan::HeartbeatPlan;
 use super::{Origin, handle, report, required_lsn, response};
+use crate::coordinator::members::presence::{self, Heartbeat};
 use crate::coordinator::members::timers;
 use crate::coordinator::streams::config::AssignorKind;
 use crate::coordinator::streams::reconcile::MemberState;
@@ -50,14 +51,25 @@ pub(in crate::coordinator) fn try_decide(
     if !settled.holds(group, env) || has_news(soft_group, request) || may_probe(soft_group, settled, env) {
         return None;
     }
-    let member_id = unchanged_member(group, soft_group, settled, env, context)?;
+    let (member_id, is_static) = unchanged_member(group, soft_group, settled, env, context)?;
+    if soft.presence.has_suspects(group_id) || soft.presence.is_disconnected(group_id, member_id) {
+        return None;
+    }
 
     let config = &settled.config;
     let mut response =
         response::with_settings(request.member_id.clone(), request.member_epoch, config, context.version);
     response.endpoint_information_epoch = soft_group.endpoint_epoch;
-    let session = timers::session(group_id, member_id);
-    soft.timers.set_session(session, env.now, config.streams_session_timeout_ms, config.streams_heartbeat_interval_ms);
+    let heartbeat = Heartbeat {
+        group_id,
+        member_id,
+        connection: context.connection,
+        timing: config.streams_timing(),
+        is_new: false,
+        is_static,
+        is_waiting: false,
+    };
+    response.heartbeat_interval_ms = presence::renew(soft, env, heartbeat);
     let lsn = stored.lsn.max(env.image.lsn);
     if IS_CHECKED_BUILD {
         assert_eq!(lsn, required_lsn(coordinator, env, group_id));
@@ -95,15 +107,15 @@ fn may_probe(soft_group: &SoftGroup, settled: &Settled, env: &Env) -> bool {
         || soft_group.offload.is_in_flight(settled.epoch)
 }
 
-/// Returns the member's id if the heartbeat changes nothing about the member, and its response needs no tasks, status
-/// or description request.
+/// Returns the member's id and whether it is static, if the heartbeat changes nothing about the member and its response
+/// needs no tasks, status or description request.
 fn unchanged_member<'a>(
     group: &'a StreamsGroup,
     soft_group: &SoftGroup,
     settled: &Settled,
     env: &Env,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
-) -> Option<&'a MemberId> {
+) -> Option<(&'a MemberId, bool)> {
     let request = &context.request;
     let (member_id, metadata) = group.members.get_key_value(&*request.member_id)?;
     let current = group.current.get(member_id)?;
@@ -141,7 +153,7 @@ fn unchanged_member<'a>(
     if needs_description && soft_group.description_backoff.is_due(topology_epoch, env.now) {
         return None;
     }
-    Some(member_id)
+    Some((member_id, metadata.instance_id.is_some()))
 }
 
 fn assert_full_path_agrees(

@@ -239,23 +239,6 @@ fn stateful_task_moves_once_its_warmup_has_caught_up() {
     );
 }
 
-#[test]
-fn highly_available_shortens_the_heartbeat_interval_while_a_task_is_unreleased() {
-    for (assignor, interval_ms) in [("highly_available", 250), ("sticky", 5000)] {
-        let mut script = Script::with_config(settings());
-        script.command(&format!("config streams.assignor.name={assignor}"));
-        script.command("topic in 2");
-        script.command("J A pA");
-        script.command("J B pB");
-        for (member, interval_ms) in [("A", 5000), ("B", interval_ms)] {
-            let (version, request) = script.request(member, if member == "A" { 2 } else { 3 }, &[]);
-            let (response, _) = script.harness.call(version, request, Input::StreamsGroupHeartbeat);
-            let Response::StreamsGroupHeartbeat(response) = response else { panic!("{response:?}") };
-            assert_eq!(response.heartbeat_interval_ms, interval_ms, "{member} with {assignor}");
-        }
-    }
-}
-
 /// A Kafka 4.4 client reports this end offset while one of the task's changelogs is empty.
 const UNKNOWN: i64 = i64::MAX;
 

@@ -89,8 +89,8 @@ fn static_and_dynamic_members_that_start_together_get_their_tasks_in_the_first_r
 }
 
 #[test]
-fn join_is_held_only_if_the_delays_of_the_broker_and_the_group_are_short() {
-    for (broker_ms, group_ms, is_held) in [("500", 500, true), ("501", 100, false), ("100", 501, false)] {
+fn join_is_held_only_if_the_delay_of_its_group_is_short() {
+    for (broker_ms, group_ms, is_held) in [("500", 500, true), ("501", 100, true), ("100", 501, false)] {
         let mut broker = Broker::new(config(&[("group.streams.initial.rebalance.delay.ms", broker_ms)]));
         broker.script.command(&format!("config streams.initial.rebalance.delay.ms={group_ms}"));
         assert_eq!(broker.join("A", "pA").is_empty(), is_held, "{broker_ms} {group_ms}");

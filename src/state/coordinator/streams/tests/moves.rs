@@ -69,7 +69,7 @@ fn moves(script: &Script) -> ExplainedMoves {
 fn task_moves_to_its_standby_when_that_has_caught_up() {
     let mut script = start(2, &["streams.num.standby.replicas=1"]);
     let response = heartbeat(&mut script, "B", &["offsets=0:0:5;0:1:5", "ends=0:0:100;0:1:100"]);
-    assert_eq!(response.task_offset_interval_ms, response.heartbeat_interval_ms);
+    assert_eq!(response.task_offset_interval_ms, 5_000, "the nominal heartbeat interval");
     assert_eq!(script.streams_group().epoch(), 3, "a probe that changes nothing keeps the epoch");
     let [pending] = &moves(&script).under_way[..] else { panic!("{:?}", moves(&script)) };
     assert_eq!((&*pending.member_id, pending.role, pending.next_role), ("B", Role::Standby, Some(Role::Active)));

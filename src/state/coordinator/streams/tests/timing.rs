@@ -252,9 +252,11 @@ fn second_revocation_gets_a_full_rebalance_timeout() {
 }
 
 #[test]
-fn defaults_delay_the_first_assignment_by_three_seconds_and_later_ones_by_one() {
+fn delays_that_are_set_to_their_defaults_apply_in_full() {
     Script::with_config(Config::default()).run(
-        "topic in 2
+        "config streams.initial.rebalance.delay.ms=3000
+         config streams.assignment.interval.ms=1000
+         topic in 2
          J A pA
          wait 2999
          H A 1

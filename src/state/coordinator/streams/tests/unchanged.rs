@@ -23,6 +23,7 @@ fn takes_fast_path(script: &mut Script, member: &str, epoch: i32, words: &str) -
         client_id: harness.client_id.as_str().into(),
         client_host: "/127.0.0.1".into(),
         authorizer: Authorizer::default(),
+        connection: None,
         request,
     };
     try_decide(&harness.coordinator, &mut harness.soft, &harness.env, &context).is_some()
