@@ -6,9 +6,8 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use streamkeeper_protocol::ApiKey;
-use streamkeeper_runtime::Input;
 use streamkeeper_state::ConnectionId;
-use streamkeeper_state::coordinator::{self, ClosedConnection};
+use streamkeeper_state::coordinator::ClosedConnection;
 
 /// The kinds of requests that a connection has carried.
 #[derive(Clone, Copy, Debug, Default)]
@@ -19,23 +18,27 @@ pub(crate) struct ConnectionUse {
 
 impl ConnectionUse {
     pub(crate) fn add(&mut self, api: ApiKey) {
-        match api {
-            ApiKey::Fetch | ApiKey::ShareFetch => self.has_fetched = true,
-            ApiKey::ConsumerGroupHeartbeat
-            | ApiKey::ShareGroupHeartbeat
-            | ApiKey::StreamsGroupHeartbeat
-            | ApiKey::DraftStreamsGroupHeartbeat
-            | ApiKey::TxnOffsetCommit => self.has_member = true,
-            _ => {}
-        }
+        self.has_fetched |= matches!(api, ApiKey::Fetch | ApiKey::ShareFetch);
+        self.has_member |= is_heartbeat(api) || api == ApiKey::TxnOffsetCommit;
     }
 
-    /// The input to submit after the client has closed the connection, if the coordinator has a use for it.
-    pub(crate) fn closed(self, id: ConnectionId, client_hash: u64) -> Option<impl FnOnce() -> Input + Sync> {
+    /// What the coordinator must learn after the client has closed the connection, if anything. `pending` has
+    /// the APIs of the requests that got no response.
+    pub(crate) fn closed(
+        self,
+        id: ConnectionId,
+        client_hash: u64,
+        pending: impl IntoIterator<Item = ApiKey>,
+    ) -> Option<ClosedConnection> {
         let Self { has_member, has_fetched } = self;
-        let closed = ClosedConnection { id, client_hash, has_fetched };
-        (has_member || has_fetched).then_some(move || Input::Coordinator(coordinator::Input::ConnectionClosed(closed)))
+        let has_pending_heartbeat = pending.into_iter().any(is_heartbeat);
+        (has_member || has_fetched).then_some(ClosedConnection { id, client_hash, has_fetched, has_pending_heartbeat })
     }
+}
+
+const fn is_heartbeat(api: ApiKey) -> bool {
+    use ApiKey::{ConsumerGroupHeartbeat, DraftStreamsGroupHeartbeat, ShareGroupHeartbeat, StreamsGroupHeartbeat};
+    matches!(api, ConsumerGroupHeartbeat | ShareGroupHeartbeat | StreamsGroupHeartbeat | DraftStreamsGroupHeartbeat)
 }
 
 pub(crate) fn next_connection_id() -> ConnectionId {

@@ -22,6 +22,8 @@ pub(crate) struct Group {
     pub(crate) pending: PendingOffsets,
     /// The LSN of the latest change to the group or its offsets.
     pub(crate) lsn: Lsn,
+    /// The same, without the records of offsets.
+    pub(crate) members_lsn: Lsn,
     pub(super) record_sizes: RecordSizes,
 }
 

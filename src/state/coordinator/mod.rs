@@ -67,6 +67,7 @@ pub(crate) use streams::assignor::Plan;
 use streamkeeper_base::types::{
     ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition, TransactionalId,
 };
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{
     AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
     DraftStreamsGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest,
@@ -116,6 +117,16 @@ impl Coordinator {
     /// The LSN that must be durable before a response about this group is sent.
     fn lsn_of(&self, group_id: &str) -> Lsn {
         self.groups.get(group_id).map_or(self.last_lsn, |group| group.lsn)
+    }
+
+    /// The LSN that must be durable before the response to a heartbeat is sent. Only a join can depend on offsets, so a
+    /// slow commit delays no other heartbeat.
+    fn heartbeat_lsn(&self, env: &Env, group_id: &str, member_epoch: i32) -> Lsn {
+        let lsn = match self.groups.get(group_id) {
+            Some(group) if member_epoch != JOIN_EPOCH && !matches!(group.kind, GroupKind::Simple) => group.members_lsn,
+            _ => self.lsn_of(group_id),
+        };
+        lsn.max(env.image.lsn)
     }
 
     /// Looks up a group, including a simple group that has lost its last offset and remains only in soft state.

@@ -86,7 +86,8 @@ impl Group {
 
     fn close(&mut self, connection: u64, process: &str, has_fetched: bool) {
         let client_hash = process.bytes().map(u64::from).sum();
-        let closed = ClosedConnection { id: ConnectionId(connection), client_hash, has_fetched };
+        let closed =
+            ClosedConnection { id: ConnectionId(connection), client_hash, has_fetched, has_pending_heartbeat: false };
         self.harness.input(Input::ConnectionClosed(closed));
     }
 
@@ -296,6 +297,30 @@ fn configured_interval_is_obeyed_even_if_it_equals_the_default() {
             assert_eq!(waiting.interval_ms, expected, "{group_type:?} {name}");
         }
     }
+}
+
+#[test]
+fn member_that_gives_up_on_a_heartbeat_gets_the_nominal_interval_for_five_minutes() {
+    let mut group = Group::of_two(Consumer, &[]);
+    let id = ConnectionId(group.client("b").connection);
+    let closed = ClosedConnection { id, client_hash: 0, has_fetched: false, has_pending_heartbeat: true };
+    group.harness.input(Input::ConnectionClosed(closed));
+    assert_eq!(group.reconnect("b"), ErrorCode::None);
+    group.run(299_000);
+    assert_eq!([group.client("a").interval_ms, group.client("b").interval_ms], [500, 5_000]);
+    group.run(1_000);
+    assert_eq!(group.client("b").interval_ms, 500);
+}
+
+#[test]
+fn only_a_join_waits_for_the_commits_of_its_group() {
+    let mut group = Group::of_two(Consumer, &[]);
+    let last_lsn = |group: &Group| group.harness.log.last().unwrap().0;
+    let assigned_at = last_lsn(&group);
+    assert_eq!(group.commit("b").0, ErrorCode::None);
+    let Harness { coordinator, env, .. } = &group.harness;
+    let required = [0, group.clients["a"].epoch].map(|epoch| coordinator.heartbeat_lsn(env, "g", epoch));
+    assert_eq!(required, [last_lsn(&group), assigned_at]);
 }
 
 #[test]

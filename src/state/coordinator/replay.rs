@@ -51,6 +51,7 @@ pub(super) fn apply(groups: &mut BTreeMap<GroupId, Group>, lsn: Lsn, record: &Re
     };
 
     group.lsn = group.lsn.max(lsn);
+    group.members_lsn = group.members_lsn.max(lsn);
     if has_no_records {
         group.kind = GroupKind::Simple;
     }

@@ -15,7 +15,11 @@ use crate::support::http;
 use crate::support::kafka::{Member, call, connect, create_topic};
 
 async fn start() -> Server {
-    let server = Server::builder().ephemeral().manual_clock().http("127.0.0.1:0");
+    let mut config = streamkeeper::Config::default();
+    for (name, value) in [("initial.rebalance.delay.ms", "3000"), ("assignment.interval.ms", "1000")] {
+        config.set(&format!("group.streams.{name}"), value).expect("a known setting").expect("a valid value");
+    }
+    let server = Server::builder().config(config).ephemeral().manual_clock().http("127.0.0.1:0");
     server.start().await.expect("the server starts")
 }
 

@@ -142,8 +142,9 @@ impl<'a> Session<'a> {
 
     /// Tells the coordinator that the client has closed the connection. Only the upstream cluster knows its principal.
     pub(super) async fn report_close(&mut self) {
-        if let Some(input) = self.used_for.closed(self.connection, client_hash((&self.client_host, &self.client_id))) {
-            self.gateway.coordinator.notify(input()).await;
+        let client_hash = client_hash((&self.client_host, &self.client_id));
+        if let Some(closed) = self.used_for.closed(self.connection, client_hash, []) {
+            self.gateway.coordinator.notify(Input::Coordinator(Groups::ConnectionClosed(closed))).await;
         }
     }
 

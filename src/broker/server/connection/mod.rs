@@ -33,7 +33,8 @@ use streamkeeper_protocol::errors::error_names;
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError};
 use streamkeeper_runtime::metrics::{RequestMetrics, RequestTimer};
 use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{Expense, Slot, Slowness, Turn};
+use streamkeeper_runtime::{Expense, Input, Slot, Slowness, Turn};
+use streamkeeper_state::coordinator;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -242,10 +243,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 CloseReason::Closed
             }
             closed = self.serve() => {
-                if closed.is_by_client()
-                    && let Some(input) = self.used_for.closed(self.context.connection, self.client_hash)
-                {
-                    drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
+                if closed.is_by_client() {
+                    self.report_close();
                 }
                 closed
             }
@@ -257,6 +256,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             observed.set_closed(!matches!(reason, CloseReason::Closed | CloseReason::Io(_)));
         }
         reason
+    }
+
+    fn report_close(&self) {
+        let pending = self.in_flight.iter().map(|request| request.api);
+        if let Some(closed) = self.used_for.closed(self.context.connection, self.client_hash, pending) {
+            let input = move || Input::Coordinator(coordinator::Input::ConnectionClosed(closed));
+            drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
+        }
     }
 
     async fn serve(&mut self) -> CloseReason {

@@ -28,6 +28,9 @@ const RECONNECT_MS: i64 = 2_500;
 const SAME_TIME_MS: i64 = 1_000;
 /// How long a waiting member gets the shorter heartbeat interval.
 const WAIT_MS_MAX: i64 = 10_000;
+/// How long a member gets the nominal interval after its client has given up on a heartbeat. librdkafka does so after one
+/// interval, and the commits on that connection fail with it.
+const TIMED_OUT_MS: i64 = 5 * 60_000;
 
 /// A connection that its client has closed or reset. A close by the broker says nothing about the client.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +39,8 @@ pub struct ClosedConnection {
     /// Identifies the client across its connections.
     pub client_hash: u64,
     pub has_fetched: bool,
+    /// Whether a heartbeat was still waiting for its response.
+    pub has_pending_heartbeat: bool,
 }
 
 /// An accepted heartbeat.
@@ -86,6 +91,7 @@ struct Member {
     /// How long the member must be disconnected to count as dead. `None` if it keeps its whole session.
     grace_ms: Option<i64>,
     waiting_since: Option<TimestampMs>,
+    timed_out_at: Option<TimestampMs>,
     producer: Option<Box<Producer>>,
 }
 
@@ -128,13 +134,15 @@ struct Producer {
 /// Renews the member's session, and ends those of the suspects that it is a witness for. Returns the heartbeat interval
 /// to tell the member.
 pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heartbeat<'_>) -> i32 {
-    let Heartbeat { group_id, member_id, timing, .. } = heartbeat;
+    let Heartbeat { group_id, member_id, mut timing, .. } = heartbeat;
     let session = timers::session(group_id, member_id);
     soft.timers.set_session(session, env.now, timing.session_timeout.ms, timing.heartbeat_interval.ms);
 
     let presence = &mut soft.presence;
     let key = (group_id.clone(), member_id.clone());
     let link = presence.connect(&key, heartbeat, env.now);
+    let timed_out_at = presence.member_mut(&key).timed_out_at;
+    timing.heartbeat_interval.is_set |= timed_out_at.is_some_and(|at| env.now < at.plus_ms(TIMED_OUT_MS));
     let member_count = presence.members.len();
     let settled_ms = pace::heartbeat_interval_ms(timing, member_count, false);
 
@@ -174,15 +182,22 @@ impl Presence {
     }
 
     pub(in crate::coordinator) fn on_closed(&mut self, env: &Env, connection: ClosedConnection) {
+        let ClosedConnection { id, client_hash, has_fetched, has_pending_heartbeat } = connection;
+        let senders = take_users(&mut self.senders, id);
+        if has_pending_heartbeat {
+            for key in &senders {
+                self.member_mut(key).timed_out_at = Some(env.now);
+            }
+        }
         if !env.config.group_disconnect_detection_enable {
             return;
         }
-        let ClosedConnection { id, client_hash, has_fetched } = connection;
+
         for key in take_users(&mut self.committers, id) {
             let producer = self.member_mut(&key).producer.as_mut().expect("a committer has a producer");
             producer.closed_at = Some(env.wall());
         }
-        for key in take_users(&mut self.senders, id) {
+        for key in senders {
             let since = self.moment(env.now);
             self.member_mut(&key).link = Link::Closed { since, client_hash };
             self.unconfirmed.insert((client_hash, since.sequence), key);

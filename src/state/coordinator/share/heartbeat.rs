@@ -30,7 +30,7 @@ pub(in crate::coordinator) fn decide(
     context: &RequestContext<ShareGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
     let request = &context.request;
-    let required_lsn = coordinator.lsn_of(&request.group_id).max(env.image.lsn);
+    let required_lsn = coordinator.heartbeat_lsn(env, &request.group_id, request.member_epoch);
     let mut decision = Decision { required_lsn, ..Decision::empty() };
     let response = match handle(coordinator, soft, env, context, &mut decision) {
         Ok(response) => response,

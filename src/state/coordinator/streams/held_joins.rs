@@ -14,6 +14,7 @@ use super::heartbeat::{self, Origin};
 use super::soft::held_joins::HeldJoin;
 pub use super::soft::held_joins::HeldJoins;
 use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
@@ -48,7 +49,7 @@ pub(in crate::coordinator) fn join(
         Err(error) => return heartbeat::reject(coordinator, soft, env, context, error),
     };
 
-    decision.required_lsn = heartbeat::required_lsn(coordinator, env, &group_id);
+    decision.required_lsn = coordinator.heartbeat_lsn(env, &group_id, JOIN_EPOCH);
     // If held joins like this one would exceed the limit, it gets its response immediately.
     let bytes = HELD_JOIN_BYTES + 2 * (group_id.len() + member_id.len()) + context.client_id.len();
     let has_room = soft.held_joins.0.len() < env.limits.soft_bytes / bytes;
@@ -104,7 +105,7 @@ pub(in crate::coordinator) fn release(
         Err(_) => (held.response, Decision::empty()),
     };
     decision.replies.push(context.reply(response));
-    decision.required_lsn = heartbeat::required_lsn(coordinator, env, group_id);
+    decision.required_lsn = coordinator.heartbeat_lsn(env, group_id, JOIN_EPOCH);
     decision
 }
 

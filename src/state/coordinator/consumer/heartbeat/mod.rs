@@ -47,7 +47,7 @@ pub(in crate::coordinator) fn decide(
     context: &RequestContext<ConsumerGroupHeartbeatRequest>,
     group_lookup: Result<Option<&ConsumerGroup>, GroupError>,
 ) -> Decision<Coordinator> {
-    let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
+    let required_lsn = coordinator.heartbeat_lsn(env, &context.request.group_id, context.request.member_epoch);
     match handle(coordinator, soft, env, context, group_lookup) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));

@@ -31,7 +31,7 @@ pub(in crate::coordinator) fn decide(
     env: &mut Env,
     context: &RequestContext<DraftStreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
-    let required_lsn = heartbeat::required_lsn(coordinator, env, &context.request.group_id);
+    let required_lsn = coordinator.heartbeat_lsn(env, &context.request.group_id, context.request.member_epoch);
     match handle(coordinator, soft, env, context) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));

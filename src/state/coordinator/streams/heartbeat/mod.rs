@@ -19,7 +19,7 @@ mod response;
 pub(in crate::coordinator) mod unchanged;
 
 use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{Authorizer, GroupId, Lsn, MemberId};
+use streamkeeper_base::types::{Authorizer, GroupId, MemberId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
@@ -96,7 +96,8 @@ pub(in crate::coordinator) fn decide(
     match handle(coordinator, soft, env, context, Origin::Member) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));
-            decision.required_lsn = required_lsn(coordinator, env, &context.request.group_id);
+            decision.required_lsn =
+                coordinator.heartbeat_lsn(env, &context.request.group_id, context.request.member_epoch);
             decision
         }
         Err(error) => reject(coordinator, soft, env, context, error),
@@ -114,12 +115,8 @@ pub(super) fn reject(
     if context.request.member_epoch == JOIN_EPOCH {
         history::record_rejected_join(coordinator, soft, env.now, &context.request, &error);
     }
-    Decision::respond(context, response::from_error(error), required_lsn(coordinator, env, &context.request.group_id))
-}
-
-/// The LSN that must be durable before a heartbeat response is sent. The response depends on the group and the topics.
-pub(super) fn required_lsn(coordinator: &Coordinator, env: &Env, group_id: &str) -> Lsn {
-    coordinator.lsn_of(group_id).max(env.image.lsn)
+    let required_lsn = coordinator.heartbeat_lsn(env, &context.request.group_id, context.request.member_epoch);
+    Decision::respond(context, response::from_error(error), required_lsn)
 }
 
 /// Returns the response to a heartbeat, with its records and effects. If the member's join is still held, the decision

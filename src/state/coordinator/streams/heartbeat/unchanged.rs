@@ -9,7 +9,7 @@ use streamkeeper_base::types::{GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs}
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
 use super::plan::HeartbeatPlan;
-use super::{Origin, handle, report, required_lsn, response};
+use super::{Origin, handle, report, response};
 use crate::coordinator::members::presence::{self, Heartbeat};
 use crate::coordinator::members::timers;
 use crate::coordinator::streams::config::AssignorKind;
@@ -70,9 +70,9 @@ pub(in crate::coordinator) fn try_decide(
         is_waiting: false,
     };
     response.heartbeat_interval_ms = presence::renew(soft, env, heartbeat);
-    let lsn = stored.lsn.max(env.image.lsn);
+    let lsn = stored.members_lsn.max(env.image.lsn);
     if IS_CHECKED_BUILD {
-        assert_eq!(lsn, required_lsn(coordinator, env, group_id));
+        assert_eq!(lsn, coordinator.heartbeat_lsn(env, group_id, request.member_epoch));
         assert_full_path_agrees(coordinator, soft, env, context, group_id, member_id, &response);
     }
     Some(Decision::respond(context, response, lsn))
