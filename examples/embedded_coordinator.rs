@@ -31,7 +31,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn run() -> Result<String, Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let mut config = Config::default();
-    // By default, a new group waits three seconds for more members before it assigns tasks.
+    // By default, a new group waits 200 ms for more members before it assigns tasks.
     config.set("group.streams.initial.rebalance.delay.ms", "0").ok_or("unknown setting")??;
 
     let coordinator = Coordinator::open(dir.path(), config.clone()).await?;
