@@ -17,7 +17,7 @@ DRAWS = 5  # plays of each named scenario, with different ids
 
 
 def print_row(scenario: str, subject: str, cells: tuple[object, ...]) -> None:
-    print(f"{scenario:20}{subject:17}", *(f"{cell!s:>18}" for cell in cells), flush=True)
+    print(f"{scenario:20}{subject:17}", *(f"{cell!s:>21}" for cell in cells), flush=True)
 
 
 def compare(subjects: Mapping[str, Subject], seed_count: int) -> None:

@@ -17,7 +17,7 @@ use super::records::{
 use super::soft::restores::Restores;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{ActiveTasks, SubtopologyId, TaskSet, Tasks};
-use super::{StreamsGroup, config};
+use super::{StreamsGroup, assignor, config};
 use crate::coordinator::{GroupError, Record};
 
 /// The highest cost at which a built-in assignor runs on the sequencer, which it then holds for a few milliseconds. The
@@ -30,6 +30,9 @@ const STEPWISE_REPLICA_COST: usize = 10;
 /// An assignor's memory for a replica, and for a reported offset.
 const REPLICA_BYTES: usize = 320;
 const OFFSET_BYTES: usize = 96;
+/// The cost and the memory of an instance's share of a subtopology, for an assignor that works in steps.
+const SHARE_COST: usize = 3;
+const SHARE_BYTES: usize = 160;
 
 /// The reason a due target assignment has not been computed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +85,8 @@ impl AssignorInput {
             copies * usize::try_from(subtopology.task_count).expect("a task count is not negative")
         });
         let offset_counts = self.uncopied.iter().map(|member| member.offsets.len() + member.end_offsets.len());
-        REPLICA_BYTES * replica_counts.sum::<usize>() + OFFSET_BYTES * offset_counts.sum::<usize>()
+        let share_bytes = SHARE_BYTES * assignor::share_count(subtopologies.len(), members.len());
+        REPLICA_BYTES * replica_counts.sum::<usize>() + OFFSET_BYTES * offset_counts.sum::<usize>() + share_bytes
     }
 
     pub(crate) fn into_spec(mut self) -> GroupSpec {
@@ -173,7 +177,9 @@ fn cost(
     };
     let replica_count = configured.total_task_count().saturating_mul(1 + standby_count);
     let offset_count: usize = candidates.values().filter_map(|member| Some(member.task_offsets?.len())).sum();
-    replica_count.saturating_mul(replica_cost).saturating_add(offset_count + member_count * MEMBER_COST)
+    let share_count = assignor::share_count(configured.subtopologies.iter().flatten().count(), member_count);
+    let share_cost = if AssignorKind::of(config) == AssignorKind::Stepwise { share_count * SHARE_COST } else { 0 };
+    replica_count.saturating_mul(replica_cost).saturating_add(offset_count + share_cost + member_count * MEMBER_COST)
 }
 
 /// Returns the target to store for a computed assignment, or `None` for a probe that changes nothing. `stored` looks up a

@@ -52,6 +52,10 @@ index_types! {
     LocationIdx,
     /// The index of a value of the first tag.
     ZoneIdx,
+    /// The index of a node of a flow network.
+    NodeIdx,
+    /// The index of an edge of a flow network.
+    EdgeIdx,
 }
 
 /// A vector that is indexed by the typed index `N`.
@@ -234,9 +238,12 @@ impl<'a> GroupIndex<'a> {
         ranges.flat_map(|range| range.first..range.end()).map(TaskIdx::new)
     }
 
-    /// Returns the tasks of each stateful subtopology.
-    pub(super) fn stateful_subtopologies(&self) -> impl Iterator<Item = impl Iterator<Item = TaskIdx> + Clone> {
-        let ranges = self.subtopologies.iter().filter(|range| range.is_stateful);
+    /// Returns the tasks of each stateful or of each stateless subtopology.
+    pub(super) fn subtopologies(
+        &self,
+        is_stateful: bool,
+    ) -> impl Iterator<Item = impl Iterator<Item = TaskIdx> + Clone> {
+        let ranges = self.subtopologies.iter().filter(move |range| range.is_stateful == is_stateful);
         ranges.map(|range| (range.first..range.end()).map(TaskIdx::new))
     }
 

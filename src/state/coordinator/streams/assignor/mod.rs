@@ -171,6 +171,11 @@ impl From<Assignment> for Plan {
     }
 }
 
+/// Returns how many shares of subtopologies an assignor that works in steps considers at most.
+pub(super) fn share_count(subtopology_count: usize, member_count: usize) -> usize {
+    subtopology_count.saturating_mul(member_count).min(balanced::SHARES_MAX)
+}
+
 /// Whether there are standbys, and tags to spread them over.
 fn spreads_standbys(standby_count: usize, tags: &[String]) -> bool {
     standby_count > 0 && !tags.is_empty()

@@ -85,7 +85,7 @@ impl Locations {
 }
 
 /// Merges lists so that the items of each list are evenly spaced.
-fn alternate(lists: &[Vec<ProcessIdx>]) -> Vec<ProcessIdx> {
+pub(super) fn alternate(lists: &[Vec<ProcessIdx>]) -> Vec<ProcessIdx> {
     let total: usize = lists.iter().map(Vec::len).sum();
     let mut spaced = Vec::with_capacity(total);
     for list in lists {

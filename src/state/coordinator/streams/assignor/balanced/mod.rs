@@ -17,6 +17,7 @@ mod state;
 mod step;
 mod threads;
 
+pub(super) use self::goal::SHARES_MAX;
 use self::state::GroupState;
 pub(super) use self::step::Pace;
 use super::index::{GroupIndex, IndexVec, ProcessIdx, TaskIdx};

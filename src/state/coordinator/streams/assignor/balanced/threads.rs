@@ -85,7 +85,7 @@ fn in_memory_tasks(state: &GroupState<'_>) -> IndexVec<TaskIdx, bool> {
         replica.offset - replica.offset_on_disk.unwrap_or(0) <= state.settings.acceptable_recovery_lag
     };
     let mut is_in_memory = state.index.per_task(|| false);
-    for tasks in state.index.stateful_subtopologies() {
+    for tasks in state.index.subtopologies(true) {
         let mut replicas = tasks.clone().flat_map(|task| state.replicas(task));
         let mut standbys = replicas.clone().filter(is_comparable).peekable();
         let has_files = replicas.any(|replica| replica.offset_on_disk.is_some());

@@ -1,4 +1,4 @@
-//! Moves replicas from processes above their share to processes below it, without changing the spread of any task.
+//! Moves standbys from processes above their share to processes below it, without changing the spread of any task.
 //!
 //! A replica moves only to a lower [`Level`], either directly or by a chain in which each process passes one replica to
 //! the next. A balanced placement therefore stays as it is. Moves that lose less state are used up before any that lose
@@ -36,23 +36,22 @@ struct Balancer<'a> {
     loss_max: u8,
 }
 
-/// Balances the replicas of `tasks` from position `first` of their placement on, on top of `loads`. Returns the loads
-/// with those replicas.
+/// Balances the replicas of `tasks` by moving their standbys.
 pub(super) fn run(
     state: &GroupState<'_>,
     locations: &Locations,
     shares: &Shares,
     placement: &mut Placement,
-    mut loads: Loads,
-    (tasks, first): (&[TaskIdx], usize),
-) -> Loads {
-    for process in tasks.iter().flat_map(|task| placement[*task].iter().skip(first)) {
+    tasks: &[TaskIdx],
+) {
+    let mut loads = state.index.processes.map(|_| 0);
+    for process in tasks.iter().flat_map(|task| &placement[*task]) {
         loads[*process] += 1;
     }
     if is_balanced(shares, &loads, 0) {
-        return loads;
+        return;
     }
-    let movable = Movable::new(state, locations, placement, (tasks, first));
+    let movable = Movable::new(state, locations, placement, tasks);
     let zone_count = movable.zones.items().iter().max().map_or(0, |zone| zone.position() + 1);
     let mut by_level = IndexVec::new(vec![BTreeSet::new(); zone_count]);
     for (process, load) in loads.iter() {
@@ -66,7 +65,6 @@ pub(super) fn run(
         balancer.bands_min = bands_min;
         balancer.balance();
     }
-    balancer.loads
 }
 
 fn is_descent(from: Level, to: Level, bands_min: u8) -> bool {

@@ -1,19 +1,19 @@
 //! The goal: where the replicas of every task should end up.
 //!
-//! It is decided in three rounds, and an earlier round takes priority. Each round puts its replicas where their state is,
-//! deals the rest, and then [balances](balance) them.
+//! It is decided in two rounds, and the first takes priority.
 //!
-//! 1. Each process gets its threads' share of the stateful active tasks, rounded up or down.
-//! 2. Stateless tasks bring each process to its share of all active tasks.
-//! 3. Standbys get the best spread that the active replica allows, and even out the stateful replicas as far as that
-//!    spread permits.
+//! 1. Each process gets its threads' share of the [active] tasks: of each subtopology, of the stateful ones, and of all.
+//! 2. [Standbys](standbys) get the best spread that the active replica allows. They then [balance] the stateful replicas
+//!    as far as that spread permits.
 
+mod active;
 mod balance;
-mod cycles;
+mod flow;
 mod movable;
 mod shares;
 mod standbys;
 
+pub(in crate::coordinator::streams::assignor) use self::active::SHARES_MAX;
 use self::shares::Shares;
 use super::Placement;
 use super::locations::Locations;
@@ -51,41 +51,11 @@ fn compute_with_tags(state: &GroupState<'_>, tags: &[String]) -> Option<Goal> {
     let locations = Locations::new(index, tags);
     let ring = locations.ring(index);
     let stateful: Vec<TaskIdx> = index.tasks(true).collect();
-    let stateless: Vec<TaskIdx> = index.tasks(false).collect();
-    let mut placement = index.per_task(Vec::new);
-    let mut dealer = ring.iter().copied().cycle();
-    let anywhere = Locations::new(index, &[]);
-
-    let all_shares = Shares::new(state, index.task_count());
-    let stateful_shares = Shares::new(state, stateful.len()).leaving_room_for(&all_shares, state, &stateful);
-    let mut loads = index.processes.map(|_| 0);
-    for (tasks, shares) in [(&stateful, &stateful_shares), (&stateless, &all_shares)] {
-        place_active(state, tasks, &mut dealer, &mut placement);
-        loads = balance::run(state, &anywhere, shares, &mut placement, loads, (tasks, 0));
-        cycles::undo(state, tasks, &mut placement);
-    }
-
+    let mut placement = active::place(state, &ring);
     if state.standby_count() > 0 {
         standbys::place(state, &locations, &ring, &stateful, &mut placement)?;
         let shares = Shares::new(state, stateful.len() * (1 + state.standby_count()));
-        let mut loads = index.processes.map(|_| 0);
-        for active in stateful.iter().filter_map(|task| placement[*task].first()) {
-            loads[*active] += 1;
-        }
-        balance::run(state, &locations, &shares, &mut placement, loads, (&stateful, 1));
+        balance::run(state, &locations, &shares, &mut placement, &stateful);
     }
-    Some(Goal { placement, locations, shares: stateful_shares })
-}
-
-/// Places the active replica of each task on its best replica, without regard to load.
-fn place_active(
-    state: &GroupState<'_>,
-    tasks: &[TaskIdx],
-    dealer: &mut impl Iterator<Item = ProcessIdx>,
-    placement: &mut Placement,
-) {
-    for task in tasks {
-        let best = state.best_replica(*task).map(|replica| replica.process);
-        placement[*task].extend(best.or_else(|| dealer.next()));
-    }
+    Some(Goal { placement, locations, shares: Shares::new(state, stateful.len()) })
 }

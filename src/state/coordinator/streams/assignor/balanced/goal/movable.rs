@@ -1,4 +1,4 @@
-//! The replicas that may move for the sake of balance, and a quick test that rules out most of their moves.
+//! The standbys that may move for the sake of balance, and a quick test that rules out most of their moves.
 //!
 //! The test is what makes it affordable to go through all replicas of a large group many times.
 
@@ -55,13 +55,13 @@ fn is_warmup(replica: Option<&Replica>) -> bool {
 }
 
 impl<'a> Movable<'a> {
-    /// Lists the replicas of `tasks` from position `first` of their placement on. A process gives up those of its
-    /// busiest thread first, and draws evenly on its subtopologies.
+    /// Lists the standbys of `tasks`. A process gives up those of its busiest thread first, and draws evenly on its
+    /// subtopologies.
     pub(super) fn new(
         state: &'a GroupState<'a>,
         locations: &Locations,
         placement: &Placement,
-        (tasks, first): (&[TaskIdx], usize),
+        tasks: &[TaskIdx],
     ) -> Self {
         let index = state.index;
         let zone = |process: ProcessIdx| locations.first_value(process, ZoneSet::BITS as usize - 1);
@@ -80,9 +80,9 @@ impl<'a> Movable<'a> {
         tasks.sort();
         for (_, task) in &tasks {
             movable.summarize(*task, placement);
-            for process in placement[*task].iter().skip(first) {
+            for process in placement[*task].iter().skip(1) {
                 let replica = state.replica(*task, *process);
-                if first > 0 && is_warmup(replica) {
+                if is_warmup(replica) {
                     continue;
                 }
                 let rank = replica.and_then(|replica| replica.member).map_or(u32::MAX, |member| {

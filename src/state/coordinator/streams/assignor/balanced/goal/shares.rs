@@ -1,9 +1,9 @@
 //! Each process's share of a number of replicas, in proportion to its threads.
 
-use std::cmp::Reverse;
+use std::ops::RangeInclusive;
 
 use crate::coordinator::streams::assignor::balanced::state::GroupState;
-use crate::coordinator::streams::assignor::index::{IndexVec, ProcessIdx, TaskIdx};
+use crate::coordinator::streams::assignor::index::{GroupIndex, IndexVec, ProcessIdx};
 
 /// The resolution of [`Level::density`].
 const DENSITY_SCALE: u64 = 1 << 20;
@@ -27,44 +27,21 @@ struct Share {
 
 pub(in crate::coordinator::streams::assignor::balanced) struct Shares {
     of_process: IndexVec<ProcessIdx, Share>,
-    /// The number of processes whose share must be rounded up.
-    remainder: usize,
+}
+
+/// Returns the process's share of `replica_count` replicas, rounded down and up.
+pub(super) fn share(index: &GroupIndex<'_>, process: ProcessIdx, replica_count: usize) -> RangeInclusive<usize> {
+    let scaled = replica_count.saturating_mul(index.processes[process].len());
+    scaled / index.members.len()..=scaled.div_ceil(index.members.len())
 }
 
 impl Shares {
     pub(super) fn new(state: &GroupState<'_>, replica_count: usize) -> Self {
-        let member_count = state.index.members.len();
-        let of_process = state.index.processes.map(|members| {
-            let scaled = replica_count.saturating_mul(members.len());
-            Share { min: scaled / member_count, max: scaled.div_ceil(member_count), thread_count: members.len() }
+        let of_process = state.index.processes.iter().map(|(process, members)| {
+            let (min, max) = share(state.index, process, replica_count).into_inner();
+            Share { min, max, thread_count: members.len() }
         });
-        let remainder = replica_count - of_process.items().iter().map(|share| share.min).sum::<usize>();
-        Self { of_process, remainder }
-    }
-
-    /// Narrows the shares of the stateful `tasks` so that the shares of `all` tasks can be met too.
-    ///
-    /// If both shares of a process round down to the same number, rounding up the first also rounds up the second. That
-    /// is possible for only `all.remainder` processes. Those that already run more come first.
-    pub(super) fn leaving_room_for(mut self, all: &Self, state: &GroupState<'_>, tasks: &[TaskIdx]) -> Self {
-        if self.remainder <= all.remainder {
-            return self;
-        }
-        let mut counts = self.of_process.map(|_| 0);
-        for best in tasks.iter().filter_map(|task| state.best_replica(*task)) {
-            counts[best.process] += 1;
-        }
-        let mut rivals = Vec::new();
-        for (process, share) in self.of_process.iter() {
-            if share.max > all.of_process[process].min {
-                rivals.push((Reverse(counts[process] > share.min), process));
-            }
-        }
-        rivals.sort_unstable();
-        for (_, process) in rivals.into_iter().skip(all.remainder) {
-            self.of_process[process].max = self.of_process[process].min;
-        }
-        self
+        Self { of_process: IndexVec::new(of_process.collect()) }
     }
 
     /// Returns the level of the process's replica number `count`, counting from 1.

@@ -4,5 +4,6 @@ mod chains;
 mod examples;
 mod oracle;
 mod properties;
+mod subtopologies;
 mod world;
 mod zones;

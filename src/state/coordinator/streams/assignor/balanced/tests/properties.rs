@@ -217,12 +217,15 @@ fn stateful_count(group: &GroupSpec, tasks: &Tasks) -> usize {
     tasks.active.iter().filter(|(id, _)| group.subtopologies[*id].is_stateful).count()
 }
 
-/// Checks that each process has its share of active tasks, and that its members differ by at most one task.
+/// Checks that each process has its share of the active tasks, also of each subtopology, and that its members differ by
+/// at most one task.
 fn check_balance(group: &GroupSpec, assignment: &Assignment) -> Result<(), TestCaseError> {
     let stateful = loads(group, assignment, |tasks| stateful_count(group, tasks));
     let active = loads(group, assignment, |tasks| tasks.active.len());
     let replicas = loads(group, assignment, |tasks| stateful_count(group, tasks) + tasks.standby.len());
-    for loads in [&stateful, &active] {
+    let of_subtopology = |id| loads(group, assignment, |tasks| tasks.active.iter().filter(|task| task.0 == id).count());
+    let by_subtopology: Vec<_> = group.subtopologies.keys().map(of_subtopology).collect();
+    for loads in by_subtopology.iter().chain([&stateful, &active]) {
         let sums: Vec<usize> = loads.values().map(|members| members.iter().sum()).collect();
         prop_assert_eq!(imbalance(group, &sums), 0, "{:?}", loads);
     }
