@@ -232,6 +232,13 @@ impl<'a> GroupIndex<'a> {
         self.processes[process].iter().any(|member| self.members[*member].spec.is_silent)
     }
 
+    /// Whether the target assignment has no active task for the process.
+    pub(super) fn is_idle(&self, process: ProcessIdx) -> bool {
+        let mut targets =
+            self.processes[process].iter().filter_map(|member| self.members[*member].spec.target.as_ref());
+        targets.all(|target| target.active.is_empty())
+    }
+
     /// Returns the stateful or the stateless tasks, in index order.
     pub(super) fn tasks(&self, is_stateful: bool) -> impl Iterator<Item = TaskIdx> {
         let ranges = self.subtopologies.iter().filter(move |range| range.is_stateful == is_stateful);

@@ -90,17 +90,15 @@ fn track_restores(
 ) {
     let Some(target) = member.target else { return };
     let kind = AssignorKind::of(&view.config);
-    if kind == AssignorKind::Immediate {
-        // Only an assignor that the group no longer uses can have assigned these warm-up tasks.
-        reported.has_news = !target.warmup.is_empty();
-        return;
-    }
     let no_reports = SoftMember::default();
     let before = view.soft_state_of(member).unwrap_or(&no_reports);
     // The moves that wait for this heartbeat are not known yet if their assignment is still being computed.
-    let was_disconnected = view.is_disconnected(member.replaces.as_ref().unwrap_or(&member.member_id));
-    reported.has_news = before.may_be_replaced || (was_disconnected && kind == AssignorKind::Stepwise);
-    if reported.omits_offsets {
+    let was_away =
+        before.may_be_replaced || view.is_disconnected(member.replaces.as_ref().unwrap_or(&member.member_id));
+    reported.has_news = was_away && kind == AssignorKind::Stepwise;
+    if kind == AssignorKind::Immediate || reported.omits_offsets {
+        // These warm-up tasks are from another assignor, or from before the member was known to report no offsets.
+        reported.has_news |= kind != AssignorKind::Custom && !target.warmup.is_empty();
         return;
     }
     let seen = Observation {

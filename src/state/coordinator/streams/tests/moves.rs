@@ -118,6 +118,15 @@ fn warmup_ends_even_if_the_member_never_repeats_its_offsets() {
 }
 
 #[test]
+fn member_that_turns_out_to_report_no_offsets_does_not_wait_for_its_warmup() {
+    let mut script = start(2, &[]);
+    run(&mut script, "restart; H A 3");
+    assert_eq!(active_count(&script, "B"), 0);
+    heartbeat(&mut script, "B", &["v=0"]);
+    assert_eq!(active_count(&script, "B"), 1);
+}
+
+#[test]
 fn absence_of_a_static_member_does_not_end_its_warmup() {
     let mut script = start(2, &["streams.task.offset.interval.ms=15000"]);
     run(&mut script, "H B -1; J C pC instance=c offsets= ends=");

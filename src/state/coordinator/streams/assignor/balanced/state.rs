@@ -84,6 +84,10 @@ pub(super) struct GroupState<'a> {
     pub(super) may_have_dead_members: IndexVec<ProcessIdx, bool>,
     /// Whether a task that has a standby has lost its active replica.
     pub(super) is_failover: bool,
+    /// Whether a member has joined.
+    pub(super) has_join: bool,
+    /// Whether a member has joined, or a task has no active replica. Any assignor moves tasks then.
+    pub(super) has_changed: bool,
     replicas: ByTask<Replica>,
 }
 
@@ -112,7 +116,10 @@ impl<'a> GroupState<'a> {
             let has_role = |role: Role| replicas.of(task).iter().any(|replica| replica.role == Some(role));
             has_role(Role::Standby) && !has_role(Role::Active)
         });
-        Self { index, settings, tolerates_lag, may_have_dead_members, is_failover, replicas }
+        let has_join = index.members.items().iter().any(|member| member.spec.target.is_none());
+        let is_unowned = |task| replicas.of(task).iter().all(|replica| replica.role != Some(Role::Active));
+        let has_changed = has_join || index.tasks(true).chain(index.tasks(false)).any(is_unowned);
+        Self { index, settings, tolerates_lag, may_have_dead_members, is_failover, has_join, has_changed, replicas }
     }
 
     /// Returns the task's replicas, most valuable first.

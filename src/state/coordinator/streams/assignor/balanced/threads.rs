@@ -55,8 +55,8 @@ enum Freedom {
 
 fn freedom_of_processes(state: &GroupState<'_>, goal: &Placement, step: &Step) -> IndexVec<ProcessIdx, Freedom> {
     let index = state.index;
-    let at_rest =
-        |process| if state.tolerates_lag || index.is_silent(process) { Freedom::All } else { Freedom::OnDisk };
+    let may_pause = |process| state.tolerates_lag || (index.is_silent(process) && state.has_changed);
+    let at_rest = |process| if may_pause(process) { Freedom::All } else { Freedom::OnDisk };
     let mut freedom = IndexVec::new(index.processes.iter().map(|(process, _)| at_rest(process)).collect());
     for task in index.tasks(true) {
         for (position, process) in step.placement[task].iter().enumerate() {

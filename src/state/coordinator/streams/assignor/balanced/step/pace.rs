@@ -27,13 +27,16 @@ impl Shortcuts {
         let (index, settings) = (state.index, state.settings);
         let can_warm_up = |process: ProcessIdx| settings.num_warmup_replicas > 0 && !index.is_silent(process);
         let can_warm_up = IndexVec::new(index.processes.iter().map(|(process, _)| can_warm_up(process)).collect());
-        let has_join = index.members.items().iter().any(|member| member.spec.target.is_none());
-        let is_sticky_join = pace == Pace::Sticky && has_join && !state.is_failover;
+        let is_sticky_join = pace == Pace::Sticky && state.has_join && !state.is_failover;
         // The members of a failed zone time out one by one. Balancing in between could give up a task's last live copy.
         let is_safe_to_balance =
-            has_join || !spreads_standbys(settings.num_standby_replicas, &settings.rack_aware_assignment_tags);
-        let skips_warmup =
-            can_warm_up.map(|can_warm_up| if *can_warm_up { is_sticky_join } else { is_safe_to_balance });
+            state.has_join || !spreads_standbys(settings.num_standby_replicas, &settings.rack_aware_assignment_tags);
+        // A group that has only changed its assignor, as in an upgrade of the broker, must not pause for a better balance.
+        let is_worth_a_pause = |process| state.has_changed || state.tolerates_lag || index.is_idle(process);
+        let skips_warmup = can_warm_up.iter().map(|(process, can_warm_up)| {
+            if *can_warm_up { is_sticky_join } else { is_safe_to_balance && is_worth_a_pause(process) }
+        });
+        let skips_warmup = IndexVec::new(skips_warmup.collect());
         let widens_by_warmups = pace == Pace::HighlyAvailable && can_warm_up.items().contains(&true);
         Self { can_warm_up, skips_warmup, widens_by_warmups }
     }

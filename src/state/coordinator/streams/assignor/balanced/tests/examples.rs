@@ -305,3 +305,34 @@ fn behaves_like_sticky_without_warm_up_replicas() {
     let group = group("subtopology 0 of 4 stateful\nmember A on p1 active 0_0 0_1 0_2 0_3\nmember B on p2");
     assert_eq!(group.assign(&BuiltIn::HighlyAvailable), group.assign(&BuiltIn::Sticky));
 }
+
+#[test]
+fn members_that_cannot_warm_up_pause_for_the_balance_only_when_the_group_changes() {
+    let unspread = "subtopology 0 of 2 stateful
+                    subtopology 1 of 2 stateful
+                    member A on p1 active 0_0 0_1 silent
+                    member B on p2 active 1_0 1_1 silent";
+    check(
+        unspread,
+        expect![[r#"
+            A active 0_0 0_1
+            B active 1_0 1_1
+        "#]],
+    );
+    check(
+        &format!("{unspread} \n member C on p3 silent \n member D on p3 silent"),
+        expect![[r#"
+        A active 0_0
+        B active 1_0
+        C active 0_1
+        D active 1_1
+    "#]],
+    );
+    check(
+        &format!("{unspread} \n subtopology 2 of 2 stateless"),
+        expect![[r#"
+        A active 0_0 1_1 2_0
+        B active 0_1 1_0 2_1
+    "#]],
+    );
+}
