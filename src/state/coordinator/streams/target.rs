@@ -142,6 +142,7 @@ pub(super) fn compute(
     configured: &ConfiguredTopology,
     metadata: &StreamsGroupMetadataValue,
     config: &GroupConfig,
+    soft: Option<&SoftGroup>,
 ) -> Result<Option<Plan>, GroupError> {
     if !configured.is_ready() || !candidates.values().any(Candidate::is_eligible) {
         return Ok(Some(add_missing_members(Assignment::new(), candidates.keys()).into()));
@@ -150,7 +151,7 @@ pub(super) fn compute(
     if cost(candidates, configured, config) > INLINE_COST_MAX {
         return Ok(None);
     }
-    let spec = input(candidates, configured, metadata, config).into_spec();
+    let spec = input(candidates, configured, metadata, config, soft).into_spec();
     let Plan { mut assignment, moves } = assignor.plan(&spec).map_err(|_| assignor_failed())?;
     if IS_CHECKED_BUILD {
         assignment = validate(&spec, assignment).expect("a built-in assignor returns a valid assignment");
@@ -227,11 +228,14 @@ pub(super) fn input(
     configured: &ConfiguredTopology,
     metadata: &StreamsGroupMetadataValue,
     config: &GroupConfig,
+    soft: Option<&SoftGroup>,
 ) -> AssignorInput {
     let eligible = candidates.iter().filter(|(_, candidate)| candidate.is_eligible());
     let subtopologies = configured.subtopologies.iter().flatten();
     let subtopologies = subtopologies.map(|(id, subtopology)| {
-        (SubtopologyId::clone(id), SubtopologySpec::new(subtopology.task_count, subtopology.is_stateful))
+        let has_small_state = soft.and_then(|soft| soft.small_state.as_ref()).is_some_and(|small| small.contains(id));
+        let (task_count, is_stateful) = (subtopology.task_count, subtopology.is_stateful);
+        (SubtopologyId::clone(id), SubtopologySpec { task_count, is_stateful, has_small_state })
     });
     let spec = GroupSpec {
         members: eligible.clone().map(|(member_id, candidate)| (member_id.clone(), candidate.spec())).collect(),

@@ -114,7 +114,7 @@ fn first_assignment(
     let config = config::effective(env, group_id, group);
     // No member has tasks yet, so it does not matter which are unresponsive.
     let candidates = target::candidates(group, soft, |_| false);
-    let Ok(Some(plan)) = target::compute(&candidates, configured, metadata, &config) else { return None };
+    let Ok(Some(plan)) = target::compute(&candidates, configured, metadata, &config, None) else { return None };
     let stored = |member_id: &MemberId| group.target_of(member_id);
     let target = target::to_store(plan.assignment, (group, metadata), stored, env.wall())?;
     Some(target::records(group_id, &target, stored))

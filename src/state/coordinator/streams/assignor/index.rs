@@ -9,7 +9,7 @@ use std::ops::{Index, IndexMut, Range};
 
 use streamkeeper_base::types::{MemberId, ProcessId};
 
-use super::{GroupSpec, MemberSpec, TaskOffsets};
+use super::{GroupSpec, MemberSpec, SubtopologySpec, TaskOffsets};
 use crate::coordinator::streams::tasks::{SubtopologyId, TaskSet};
 
 macro_rules! index_types {
@@ -170,6 +170,7 @@ struct TaskRange<'a> {
     first: usize,
     len: usize,
     is_stateful: bool,
+    has_small_state: bool,
 }
 
 /// Maps the members, processes and tasks of a group to indexes and back.
@@ -199,7 +200,8 @@ impl<'a> GroupIndex<'a> {
         let mut task_count = 0;
         for (id, subtopology) in &input.subtopologies {
             let len = usize::try_from(subtopology.task_count).unwrap_or(0);
-            subtopologies.push(TaskRange { id, first: task_count, len, is_stateful: subtopology.is_stateful });
+            let SubtopologySpec { is_stateful, has_small_state, .. } = *subtopology;
+            subtopologies.push(TaskRange { id, first: task_count, len, is_stateful, has_small_state });
             task_count += len;
         }
         Self { members, processes: IndexVec::new(by_process.into_values().collect()), subtopologies, task_count }
@@ -237,6 +239,11 @@ impl<'a> GroupIndex<'a> {
         let mut targets =
             self.processes[process].iter().filter_map(|member| self.members[*member].spec.target.as_ref());
         targets.all(|target| target.active.is_empty())
+    }
+
+    /// Whether even an empty replica of the task has an acceptable lag.
+    pub(super) fn has_small_state(&self, task: TaskIdx) -> bool {
+        self.range_of_task(task).has_small_state
     }
 
     /// Returns the stateful or the stateless tasks, in index order.

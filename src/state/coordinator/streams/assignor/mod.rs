@@ -82,6 +82,8 @@ pub struct SubtopologySpec {
     pub task_count: i32,
     /// Whether the subtopology has state stores. Only stateful tasks can have standby and warm-up replicas.
     pub is_stateful: bool,
+    /// True if the changelogs of each task are known to be so short that even an empty replica has an acceptable lag.
+    pub(crate) has_small_state: bool,
 }
 
 /// The group settings that affect assignment.
@@ -192,7 +194,7 @@ impl SubtopologySpec {
     /// Creates a subtopology with `task_count` tasks.
     #[must_use]
     pub const fn new(task_count: i32, is_stateful: bool) -> Self {
-        Self { task_count, is_stateful }
+        Self { task_count, is_stateful, has_small_state: false }
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) fn update_target(
         return Ok(TargetUpdate::delayed(delay));
     }
     let candidates = candidates(view, plan);
-    let Some(result) = target::compute(&candidates, &plan.configured, metadata, &view.config)? else {
+    let Some(result) = target::compute(&candidates, &plan.configured, metadata, &view.config, view.soft)? else {
         return Ok(offload(view, plan, &candidates, metadata));
     };
     let stored = |member_id: &MemberId| candidates.get(member_id)?.target;
@@ -87,7 +87,7 @@ fn offload(
         group: view.group_id.clone(),
         epoch: metadata.epoch,
         assignor: assignor.clone(),
-        input: TaskInput::Streams(target::input(candidates, &plan.configured, metadata, &view.config)),
+        input: TaskInput::Streams(target::input(candidates, &plan.configured, metadata, &view.config, view.soft)),
     };
     let delay = Delay::Offload { assignor, reason: "the computation is in progress".to_owned() };
     TargetUpdate { offloaded: Some(Box::new(task)), ..TargetUpdate::delayed(delay) }

@@ -24,6 +24,7 @@ use super::assignor::TaskOffsets;
 use super::configure::{ConfiguredTopology, configure};
 use super::history::History;
 use super::internal_topics::TopicCreations;
+use super::lags::SmallState;
 use super::records::StreamsGroupTopologyValue;
 use super::tasks::SubtopologyId;
 use crate::Env;
@@ -56,6 +57,8 @@ pub(crate) struct SoftGroup {
     pub(super) offload: Offload,
     /// The last run of the assignor.
     pub(super) steps: Steps,
+    /// The subtopologies whose tasks need no warm-up. Only known while the assignor may move tasks.
+    pub(super) small_state: Option<Box<SmallState>>,
     /// Limits how often members are asked for the topology description.
     pub(super) description_backoff: DescriptionBackoff,
     /// The members that wait to join with a changed topology.

@@ -380,6 +380,31 @@ fn warmup_does_not_wait_for_aborted_records_even_if_the_member_counts_them() {
 }
 
 #[test]
+fn tasks_move_without_a_warmup_if_all_their_changelogs_together_are_within_the_acceptable_lag() {
+    for (records, task_count) in [(0..5, 2), (495..500, 2), (0..6, 0), (0..0, 0)] {
+        let mut script = start_with(&["log", "other"], 6, &[]);
+        let (_, request) = script.request("C", 0, &["pC", "offsets=", "ends="]);
+        let harness = &mut script.harness;
+        let offsets_of = |_| (records.clone(), records.end);
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, offsets_of);
+        script.command("J C pC offsets= ends=");
+        assert_eq!(active_count(&script, "C"), task_count, "{records:?}");
+    }
+}
+
+#[test]
+fn changelog_that_has_grown_needs_a_warmup_again() {
+    let mut script = start(6, &[]);
+    for (member, log_end, task_count) in [("C", 5, 2), ("D", 500, 0)] {
+        let (_, request) = script.request(member, 0, &[]);
+        let harness = &mut script.harness;
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (0..log_end, log_end));
+        run(&mut script, &format!("J {member} p{member} offsets= ends=; wait 1000"));
+        assert_eq!(active_count(&script, member), task_count);
+    }
+}
+
+#[test]
 fn built_in_assignors_stay_within_their_estimated_memory() {
     for standby_count in [0, 2] {
         let mut script = start(2_400, &[&format!("streams.num.standby.replicas={standby_count}")]);

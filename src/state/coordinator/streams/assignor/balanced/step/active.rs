@@ -35,7 +35,7 @@ pub(super) fn choose(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts)
 /// Returns the process of the goal if the task can move there, and otherwise the one that runs it in the meantime.
 fn nearest(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts, task: TaskIdx) -> ProcessIdx {
     let wanted = goal.active(task);
-    if shortcuts.skips_warmup[wanted] {
+    if shortcuts.skips_warmup[wanted] || (state.index.has_small_state(task) && !state.may_have_dead_members[wanted]) {
         return wanted;
     }
     let next = by_progress(state, task, wanted);
