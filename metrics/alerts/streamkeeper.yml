@@ -91,8 +91,8 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has been restoring state for 15 minutes, with {{ $value | humanize }} records remaining"
           description: >-
-            Tasks process no records while they restore. Keep state directories across restarts, set
-            streams.num.standby.replicas, or use the highly_available assignor.
+            Tasks process no records while they restore. Keep state directories across restarts, or set
+            streams.num.standby.replicas.
 
       - alert: StreamkeeperTopologiesDiffer
         expr: streamkeeper_streams_group_stale_members > 0

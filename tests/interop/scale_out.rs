@@ -32,7 +32,6 @@ impl Deployment {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let mut launcher = Launcher::on(&dir.path().join("broker"))
             .argument("--dev")
-            .set("group.streams.assignor", "highly_available")
             .set("group.streams.num.standby.replicas", "1")
             .set("group.streams.session.timeout.ms", "15000")
             .set("group.streams.acceptable.recovery.lag", &ACCEPTABLE_RECOVERY_LAG.to_string());

@@ -41,18 +41,9 @@ impl Config {
         if name == BALANCED && !self.has_custom_balanced { HIGHLY_AVAILABLE } else { name }
     }
 
-    /// Returns the assignors that streams groups may select. Unless the broker has been given a list, all built-in ones
-    /// are among them. The default list is Kafka's, so that `DescribeConfigs` reports what Kafka does.
-    pub(super) fn available_assignors(&self) -> impl Iterator<Item = &str> {
-        let listed = || self.streams_assignors().map(String::as_str);
-        let is_default = self.explicit_text("group.streams.assignors").is_none();
-        let is_implied = is_default && listed().all(|name| name != HIGHLY_AVAILABLE);
-        listed().chain(is_implied.then_some(HIGHLY_AVAILABLE))
-    }
-
     /// Whether streams groups may select the assignor, under any of its names.
     pub(super) fn has_assignor(&self, name: &str) -> bool {
-        self.available_assignors().any(|available| self.resolve_assignor(available) == self.resolve_assignor(name))
+        self.streams_assignors().any(|available| self.resolve_assignor(available) == self.resolve_assignor(name))
     }
 }
 

@@ -416,9 +416,9 @@ config_table! {
         /// Maximum assignment interval that a streams group may configure, in milliseconds.
         group_streams_max_assignment_interval_ms: i32 = "group.streams.max.assignment.interval.ms", "15000", Bounds::AtLeast(0), fixed;
         /// Assignors available to streams groups. The first is the default, unless `group.streams.assignor` is set.
-        /// `sticky` and `highly_available` (or `balanced`) are built in, and both are available while this is not set.
-        /// An application that embeds the broker can register its own.
-        group_streams_assignors: Vec<String> = "group.streams.assignors", "sticky", Bounds::NotEmpty, fixed;
+        /// `highly_available` (or `balanced`) and `sticky` are built in. An application that embeds the broker can
+        /// register its own. Kafka's default is `sticky`.
+        group_streams_assignors: Vec<String> = "group.streams.assignors", "highly_available,sticky", Bounds::NotEmpty, fixed;
         /// The default assignor of all streams groups, in place of the first entry of `group.streams.assignors`. It
         /// does not have to be listed there. This setting's name comes from the KIP-1071 draft.
         group_streams_assignor: Option<String> = "group.streams.assignor", unset, Bounds::Any, fixed, internal;
@@ -679,8 +679,8 @@ mod tests {
     #[test]
     fn group_streams_assignor_becomes_the_default_assignor() {
         let assignors = |settings| config(settings).streams_assignors().cloned().collect::<Vec<_>>().join(",");
-        assert_eq!(assignors(&[]), "sticky");
-        assert_eq!(assignors(&[("group.streams.assignor", "mine")]), "mine,sticky");
+        assert_eq!(assignors(&[]), "highly_available,sticky");
+        assert_eq!(assignors(&[("group.streams.assignor", "mine")]), "mine,highly_available,sticky");
         let both = [("group.streams.assignor", "b"), ("group.streams.assignors", "a,b,c")];
         assert_eq!(assignors(&both), "b,a,c");
     }

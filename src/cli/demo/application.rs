@@ -38,9 +38,8 @@ impl Application {
         Self { names, admin, instances: BTreeMap::new(), producer: None, steps_with_input: 0 }
     }
 
-    fn group_configs() -> [(String, Option<String>); 4] {
+    fn group_configs() -> [(String, Option<String>); 3] {
         [
-            ("streams.assignor.name", "highly_available".to_owned()),
             ("streams.acceptable.recovery.lag", RECOVERY_LAG.to_string()),
             ("streams.num.standby.replicas", 0.to_string()),
             ("streams.num.warmup.replicas", (TASK_COUNT / 2).to_string()),

@@ -175,7 +175,7 @@ fn streams_describe_returns_one_entry_per_requested_id() {
     );
     let group = &described[0];
     let unknown = &described[1];
-    assert_eq!(group.assignor_name.as_deref(), Some("sticky"));
+    assert_eq!(group.assignor_name.as_deref(), Some("highly_available"));
     assert_eq!((group.authorized_operations, group.topology_description_status), (3400, 1));
     assert_eq!((unknown.authorized_operations, unknown.topology_description_status), (i32::MIN, 0));
     assert_eq!((unknown.assignor_name.as_deref(), &unknown.topology, unknown.members.len()), (None, &None, 0));

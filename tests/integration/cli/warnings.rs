@@ -296,7 +296,7 @@ async fn group_list_names_the_pending_moves_of_a_stable_group() {
     // The members must not become overdue before the next sample.
     let launcher =
         launcher.set("group.streams.heartbeat.interval.ms", "15000").set("group.streams.session.timeout.ms", "60000");
-    let server = launcher.set("group.streams.assignor", "highly_available").start();
+    let server = launcher.start();
     let mut members = Vec::new();
     for name in ["old", "new"] {
         let mut join = Member::join_request("app", name, "in");

@@ -181,20 +181,19 @@ async fn first_assignment_waits_for_the_initial_delay() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stateful_tasks_get_standby_replicas() {
     let standby_count = async |broker: &mut Broker| task_count(join_second_stateful_member(broker).await.standby_tasks);
-    assert_effect(&[NO_DELAY, NO_INTERVAL], "streams.num.standby.replicas=1", standby_count, [0, 2]).await;
+    assert_effect(&[NO_DELAY, NO_INTERVAL], "streams.num.standby.replicas=1", standby_count, [0, 4]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn selected_task_assignor_is_used() {
-    let base = [NO_DELAY, NO_INTERVAL, "group.streams.assignors=sticky,highly_available"];
-    for setting in ["streams.assignor.name=highly_available", "group.streams.assignor=highly_available"] {
-        assert_effect(&base, setting, warmup_count, [0, 2]).await;
+    for setting in ["streams.assignor.name=sticky", "group.streams.assignor=sticky", "group.streams.assignors=sticky"] {
+        assert_effect(&[NO_DELAY, NO_INTERVAL], setting, warmup_count, [2, 0]).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn warmups_are_limited_and_skipped_for_an_acceptable_lag() {
-    let base = [NO_DELAY, NO_INTERVAL, "group.streams.assignors=highly_available"];
+    let base = [NO_DELAY, NO_INTERVAL];
     assert_effect(&base, "streams.num.warmup.replicas=1", warmup_count, [2, 1]).await;
     assert_effect(&base, "streams.acceptable.recovery.lag=20000", warmup_count, [2, 0]).await;
 }
@@ -224,7 +223,6 @@ async fn check_measured_lag(reported_end_offset: i64) {
     let base = [
         NO_DELAY,
         NO_INTERVAL,
-        "group.streams.assignors=highly_available",
         "group.streams.acceptable.recovery.lag=19",
         "log.message.timestamp.after.max.ms=9223372036854775807",
     ];

@@ -31,8 +31,8 @@ async fn active_group_can_be_described_but_not_reset() {
         ),
         (
             "kafka-streams-groups --describe --group app --state",
-            "out| GROUP           COORDINATOR (ID)          ASSIGNOR        STATE                     #MEMBERS\n\
-             out| app             SERVER (1)       sticky          Stable                    1\n\
+            "out| GROUP           COORDINATOR (ID)          ASSIGNOR         STATE                     #MEMBERS\n\
+             out| app             SERVER (1)       highly_available Stable                    1\n\
              exit code 0",
         ),
         (

@@ -17,6 +17,7 @@ const COMMON_SETTINGS: &[&str] = &[
     "group.streams.initial.rebalance.delay.ms=0",
     // The default assignor is `range`, because its result is fully specified.
     "group.consumer.assignors=range,uniform",
+    "group.streams.assignors=sticky",
     "offsets.retention.check.interval.ms=86400000",
 ];
 

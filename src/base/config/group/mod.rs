@@ -72,7 +72,7 @@ config_table! {
         streams_num_warmup_replicas: i32 = "streams.num.warmup.replicas", "2", Bounds::AtLeast(0), dynamic like "group.streams.num.warmup.replicas", internal;
         /// Maximum lag, in records, at which a task replica counts as caught up.
         streams_acceptable_recovery_lag: i64 = "streams.acceptable.recovery.lag", "10000", Bounds::AtLeast(0), dynamic like "group.streams.acceptable.recovery.lag", internal;
-        /// The group's assignor: `sticky`, or `highly_available` (or `balanced`), unless `group.streams.assignors` lists
+        /// The group's assignor: `highly_available` (or `balanced`) or `sticky`, unless `group.streams.assignors` lists
         /// others. Defaults to `group.streams.assignor` if that is set, and otherwise to the first in the list.
         streams_assignor_name: Option<String> = "streams.assignor.name", unset, Bounds::Any, dynamic like "group.streams.assignors";
 
@@ -304,7 +304,7 @@ impl GroupConfig {
         {
             return Err(format!(
                 "streams.assignor.name '{name}' is not a registered task assignor. Registered assignors are: [{}].",
-                broker.available_assignors().collect::<Vec<_>>().join(", ")
+                broker.streams_assignors().map(String::as_str).collect::<Vec<_>>().join(", ")
             ));
         }
         if self.errors_deadletterqueue_topic_name.starts_with("__") {

@@ -18,7 +18,7 @@ fn keys_and_defaults_match_kafka_4_4() {
     let kafka_keys = GROUP_KEYS.iter().filter(|key| !key.name.starts_with("streams.topology."));
     assert_eq!(kafka_keys.count(), 27);
     let mut defaults = GroupConfig::effective(&Config::default(), []);
-    assert_eq!(defaults.streams_assignor_name.take().as_deref(), Some("sticky"));
+    assert_eq!(defaults.streams_assignor_name.take().as_deref(), Some("highly_available"));
     assert_eq!(defaults, GroupConfig::default());
     for key in GROUP_KEYS {
         assert!(key.doc.trim().ends_with('.'), "{}", key.name);
@@ -41,8 +41,8 @@ const INVALID_SETTINGS: &str = "
     streams.heartbeat.interval.ms=4999 => streams.heartbeat.interval.ms must be in the range 5000 to 15000 inclusive.
     streams.assignment.interval.ms=15001 => streams.assignment.interval.ms must be in the range 0 to 15000 inclusive.
     streams.initial.rebalance.delay.ms=-1 => Invalid value -1 for configuration streams.initial.rebalance.delay.ms: Value must be at least 0
-    streams.assignor.name=X => streams.assignor.name 'X' is not a registered task assignor. Registered assignors are: [sticky, highly_available].
-    streams.assignor.name= => streams.assignor.name '' is not a registered task assignor. Registered assignors are: [sticky, highly_available].
+    streams.assignor.name=X => streams.assignor.name 'X' is not a registered task assignor. Registered assignors are: [highly_available, sticky].
+    streams.assignor.name= => streams.assignor.name '' is not a registered task assignor. Registered assignors are: [highly_available, sticky].
     streams.rack.aware.assignment.tags=a,b,a => streams.rack.aware.assignment.tags must not contain duplicate tag keys.
     streams.rack.aware.assignment.tags=a,,b => Configuration 'streams.rack.aware.assignment.tags' values must not be empty.
     streams.topology.updates=always => Invalid value always for configuration streams.topology.updates: String must be one of: reject, when-empty
@@ -140,7 +140,7 @@ fn stored_values_outside_the_current_limits_are_clamped() {
     assert_eq!(group.streams_heartbeat_interval_ms, 15_000);
     assert_eq!(group.streams_num_standby_replicas, 2);
     assert_eq!(group.streams_task_offset_interval_ms, 15_000);
-    assert_eq!(group.streams_assignor_name.as_deref(), Some("sticky"));
+    assert_eq!(group.streams_assignor_name.as_deref(), Some("highly_available"));
     assert_eq!(group.streams_assignment_interval_ms, 1000, "an unparsable value is ignored");
 }
 

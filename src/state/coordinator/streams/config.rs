@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::config::{GroupConfig, STICKY};
+use streamkeeper_base::config::{GroupConfig, HIGHLY_AVAILABLE};
 
 use super::StreamsGroup;
 use super::assignor::{AssignmentSettings, BuiltIn};
@@ -76,7 +76,7 @@ fn num_standby_replicas(assignment_configs: &BTreeMap<String, String>) -> usize 
 
 /// Returns the name of the assignor to use: the group's choice, otherwise the broker's default.
 pub(super) fn assignor_name(config: &GroupConfig) -> &str {
-    config.streams_assignor_name.as_deref().unwrap_or(STICKY)
+    config.streams_assignor_name.as_deref().unwrap_or(HIGHLY_AVAILABLE)
 }
 
 /// Builds the settings passed to the assignor. The standby replica count is the one stored with the group epoch.

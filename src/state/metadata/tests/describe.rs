@@ -242,7 +242,7 @@ fn group_configs_default_to_broker_values() {
     );
     assert_eq!(
         show_key(&fixture, GROUP, "any", "streams.assignor.name"),
-        "streams.assignor.name=sticky from 5: group.streams.assignors=sticky@5"
+        "streams.assignor.name=highly_available from 5: group.streams.assignors=highly_available,sticky@5"
     );
     assert_eq!(
         show_key(&fixture, GROUP, "any", "share.isolation.level"),

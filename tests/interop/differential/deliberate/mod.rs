@@ -54,7 +54,7 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("The offsets of an empty consumer or streams group", NotGenerated),
     ("A simple consumer group", NotGenerated),
     // Streams groups
-    ("There is a second built-in assignor", NotGenerated),
+    ("The default assignor is `highly_available`", NotGenerated),
     ("Both assignors spread standbys", NotGenerated),
     ("A `GROUP` resource also accepts", NotGenerated),
     ("A bound such as", NotGenerated),

@@ -43,7 +43,7 @@ use crate::coordinator::streams::assignor::built_in;
 pub(crate) use crate::coordinator::streams::test_support::parse_topology;
 use crate::coordinator::{AssignmentTask, Assignors, Computed, Input};
 
-/// Runs a script with no initial rebalance delay and no assignment interval, the settings used for the Kafka traces.
+/// Runs a script with the settings of the Kafka traces: `sticky`, no initial rebalance delay and no assignment interval.
 pub(super) fn check(script: &str, expected: Expect) {
     Script::new().run(script, &expected);
 }
@@ -69,6 +69,7 @@ pub(super) struct Script {
 impl Script {
     pub(super) fn new() -> Self {
         Self::with_config(config(&[
+            ("group.streams.assignors", "sticky,highly_available"),
             ("group.streams.initial.rebalance.delay.ms", "0"),
             ("group.streams.assignment.interval.ms", "0"),
             ("group.streams.min.session.timeout.ms", "1000"),
