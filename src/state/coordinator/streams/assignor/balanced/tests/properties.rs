@@ -294,8 +294,13 @@ proptest! {
         // The old members revoke nothing, so only the targets change.
         let retarget = |world: &mut World| {
             let (assignment, _) = world.plan();
+            let live: Vec<_> = world.group.0.members.values().filter(|spec| &*spec.process_id != "0").cloned().collect();
             for (id, spec) in &mut world.group.0.members {
                 spec.target = Some(assignment[id].clone());
+                // A standby that changes members in a live process is reported by its new member.
+                let of_process = live.iter().filter(|other| other.process_id == spec.process_id);
+                let ends = of_process.flat_map(|other| other.task_end_offsets.clone());
+                spec.task_end_offsets.extend(ends.filter(|(task, _)| assignment[id].standby.contains(&task.0, task.1)));
             }
             assignment
         };
