@@ -75,6 +75,7 @@ impl Replica {
 }
 
 /// The group before the assignment.
+#[allow(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct GroupState<'a> {
     pub(super) index: &'a GroupIndex<'a>,
     pub(super) settings: &'a AssignmentSettings,

@@ -209,7 +209,9 @@ impl Row {
             for task in class.tasks.iter().rev().filter(|task| placement[**task].contains(process)) {
                 let member = state.replica(*task, *process).and_then(|replica| replica.member);
                 ranked.push((Reverse(member.map_or(usize::MAX, |member| loads[member])), *task, member));
-                member.into_iter().for_each(|member| loads[member] -= 1);
+                if let Some(member) = member {
+                    loads[member] -= 1;
+                }
             }
             ranked.sort_by_key(|(rank, ..)| *rank);
             for (position, (_, task, member)) in ranked.into_iter().enumerate() {
