@@ -57,7 +57,9 @@ pub(super) struct Broker {
 
 impl Broker {
     pub(super) fn new() -> Self {
-        let config = Arc::new(config(&[("group.consumer.assignment.interval.ms", "0")]));
+        // `sticky` assigns the tasks of these large groups in the heartbeat, not on another thread.
+        let settings = [("group.consumer.assignment.interval.ms", "0"), ("group.streams.assignor", "sticky")];
+        let config = Arc::new(config(&settings));
         let mut engine =
             Engine::new(Env { limits: LIMITS, ..Env::new(config, Rng::from_seed(1), TimestampMs(DAY_MS)) });
         engine.finish_load(Lsn(0), &crate::engine::Identity { cluster_id: "test".into(), node_id: 1 });
