@@ -62,7 +62,7 @@ pub struct MemberSpec {
     /// The member's target assignment, which it may not have reached yet. `None` if the member has joined since the last
     /// assignment.
     pub(crate) target: Option<Tasks>,
-    /// True if the member has missed heartbeats or has left temporarily, so that its reports may be out of date.
+    /// True if the member has missed heartbeats, is disconnected or has left temporarily, so that its reports may be out of date.
     pub(crate) is_unresponsive: bool,
     /// True if another member of its process has joined since its last heartbeat. The process may have restarted.
     pub(crate) may_be_replaced: bool,

@@ -96,9 +96,6 @@ fn offload(
 /// Returns the members to assign tasks to, with this heartbeat's changes applied.
 fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> BTreeMap<MemberId, Candidate<'p>> {
     let mut candidates = target::candidates(view.group, view.soft, |member_id| view.is_unresponsive(member_id));
-    for (member_id, candidate) in &mut candidates {
-        candidate.may_be_replaced |= view.is_disconnected(member_id);
-    }
     for member_id in &plan.predecessors {
         candidates.get_mut(*member_id).expect("every member is a candidate").may_be_replaced = true;
     }

@@ -73,9 +73,10 @@ impl<'s> HeartbeatView<'_, 's> {
         self.soft?.members.get(member.replaces.as_ref().unwrap_or(&member.member_id))
     }
 
-    /// Whether the member has missed heartbeats or has left temporarily.
+    /// Whether the member has missed heartbeats, is disconnected or has left temporarily.
     fn is_unresponsive(&self, member_id: &MemberId) -> bool {
         explain::session_wait(self.timers, (&self.group_id, self.group), member_id, self.env.now).is_some()
+            || self.is_disconnected(member_id)
     }
 
     fn is_disconnected(&self, member_id: &MemberId) -> bool {

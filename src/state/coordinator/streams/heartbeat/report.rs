@@ -92,10 +92,9 @@ fn track_restores(
     let kind = AssignorKind::of(&view.config);
     let no_reports = SoftMember::default();
     let before = view.soft_state_of(member).unwrap_or(&no_reports);
+    let has_returned = view.is_unresponsive(member.replaces.as_ref().unwrap_or(&member.member_id));
     // The moves that wait for this heartbeat are not known yet if their assignment is still being computed.
-    let was_away =
-        before.may_be_replaced || view.is_disconnected(member.replaces.as_ref().unwrap_or(&member.member_id));
-    reported.has_news = was_away && kind == AssignorKind::Stepwise;
+    reported.has_news = kind != AssignorKind::Immediate && (has_returned || before.may_be_replaced);
     if kind == AssignorKind::Immediate || reported.omits_offsets {
         // These warm-up tasks are from another assignor, or from before the member was known to report no offsets.
         reported.has_news |= kind != AssignorKind::Custom && !target.warmup.is_empty();
@@ -116,8 +115,7 @@ fn track_restores(
     let has_pending_moves = view.soft.is_some_and(|soft| soft.steps.has_pending_moves());
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);
     let may_act = || kind == AssignorKind::Custom || has_pending_moves || has_stalled_task || is_any_task_stalled(view);
-    let has_returned = view.is_unresponsive(&member.member_id);
-    reported.has_news |= (has_returned || restores.has_news(&before.restores, target)) && may_act();
+    reported.has_news |= restores.has_news(&before.restores, target) && may_act();
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = Arc::new(restores);
 }

@@ -6,10 +6,12 @@
 //! 1. [`goal`] decides where the replicas should end up. It is balanced, spread over zones, and reuses existing state.
 //! 2. [`step`] moves toward the goal as far as it can without giving up a replica that has caught up.
 //! 3. [`threads`] distributes the replicas of each process over its members.
+//! 4. [`away`] keeps new active tasks from members that are away.
 //!
 //! The goal is not stored. The next assignment computes it again, and is drawn to the same goal by the state that has
 //! been restored in the meantime.
 
+mod away;
 mod goal;
 mod locations;
 mod spread;
@@ -36,8 +38,9 @@ pub(super) fn plan(group: &GroupSpec, pace: Pace) -> Result<Plan, AssignorError>
     let state = GroupState::new(&index, &group.settings, tolerates_lag);
     let goal = goal::compute(&state);
     let step = step::toward(&state, &goal, pace);
-    let assignment = threads::distribute(&state, &goal.placement, &step);
-    let moves = step.pending_moves(&index, &goal.placement);
+    let mut assignment = threads::distribute(&state, &goal.placement, &step);
+    let mut moves = step.pending_moves(&index, &goal.placement);
+    moves.queued_count += away::withhold_tasks(group, &mut assignment);
     Ok(Plan { assignment, moves: Some(moves) })
 }
 

@@ -101,6 +101,28 @@ fn restarted_instance_keeps_a_task_only_if_it_reports_the_state() {
 }
 
 #[test]
+fn stateless_task_stays_with_its_owner_while_the_emptiest_member_is_away() {
+    check(
+        "subtopology 0 of 4 stateless
+         member A on p1 active 0_0 0_1 0_2 0_3
+         member B on p2 unresponsive",
+        expect![[r#""#]],
+    );
+}
+
+#[test]
+fn task_without_an_owner_goes_to_a_member_that_is_present() {
+    check(
+        "standbys 1
+         subtopology 0 of 2 stateful
+         subtopology 1 of 2 stateless
+         member A on p1 active 0_1 1_1
+         member B on p2 standby 0_0 0_1 offset 0_0=100/100 0_1=100/100 unresponsive",
+        expect![[r#""#]],
+    );
+}
+
+#[test]
 fn lagging_task_does_not_move_to_a_member_that_is_away() {
     check(
         "standbys 1
