@@ -266,10 +266,10 @@ impl Presence {
         std::mem::take(&mut self.aborts)
     }
 
-    /// Records the connection of a heartbeat, and returns the member's link.
+    /// Records the connection of a heartbeat, and returns its link. A held join's release has none, and is no witness.
     fn connect(&mut self, key: &MemberKey, heartbeat: Heartbeat<'_>, now: TimestampMs) -> Link {
         let previous = self.members.entry(key.clone()).or_default().link;
-        let Some(connection) = heartbeat.connection else { return previous };
+        let Some(connection) = heartbeat.connection else { return Link::Unknown };
         if matches!(previous, Link::Open { id, .. } if id == connection) {
             return previous;
         }
