@@ -103,4 +103,13 @@ impl Soft {
         };
         self.timers.due(now).filter_map(session_member).collect()
     }
+
+    /// The members whose rebalance timeouts have expired by `now`.
+    pub fn overdue_revocations(&self, now: TimestampMs) -> Vec<MemberId> {
+        let revoking_member = |key: &TimerKey| match key {
+            TimerKey::Rebalance(_, member) => Some(member.clone()),
+            _ => None,
+        };
+        self.timers.due(now).filter_map(revoking_member).collect()
+    }
 }

@@ -13,6 +13,7 @@ use streamkeeper_state::{ReplyTo, RequestContext, partitions};
 use super::application::Application;
 use super::coverage::Coverage;
 use super::oracle::{Oracle, RecordTag};
+use super::traffic::Process;
 use crate::{Input, Reply};
 
 /// The clients' retry back-off.
@@ -64,6 +65,7 @@ pub(super) struct SimContext {
     pub(super) queued_count: usize,
     pub(super) oracle: Oracle,
     pub(super) coverage: Coverage,
+    /// The session timeout of classic members. It is also that of the others, unless they have the default.
     pub(super) session_timeout_ms: i64,
     /// The members' configured time limit for a revocation.
     pub(super) rebalance_timeout_ms: i32,
@@ -127,6 +129,14 @@ pub(super) trait Actor {
     fn restart(&mut self, _ctx: &mut SimContext) -> bool {
         false
     }
+
+    /// The running process, if the client is a member of a consumer, share or streams group.
+    fn process(&self) -> Option<Process> {
+        None
+    }
+
+    /// Kills that process. Its successor starts at `restart_at`, or else when the faults stop.
+    fn kill(&mut self, _restart_at: Option<i64>) {}
 
     /// Called when fault injection ends. A client that is down must come back soon.
     fn on_faults_stopped(&mut self, _ctx: &mut SimContext) {}

@@ -65,6 +65,8 @@ pub(super) struct Application {
     /// All possible topologies, by version.
     pub(super) topologies: Vec<Topology>,
     pub(super) members_per_process: u64,
+    /// Whether the members have transactional producers.
+    pub(super) is_exactly_once: bool,
     /// The release that a new process runs.
     pub(super) release: Release,
     /// No process starts before this time.
@@ -89,6 +91,7 @@ impl Application {
         Self {
             topologies: TOPOLOGIES.iter().map(parse).collect(),
             members_per_process: 1 + rng.below(3),
+            is_exactly_once: rng.below(2) == 0,
             release: Release::random(0, rng),
             stopped_until: 0,
             stored_version: None,

@@ -113,9 +113,11 @@ impl Commits {
             (Some(Step::OffsetFetch(oracles_at_send)), Response::OffsetFetch(response)) => {
                 let mut is_accepted = !is_rejected(response.groups[0].error_code);
                 let topics = if is_accepted { &response.groups[0].topics[..] } else { &[] };
+                let has_transactions = ctx.applications.get(&*group).is_some_and(|app| app.is_exactly_once);
                 for topic in topics {
                     for fetched in &topic.partitions {
-                        if is_rejected(fetched.error_code) {
+                        let is_pending = fetched.error_code == ErrorCode::UnstableOffsetCommit.code();
+                        if (has_transactions && is_pending) || is_rejected(fetched.error_code) {
                             is_accepted = false;
                             continue;
                         }

@@ -9,11 +9,12 @@ use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicId, TopicPartition
 use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
 use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use streamkeeper_protocol::{Response, message, topic_id, wire_uuid};
-use streamkeeper_state::coordinator;
+use streamkeeper_state::coordinator::{self, GroupType};
 
 use super::actor::{SimContext, SimRequest, context};
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit, work_units};
+use super::traffic::Process;
 use crate::Input;
 
 /// The subscription regex and the name prefix that it matches.
@@ -24,6 +25,7 @@ type Partitions = BTreeSet<TopicPartition>;
 pub(super) struct ConsumerMember {
     group: Rc<str>,
     instance_id: Option<Rc<str>>,
+    client_hash: u64,
     /// The topics subscribed to by name.
     topic_names: Vec<&'static str>,
     has_pattern: bool,
@@ -47,6 +49,8 @@ impl ConsumerMember {
         Self {
             group: group.into(),
             instance_id: ctx.is_one_in(4).then(|| format!("i{number}").into()),
+            // Clients on one host may share their default client id.
+            client_hash: if ctx.is_one_in(4) { 0 } else { ctx.rng.next_u64() },
             topic_names: if has_pattern {
                 Vec::new()
             } else {
@@ -104,6 +108,16 @@ impl MemberProtocol for ConsumerMember {
     fn start(&mut self, member_id: Rc<str>, _ctx: &mut SimContext) {
         self.abandon_partitions();
         self.member_id = member_id;
+    }
+
+    fn process(&self, number: u64) -> Option<Process> {
+        Some(Process {
+            number,
+            group_type: GroupType::Consumer,
+            client_hash: self.client_hash,
+            is_static: self.instance_id.is_some(),
+            has_work: !self.owned.is_empty(),
+        })
     }
 
     fn stop(&mut self) {

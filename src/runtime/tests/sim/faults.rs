@@ -71,6 +71,7 @@ impl World {
         let loaded = self.storage.load(&self.config, self.ctx.now + jump, self.rng.next_u64());
         let loaded = loaded.and_then(|loaded| {
             self.checker.on_restart(loaded.engine(), self.ctx.now);
+            self.departures.on_restart(&self.config, self.ctx.now);
             for checker in &mut self.streams_checkers {
                 checker.on_restart(loaded.engine(), &mut self.ctx);
             }
@@ -126,6 +127,7 @@ impl World {
         if client.restart(ctx) {
             ctx.coverage.hit("a client restarts");
             self.connections[index] = Connection::default();
+            self.notice_exit(index);
         }
     }
 

@@ -10,6 +10,8 @@ use streamkeeper_protocol::Response;
 
 use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, response};
 use super::commits::{CommitContext, Commits};
+use super::member_txn::MemberTxn;
+use super::traffic::Process;
 use super::world::DELAY_MS_MAX;
 use crate::Reply;
 
@@ -48,6 +50,11 @@ pub(super) trait MemberProtocol {
 
     /// Starts a new process, with a new member id and the previous process's local state.
     fn start(&mut self, member_id: Rc<str>, ctx: &mut SimContext);
+
+    /// Describes the process with this number, unless it uses the classic protocol.
+    fn process(&self, _number: u64) -> Option<Process> {
+        None
+    }
 
     /// Whether a deployment is replacing this process.
     fn is_outdated(&self, _ctx: &SimContext) -> bool {
@@ -114,6 +121,7 @@ pub(super) trait MemberProtocol {
 enum InFlight {
     Protocol,
     Offsets,
+    Transaction,
 }
 
 /// One group member, across process restarts.
@@ -131,6 +139,8 @@ pub(super) struct Member {
     revocation: Option<(i64, i64)>,
     leave_request: Option<SimRequest>,
     commits: Commits,
+    /// `None` unless the application is exactly-once.
+    txn: Option<MemberTxn>,
 }
 
 impl Member {
@@ -146,6 +156,7 @@ impl Member {
             revocation: None,
             leave_request: None,
             commits: Commits::default(),
+            txn: None,
         }
     }
 
@@ -173,12 +184,26 @@ impl Member {
         if self.leave_request.is_some() && leave == Some(Leave::Temporary) {
             ctx.coverage.hit("a member leaves temporarily");
         }
+        self.stop();
+        self.next_at = ctx.now + if self.leave_request.is_some() { 0 } else { Self::downtime_ms(ctx) };
+    }
+
+    fn stop(&mut self) {
         self.protocol.stop();
         self.is_up = false;
         self.revocation = None;
         self.offsets_at = None;
         self.in_flight = None;
-        self.next_at = ctx.now + if self.leave_request.is_some() { 0 } else { Self::downtime_ms(ctx) };
+    }
+
+    fn next_offsets_request(&mut self, ctx: &mut SimContext) -> Option<SimRequest> {
+        let member = self.protocol.commit_context(&ctx.image);
+        let (in_flight, request) = match self.txn.and_then(|txn| txn.next_request(&member, ctx)) {
+            Some(request) => (InFlight::Transaction, request),
+            None => (InFlight::Offsets, self.commits.next_request(&member, ctx)?),
+        };
+        self.in_flight = Some(in_flight);
+        Some(request)
     }
 
     /// Stops gracefully, as a real client does: a static member leaves temporarily. Now and then it is killed instead.
@@ -235,11 +260,11 @@ impl Actor for Member {
             self.incarnation += 1;
             self.is_up = true;
             self.protocol.start(format!("{}-{}", self.name, self.incarnation).into(), ctx);
+            let application = ctx.applications.get(self.protocol.group());
+            self.txn = application.is_some_and(|application| application.is_exactly_once).then(MemberTxn::default);
         }
         if self.offsets_at.take_if(|at| *at <= ctx.now).is_some() {
-            let request = self.commits.next_request(&self.protocol.commit_context(&ctx.image), ctx);
-            self.in_flight = if request.is_some() { Some(InFlight::Offsets) } else { None };
-            return request;
+            return self.next_offsets_request(ctx);
         }
         let request = self.protocol.next_request(ctx);
         self.in_flight = Some(InFlight::Protocol);
@@ -261,8 +286,16 @@ impl Actor for Member {
             (Some(InFlight::Protocol), None) => {
                 self.protocol.on_timeout();
                 self.next_at = ctx.now + RETRY_MS;
+                // The member may have been removed meanwhile, and commits without knowing it.
+                if ctx.is_one_in(2) {
+                    self.offsets_at = Some(ctx.now);
+                }
             }
             (Some(InFlight::Offsets), Some(response)) => self.commits.on_response(response, ctx),
+            (Some(InFlight::Transaction), response) => {
+                self.txn = self.txn.map(|txn| txn.after(response));
+                self.offsets_at = matches!(self.txn, Some(MemberTxn::TxnOffsetCommit(..))).then_some(ctx.now);
+            }
             // The process has exited, or an offset request timed out, which needs no handling.
             (Some(InFlight::Offsets), None) | (None, _) => {}
         }
@@ -275,6 +308,16 @@ impl Actor for Member {
             self.exit(leave[usize::try_from(ctx.rng.below(3)).unwrap()], ctx);
         }
         was_up
+    }
+
+    fn process(&self) -> Option<Process> {
+        self.protocol.process(self.incarnation).filter(|_| self.is_up || self.leave_request.is_some())
+    }
+
+    fn kill(&mut self, restart_at: Option<i64>) {
+        self.stop();
+        self.leave_request = None;
+        self.next_at = restart_at.unwrap_or(NEVER);
     }
 
     fn on_faults_stopped(&mut self, ctx: &mut SimContext) {

@@ -8,8 +8,11 @@
 //!   (`application.rs`). Some runs have a bad neighbor (`neighbor.rs`) and small size limits.
 //! - **Fault injection** (`fault_profile.rs`, `faults.rs`, `world.rs`): crashes, power losses, I/O errors, a full disk,
 //!   process pauses, and delayed, lost or duplicated messages.
+//! - **Connections** (`sockets.rs`, `traffic.rs`): members are killed, stall or are cut off, and a proxy restarts. A
+//!   quarter of the runs have the default intervals and session timeouts, so closed connections can remove members.
 //! - **Invariant checker** (`invariants.rs`): after every step, no task has two owners and no epoch has decreased.
-//!   `streams_invariants.rs` checks topology changes and the placement of replicas.
+//!   `streams_invariants.rs` checks topology changes and the placement of replicas. `departures.rs` checks that every
+//!   removal or replacement of a member has its evidence, and that the member can no longer commit.
 //! - **Oracles** (`oracle.rs`, `offset_oracle.rs`): acknowledged data is never lost or changed. The logs are read
 //!   continuously, and from the start after every restart.
 //! - **Recovery check** (`recovery.rs`): a copy of all files is loaded periodically and compared with the live state.
@@ -25,11 +28,13 @@ mod classic_member;
 mod commits;
 mod consumer_member;
 mod coverage;
+mod departures;
 mod fault_profile;
 mod faults;
 mod forced_expiry;
 mod invariants;
 mod member;
+mod member_txn;
 mod neighbor;
 pub(super) mod node;
 mod offset_committer;
@@ -40,11 +45,13 @@ mod recovery;
 mod restored;
 mod share_member;
 mod slow_assertions;
+mod sockets;
 mod storage_model;
 mod streams_invariants;
 mod streams_member;
 mod streams_moves;
 mod subscription;
+mod traffic;
 mod txn_producer;
 mod workload;
 mod world;
@@ -55,7 +62,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use actor::SimContext;
 use coverage::{COVERAGE_POINTS, Coverage};
-use fault_profile::{FaultProfile, random_config};
+use fault_profile::{FaultProfile, random_config, with_short_sessions};
 use oracle::Oracle;
 use streamkeeper_base::types::{Rng, seeds};
 use workload::Workload;
@@ -107,11 +114,11 @@ fn run(seed: u64, verbose: bool) -> Outcome {
 fn world(seed: u64, verbose: bool) -> World {
     let mut rng = Rng::from_seed(seed);
     let mut config = random_config(&mut rng);
-    let profile = FaultProfile::random(&mut rng);
+    let profile = FaultProfile::random(&mut rng, &config);
     // Below the allowed minimum, and shorter than some share consumers' processing time, so that locks expire.
     (config.group_share_min_record_lock_duration_ms, config.group_share_record_lock_duration_ms) = (250, 250);
     let slow_revocation_percent = rng.below(2) * rng.below(80);
-    let session_timeout_ms = config.group_streams_session_timeout_ms;
+    let session_timeout_ms = with_short_sessions(&config).group_streams_session_timeout_ms;
     let mut ctx = SimContext {
         now: START_MS,
         rng,

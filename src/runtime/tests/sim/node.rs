@@ -1,6 +1,7 @@
 //! The simulated broker. It drives the real batcher, committer and checkpointer from one thread, one step
 //! at a time in virtual time.
 
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use streamkeeper_base::types::{
     ErrorCode, GroupId, Lsn, MemberId, MetadataImage, Offset, Rng, TimestampMs, TopicPartition,
 };
 use streamkeeper_protocol::Response;
-use streamkeeper_state::ReplyTo;
+use streamkeeper_state::{ReplyTo, coordinator};
 use streamkeeper_storage::disk::sim::SimDisk;
 use streamkeeper_storage::journal::Entry;
 use streamkeeper_storage::log::Logs;
@@ -22,6 +23,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::actor::SimRequest;
 use super::coverage::Coverage;
 use super::fault_profile::FaultProfile;
+use super::traffic::{Close, Sender, Traffic};
 use super::world::RequestId;
 use crate::checkpoint::{self, Checkpointer};
 use crate::commit::staged::SyncJob;
@@ -33,7 +35,7 @@ use crate::handle::Submission;
 use crate::sequencer::batching::Batcher;
 pub(crate) use crate::stepped::{Loaded, load};
 use crate::stepped::{Parts, empty_disk};
-use crate::{Failure, OpenError, Reply, Unavailable};
+use crate::{Failure, Input, OpenError, Reply, Unavailable};
 
 /// The name of a step, and its coverage point.
 pub(super) const OVERTAKING_SYNC: &str = "a segment sync overtakes another";
@@ -63,6 +65,10 @@ pub(super) struct Node {
     pub(super) clock: Clock,
     now: i64,
     inbox: Vec<Submission>,
+    /// Describes the batcher's backlog, followed by the inbox.
+    undecided: VecDeque<Traffic>,
+    /// The last commit batch, until it is passed to the departure checker.
+    decided: Option<Decided>,
     in_flight: Vec<InFlightRequest>,
     /// Session events not yet passed to the invariant checker.
     session_events: Vec<SessionEvent>,
@@ -91,6 +97,13 @@ struct InFlightRequest {
     /// The deadline for the reply.
     deadline: i64,
     outcome: oneshot::Receiver<Outcome>,
+}
+
+/// What a commit batch has processed.
+pub(super) struct Decided {
+    pub(super) traffic: Vec<Traffic>,
+    /// The members whose rebalance timeout had expired.
+    pub(super) overdue_revocations: Vec<MemberId>,
 }
 
 /// A change to a member's session, with its time.
@@ -188,6 +201,8 @@ impl Loaded {
             clock,
             now,
             inbox: Vec::new(),
+            undecided: VecDeque::new(),
+            decided: None,
             in_flight: Vec::new(),
             session_events: Vec::new(),
             entries: Vec::new(),
@@ -241,7 +256,7 @@ impl Node {
         self.checkpoint.is_none() && *self.checkpointed.borrow() == self.engine().last_lsn()
     }
 
-    pub(super) fn submit(&mut self, caller: RequestId, request: &SimRequest) {
+    pub(super) fn submit(&mut self, caller: RequestId, request: &SimRequest, from: Option<Sender>) {
         self.last_reply_id += 1;
         let to = ReplyTo(self.last_reply_id);
         let (sender, outcome) = oneshot::channel();
@@ -253,7 +268,15 @@ impl Node {
             deadline,
             outcome,
         });
-        self.inbox.push(Submission { caller: Some((to, sender)), ..Submission::of((request.make_input)(to)) });
+        let mut input = (request.make_input)(to);
+        self.undecided.push_back(from.map_or(Traffic::OtherRequest, |from| from.attach(caller, &mut input)));
+        self.inbox.push(Submission { caller: Some((to, sender)), ..Submission::of(input) });
+        self.woken_at.get_or_insert(self.now);
+    }
+
+    pub(super) fn submit_close(&mut self, close: Close) {
+        self.undecided.push_back(Traffic::Close(close));
+        self.inbox.push(Submission::of(Input::Coordinator(coordinator::Input::ConnectionClosed(close.connection))));
         self.woken_at.get_or_insert(self.now);
     }
 
@@ -280,6 +303,11 @@ impl Node {
     /// Returns the journal entries that were decided since the last call. They may not be durable yet.
     pub(super) fn take_entries(&mut self) -> Vec<Entry> {
         std::mem::take(&mut self.entries)
+    }
+
+    /// Returns what the last step has processed, if it was a commit batch.
+    pub(super) fn take_decided(&mut self) -> Option<Decided> {
+        self.decided.take()
     }
 
     /// The time of the broker's next step.
@@ -342,11 +370,15 @@ impl Node {
         self.batcher.set_low_disk_space(*self.low_disk_space.borrow_and_update());
         let mut expired = self.engine().coordinator.soft.expired_members(self.clock.now());
         expired.retain(|(group, member)| self.has_member(group, member));
+        let overdue_revocations = self.engine().coordinator.soft.overdue_revocations(self.clock.now());
         let batch = self.batcher.next_batch(&self.clock, self.inbox.drain(..), checkpointed);
         self.record_expirations(expired);
         self.entries.extend_from_slice(&batch.entries);
+        let traffic = self.undecided.drain(..self.undecided.len() - self.batcher.backlog_len()).collect();
+        self.decided = Some(Decided { traffic, overdue_revocations });
         // The requests in the backlog are the most recent ones.
-        for request in self.in_flight.iter_mut().rev().skip(self.batcher.backlog_len()) {
+        let waiting_count = self.undecided.iter().filter(|traffic| !matches!(traffic, Traffic::Close(_))).count();
+        for request in self.in_flight.iter_mut().rev().skip(waiting_count) {
             request.taken_at.get_or_insert(self.now);
         }
         for task in self.batcher.take_assignments() {

@@ -14,6 +14,7 @@ use streamkeeper_base::types::{CollectMap, ErrorCode, TopicPartition};
 use streamkeeper_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use streamkeeper_protocol::{Response, message, topic_id};
 use streamkeeper_state::ConnectionId;
+use streamkeeper_state::coordinator::GroupType;
 use streamkeeper_state::share_partitions::{
     self, AcknowledgeType, AcquireLimits, AcquiredRecords, Available, FetchedBatch, OPEN_EPOCH, SessionId,
     SessionUpdate, ShareRequest,
@@ -21,6 +22,7 @@ use streamkeeper_state::share_partitions::{
 use streamkeeper_state::{ReplyTo, coordinator};
 
 use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context};
+use super::traffic::Process;
 use crate::{Input, Reply};
 
 const DELIVERY_COUNT_LIMIT: i16 = 5;
@@ -52,6 +54,8 @@ enum Step {
 
 struct ShareMember {
     queue: Queue,
+    /// Identifies the process and its client.
+    number: u64,
     id: SessionId,
     member_epoch: i32,
     session_epoch: i32,
@@ -76,17 +80,23 @@ fn share_request(make: impl Fn(ReplyTo) -> share_partitions::Input + 'static) ->
 
 impl ShareMember {
     fn new(queue: &Queue, ctx: &mut SimContext) -> Self {
+        let member = Self::starting_at(queue, ctx.rng.next_u64(), ctx.now + ctx.random_between(0, 2_000));
+        Self { faults_stopped: ctx.faults_stopped, ..member }
+    }
+
+    fn starting_at(queue: &Queue, number: u64, at: i64) -> Self {
         Self {
             queue: Rc::clone(queue),
-            id: SessionId { group: "queue".into(), member: ctx.rng.next_u64().to_string().into() },
+            number,
+            id: SessionId { group: "queue".into(), member: number.to_string().into() },
             member_epoch: 0,
             session_epoch: OPEN_EPOCH,
             assigned: Vec::new(),
             held: Vec::new(),
             step: Step::Heartbeat,
-            sent_at: ctx.now,
-            next_at: ctx.now + ctx.random_between(0, 2_000),
-            faults_stopped: ctx.faults_stopped,
+            sent_at: at,
+            next_at: at,
+            faults_stopped: false,
         }
     }
 
@@ -285,7 +295,20 @@ impl Actor for ShareMember {
         true
     }
 
-    fn on_faults_stopped(&mut self, _ctx: &mut SimContext) {
+    fn process(&self) -> Option<Process> {
+        let number = self.number;
+        Some(Process { number, group_type: GroupType::Share, client_hash: number, is_static: false, has_work: true })
+    }
+
+    fn kill(&mut self, restart_at: Option<i64>) {
+        *self = Self::starting_at(&self.queue, self.number.wrapping_add(1), restart_at.unwrap_or(NEVER));
+    }
+
+    fn on_faults_stopped(&mut self, ctx: &mut SimContext) {
+        let has_started = self.sent_at <= ctx.now;
+        if !has_started {
+            self.next_at = ctx.now;
+        }
         self.faults_stopped = true;
     }
 

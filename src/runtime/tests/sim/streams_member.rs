@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicPartition};
 use streamkeeper_protocol::messages::streams_group_heartbeat_request::{TaskIds, TaskOffset, Topology};
@@ -11,12 +12,14 @@ use streamkeeper_protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_state::coordinator;
+use streamkeeper_state::RequestContext;
+use streamkeeper_state::coordinator::{self, GroupType};
 
 use super::actor::{RETRY_MS, SimContext, SimRequest, context};
 use super::application::Release;
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit};
+use super::traffic::Process;
 use crate::Input;
 
 /// The end offset of every changelog.
@@ -25,6 +28,8 @@ const END_OFFSET: i64 = 1_000_000;
 pub(super) const RESTORE_MS_MAX: i64 = 8_000;
 /// Maximum time for which the coordinator holds the response to a join.
 const HOLD_MS_MAX: i64 = 500;
+/// Exceeds the number of every process that a group starts with.
+const NEW_PROCESS_STEP: u64 = 100;
 /// Heartbeat status codes from KIP-1071.
 const MISSING_SOURCE_TOPICS: i8 = 1;
 const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
@@ -47,6 +52,8 @@ pub(super) struct StreamsMember {
     group: Rc<str>,
     /// The number of the process that runs this member.
     process: u64,
+    /// Names the stream thread, and so stands for the client id.
+    client_hash: u64,
     instance_id: Option<Rc<str>>,
     release: Release,
     topology: Topology,
@@ -76,6 +83,7 @@ impl StreamsMember {
         Self {
             group: group.into(),
             process: number / ctx.applications[group].members_per_process,
+            client_hash: ctx.rng.next_u64(),
             instance_id: ctx.is_one_in(4).then(|| format!("i{number}").into()),
             release: Release::default(),
             topology: Topology::default(),
@@ -185,7 +193,11 @@ impl StreamsMember {
         let is_join = request.member_epoch == 0;
         let input =
             if is_join { coordinator::Input::StreamsGroupJoin } else { coordinator::Input::StreamsGroupHeartbeat };
-        let sim_request = SimRequest::new(move |to| Input::Coordinator(input(context(to, version, request.clone()))));
+        let client_id: Arc<str> = format!("thread-{:x}", self.client_hash).into();
+        let sim_request = SimRequest::new(move |to| {
+            let context = RequestContext { client_id: Arc::clone(&client_id), ..context(to, version, request.clone()) };
+            Input::Coordinator(input(context))
+        });
         SimRequest { parked_ms_max: if is_join { HOLD_MS_MAX } else { 0 }, ..sim_request }
     }
 
@@ -258,6 +270,11 @@ impl MemberProtocol for StreamsMember {
     }
 
     fn start(&mut self, member_id: Rc<str>, ctx: &mut SimContext) {
+        // A restart may change the client id. Without the state directory, it also changes the process id.
+        if self.join_count > 0 && ctx.is_one_in(4) {
+            self.client_hash = ctx.rng.next_u64();
+            self.process += NEW_PROCESS_STEP * ctx.rng.below(2);
+        }
         let application = ctx.applications.get_mut(&*self.group).expect("a streams group");
         self.release = application.release;
         self.topology = application.topologies[self.release.version].clone();
@@ -268,6 +285,16 @@ impl MemberProtocol for StreamsMember {
         self.abandon_tasks();
         self.member_id = member_id;
         self.heartbeats_without_source = 0;
+    }
+
+    fn process(&self, number: u64) -> Option<Process> {
+        Some(Process {
+            number,
+            group_type: GroupType::Streams,
+            client_hash: self.client_hash,
+            is_static: self.instance_id.is_some(),
+            has_work: !self.assigned.active.is_empty(),
+        })
     }
 
     fn is_outdated(&self, ctx: &SimContext) -> bool {
@@ -437,7 +464,7 @@ fn task_ids(tasks: &BTreeSet<WorkUnit>) -> Vec<TaskIds> {
 
 fn work_units(tasks: &[response::TaskIds]) -> BTreeSet<WorkUnit> {
     let convert = |task: &response::TaskIds| {
-        let id: std::sync::Arc<str> = (&*task.subtopology_id).into();
+        let id: Arc<str> = (&*task.subtopology_id).into();
         task.partitions.iter().map(move |partition| (id.clone(), *partition)).collect::<Vec<_>>()
     };
     tasks.iter().flat_map(convert).collect()

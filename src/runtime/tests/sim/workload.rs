@@ -8,6 +8,7 @@ use super::admin::Admin;
 use super::application::{Application, BROKER_UPDATES, Deployer};
 use super::classic_member::ClassicMember;
 use super::consumer_member::ConsumerMember;
+use super::fault_profile::has_default_sessions;
 use super::member::{Member, MemberProtocol};
 use super::neighbor::Neighbor;
 use super::offset_committer::OffsetCommitter;
@@ -40,7 +41,10 @@ pub(super) struct Workload {
 
 impl Workload {
     pub(super) fn random(ctx: &mut SimContext, config: &Config) -> Self {
+        // A run in which members can be removed early has groups with witnesses, and little else.
+        let is_about_members = has_default_sessions(config);
         let groups: &[&str] = match ctx.rng.below(8) {
+            0..=2 if is_about_members => &["app"],
             0..=2 => &[],
             3..=6 => &["app"],
             _ => &["app", "app2"],
@@ -48,7 +52,7 @@ impl Workload {
         let kinds: Vec<GroupKind> = groups.iter().map(|group| GroupKind::random(group, ctx, config)).collect();
         // Prefer small groups, which are as hard to get right as large ones and faster to simulate.
         let max = 1 + ctx.rng.below(MEMBERS_MAX);
-        let count = (1 + ctx.rng.below(max)).max(groups.len() as u64);
+        let count = (1 + ctx.rng.below(max)).max(groups.len() as u64 * if is_about_members { 3 } else { 1 });
         let slots = groups.iter().zip(&kinds).cycle().zip(0..count);
         let members = slots.map(|((group, kind), number)| {
             let model = kind.member(group, number, ctx);
@@ -57,13 +61,13 @@ impl Workload {
         let members = members.collect();
         let streams: Vec<String> = ctx.applications.keys().cloned().collect();
         let mut others: Vec<Box<dyn Actor>> = vec![Box::new(Admin::new(streams.clone(), !groups.is_empty(), ctx))];
-        let has_deployments = !streams.is_empty() && ctx.is_one_in(2);
+        let has_deployments = !streams.is_empty() && ctx.is_one_in(if is_about_members { 4 } else { 2 });
         if has_deployments {
             for group in &streams {
                 others.push(Box::new(Deployer::new(group, ctx)));
             }
         }
-        for name in 1..=1 + ctx.rng.below(5) {
+        for name in 1..=1 + ctx.rng.below(if is_about_members { 1 } else { 5 }) {
             others.push(match ctx.rng.below(3) {
                 0 => Box::new(Producer::new(name, ctx)),
                 1 => Box::new(OffsetCommitter::new(name, ctx)),
@@ -74,7 +78,7 @@ impl Workload {
             others.extend(share_member::group(ctx));
         }
         let mut limits = Limits::default();
-        if ctx.is_one_in(4) {
+        if ctx.is_one_in(if is_about_members { 16 } else { 4 }) {
             let neighbor = Neighbor::new(ctx);
             limits = neighbor.limits();
             others.push(Box::new(neighbor));

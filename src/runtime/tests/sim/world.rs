@@ -1,5 +1,5 @@
 //! The simulation's event loop, virtual clock and network, which delays, drops and duplicates messages. Other faults
-//! are injected in [`super::faults`].
+//! are injected in [`super::faults`] and [`super::sockets`].
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -11,12 +11,15 @@ use streamkeeper_base::types::Rng;
 use streamkeeper_state::Limits;
 
 use super::actor::{Actor, Duplication, SimContext, SimRequest};
-use super::fault_profile::FaultProfile;
+use super::departures::DepartureChecker;
+use super::fault_profile::{FaultProfile, with_short_sessions};
 use super::invariants::InvariantChecker;
 use super::member::Member;
 use super::node::{Node, SessionEvent, Storage};
 use super::recovery::assert_same;
+use super::sockets::Sockets;
 use super::streams_invariants::StreamsChecker;
+use super::traffic::{self, Close, Process, Sender};
 use super::workload::Workload;
 use crate::{Durability, Reply, Unavailable, persist};
 
@@ -29,11 +32,14 @@ pub(super) const DELAY_MS_MAX: i64 = 2 * REQUEST_TIMEOUT_MS;
 pub(super) type RequestId = (usize, u64);
 
 pub(super) enum Event {
-    Request(RequestId, SimRequest),
+    Request(RequestId, SimRequest, Option<Sender>),
+    /// The broker learns that a client has closed a connection.
+    Close(Close),
     Reply(RequestId, Option<Reply>),
     /// The client's request times out.
     TimedOut(RequestId),
     Fault,
+    ConnectionFault,
     BrokerStart,
     /// Disk space is freed.
     DiskFreed,
@@ -65,7 +71,9 @@ pub(super) struct World {
     members: Vec<Member>,
     others: Vec<Box<dyn Actor>>,
     pub(super) connections: Vec<Connection>,
+    pub(super) sockets: Vec<Sockets>,
     pub(super) checker: InvariantChecker,
+    pub(super) departures: DepartureChecker,
     pub(super) streams_checkers: Vec<StreamsChecker>,
     pub(super) length_ms_min: i64,
     pub(super) limits: Limits,
@@ -99,8 +107,10 @@ impl World {
             may_fail: false,
             is_power_loss_pending: false,
             connections: vec![Connection::default(); members.len() + others.len()],
+            sockets: vec![Sockets::default(); members.len() + others.len()],
             members,
             others,
+            departures: DepartureChecker::default(),
             checker: InvariantChecker::new(groups, ctx.session_timeout_ms),
             streams_checkers: ctx.applications.keys().map(|group| StreamsChecker::new(group)).collect(),
             length_ms_min,
@@ -115,6 +125,7 @@ impl World {
         };
         world.schedule(0, Event::BrokerStart);
         world.schedule(1_000, Event::Fault);
+        world.schedule(3_000, Event::ConnectionFault);
         world
     }
 
@@ -133,8 +144,13 @@ impl World {
     }
 
     pub(super) fn schedule(&mut self, ms: i64, event: Event) {
+        let id = self.next_id();
+        self.queue.insert((self.ctx.now + ms, id), event);
+    }
+
+    pub(super) fn next_id(&mut self) -> u64 {
         self.last_id += 1;
-        self.queue.insert((self.ctx.now + ms, self.last_id), event);
+        self.last_id
     }
 
     pub(super) fn random_between(&mut self, min: i64, max: i64) -> i64 {
@@ -196,10 +212,22 @@ impl World {
     fn step_client(&mut self, actor: usize) {
         self.ctx.queued_count = self.node.as_ref().map_or(0, Node::queued_count);
         let (client, ctx) = self.actor(actor);
-        let Some(request) = client.act(ctx) else { return };
-        self.last_id += 1;
-        let caller = (actor, self.last_id);
+        // The action may start the process, or end it with a leave.
+        let running = client.process();
+        if let Some(request) = client.act(ctx) {
+            let process = running.or_else(|| client.process());
+            self.send(actor, &request, process);
+        }
+        self.notice_exit(actor);
+    }
+
+    fn send(&mut self, actor: usize, request: &SimRequest, process: Option<Process>) {
+        let caller = (actor, self.next_id());
         self.connections[actor].in_flight = Some(caller.1);
+        if let Some(ms) = self.reconnect_ms(actor) {
+            return self.schedule(ms, Event::Reply(caller, None));
+        }
+        let sender = process.map(|process| self.connect(actor, process));
         self.schedule(REQUEST_TIMEOUT_MS + request.parked_ms_max, Event::TimedOut(caller));
         if self.chance_percent(self.profile.loss_percent) {
             return;
@@ -212,12 +240,13 @@ impl World {
         for _ in 0..=u8::from(is_duplicated) {
             let arrival = (self.ctx.now + self.delay()).max(self.connections[actor].arrives_at);
             self.connections[actor].arrives_at = arrival;
-            self.schedule(arrival - self.ctx.now, Event::Request(caller, request.clone()));
+            self.sockets[actor].drained_at = self.sockets[actor].drained_at.max(arrival);
+            self.schedule(arrival - self.ctx.now, Event::Request(caller, request.clone(), sender));
         }
     }
 
     /// Picks a network delay: usually short, sometimes longer than the request timeout.
-    fn delay(&mut self) -> i64 {
+    pub(super) fn delay(&mut self) -> i64 {
         if self.chance_percent(self.profile.delay_percent) {
             self.random_between(100, DELAY_MS_MAX)
         } else {
@@ -234,14 +263,26 @@ impl World {
             }
         }
         match event {
-            Event::Request(caller, request) => {
+            Event::Request(caller, request, sender) => {
                 if let Some(node) = &mut self.node {
-                    node.submit(caller, &request);
+                    node.submit(caller, &request, sender);
+                }
+            }
+            Event::Close(close) => {
+                self.log(format!("{close:?}"));
+                if let Some(node) = &mut self.node {
+                    node.submit_close(close);
                 }
             }
             Event::Reply((actor, number), reply) => self.deliver_reply(actor, number, reply),
-            Event::TimedOut((actor, number)) => self.deliver_reply(actor, number, None),
+            Event::TimedOut((actor, number)) => {
+                if self.connections[actor].in_flight == Some(number) {
+                    self.close_heartbeat_connection(actor);
+                }
+                self.deliver_reply(actor, number, None);
+            }
             Event::Fault => self.inject_fault(),
+            Event::ConnectionFault => self.inject_connection_fault(),
             Event::BrokerStart => self.start_broker(),
             Event::DiskFreed => self.storage.disk.set_capacity(u64::MAX),
         }
@@ -255,6 +296,7 @@ impl World {
         self.log((actor, format!("{reply:?}")));
         let (client, ctx) = self.actor(actor);
         client.on_reply(reply, ctx);
+        self.notice_exit(actor);
     }
 
     fn step_broker(&mut self) {
@@ -278,9 +320,20 @@ impl World {
                 has_changed_topology |= checker.on_batch(&entries, node.engine(), &mut self.ctx);
             }
         }
+        if let Some(decided) = node.take_decided() {
+            self.departures.on_batch(decided, &entries, node.engine(), self.ctx.now);
+        }
+        for (caller, outcome) in &replies {
+            self.departures.on_reply(*caller, outcome.as_ref().is_ok_and(traffic::is_accepted));
+        }
+        self.departures.check(&mut self.ctx.coverage);
         for event in node.take_session_events() {
-            if let SessionEvent::Renewed(member, at) = &event {
-                self.streams_checkers.iter_mut().for_each(|checker| checker.on_acknowledged(member, *at));
+            match &event {
+                SessionEvent::Renewed(member, at) => {
+                    self.streams_checkers.iter_mut().for_each(|checker| checker.on_acknowledged(member, *at));
+                }
+                SessionEvent::Expired(member, _) if self.departures.may_remove_early(member) => continue,
+                SessionEvent::Expired(..) => {}
             }
             self.checker.on_session_event(event, &mut self.ctx.coverage);
         }
@@ -306,9 +359,13 @@ impl World {
     }
 
     /// Ends fault injection. Restarts the broker once, which clears any pending storage fault.
+    ///
+    /// Default session timeouts are shortened with that restart. The broker forgets the closed connections, and waiting
+    /// 45 s for the dead members would take most of the run.
     pub(super) fn stop_faults(&mut self) {
         self.log("faults stop");
         self.profile = FaultProfile::no_faults();
+        self.config = Arc::new(with_short_sessions(&self.config));
         self.ctx.faults_stopped = true;
         self.ctx.slow_revocation_percent = 0;
         if self.node.is_some() {
