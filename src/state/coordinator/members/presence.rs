@@ -11,7 +11,7 @@
 //! 3. A *witness* shows that the network worked meanwhile. That is a member of the group whose connection has outlived
 //!    the suspect's, or one that has since joined and stayed connected for as long. A restarting proxy leaves none.
 //!
-//! The witness's heartbeat ends the suspect's session. No timer does, so a broker that stalls removes nobody.
+//! The witness's heartbeat ends the suspect's session. No timer does, so an outage of all members removes none.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,7 +148,8 @@ pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heart
 
     // The member is about to get the suspect's work.
     let mut awaits_removal = false;
-    while let Some((suspect_key, dead_at)) = presence.next_suspect(group_id, link) {
+    let removes_early = env.config.group_disconnect_detection_enable && !timing.session_timeout.is_set;
+    while removes_early && let Some((suspect_key, dead_at)) = presence.next_suspect(group_id, link) {
         awaits_removal |= dead_at <= env.now.plus_ms(i64::from(settled_ms));
         if dead_at > env.now {
             break;
@@ -159,8 +160,7 @@ pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heart
     }
 
     let member = presence.member_mut(&key);
-    let keeps_session = heartbeat.is_static || timing.session_timeout.is_set;
-    member.grace_ms = (!keeps_session).then_some(i64::from(settled_ms) + RECONNECT_MS);
+    member.grace_ms = (removes_early && !heartbeat.is_static).then_some(i64::from(settled_ms) + RECONNECT_MS);
     member.waiting_since = heartbeat.is_waiting.then(|| member.waiting_since.unwrap_or(env.now));
     let is_waiting = member.waiting_since.is_some_and(|since| env.now < since.plus_ms(WAIT_MS_MAX));
     pace::heartbeat_interval_ms(timing, member_count, is_waiting || awaits_removal)

@@ -106,7 +106,10 @@ fn stateless_task_stays_with_its_owner_while_the_emptiest_member_is_away() {
         "subtopology 0 of 4 stateless
          member A on p1 active 0_0 0_1 0_2 0_3
          member B on p2 unresponsive",
-        expect![[r#""#]],
+        expect![[r#"
+            A active 0_0 0_1 0_2 0_3
+            B
+        "#]],
     );
 }
 
@@ -118,7 +121,10 @@ fn task_without_an_owner_goes_to_a_member_that_is_present() {
          subtopology 1 of 2 stateless
          member A on p1 active 0_1 1_1
          member B on p2 standby 0_0 0_1 offset 0_0=100/100 0_1=100/100 unresponsive",
-        expect![[r#""#]],
+        expect![[r#"
+            A active 0_0 0_1 1_0 1_1
+            B standby 0_0 0_1
+        "#]],
     );
 }
 
