@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 
-use streamkeeper_base::types::{MetadataImage, TimestampMs, TopicPartition};
+use streamkeeper_base::types::{MetadataImage, TimestampMs, TopicImage, TopicPartition};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 
@@ -102,7 +103,8 @@ impl Coordinator {
 
 /// Whether the changelogs of each task span at most `lag_max` offsets.
 ///
-/// Changelogs that have never had a record prove nothing. Members may report state that is not in this broker's logs.
+/// If neither they nor the inputs have ever had a record, they prove nothing. Members may report state that is not in
+/// this broker's logs.
 fn is_small(
     subtopology: &ConfiguredSubtopology,
     lag_max: i64,
@@ -122,7 +124,11 @@ fn is_small(
             return false;
         }
     }
-    is_written
+    let inputs = subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.keys());
+    let has_records = |topic: &Arc<TopicImage>| {
+        (0..topic.partition_count).any(|partition| offsets_of(TopicPartition { topic_id: topic.id, partition }).1 > 0)
+    };
+    is_written || inputs.filter_map(|name| image.topic(name)).any(has_records)
 }
 
 fn changelog_ends(

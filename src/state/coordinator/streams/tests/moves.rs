@@ -393,6 +393,19 @@ fn tasks_move_without_a_warmup_if_all_their_changelogs_together_are_within_the_a
 }
 
 #[test]
+fn tasks_that_have_had_input_but_have_written_no_state_move_without_a_warmup() {
+    let mut script = start(6, &[]);
+    let (_, request) = script.request("C", 0, &[]);
+    let harness = &mut script.harness;
+    let input = harness.env.image.topic("in").unwrap().id;
+    harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |partition| {
+        if partition.topic_id == input { (0..500, 500) } else { (0..0, 0) }
+    });
+    script.command("J C pC offsets= ends=");
+    assert_eq!(active_count(&script, "C"), 2);
+}
+
+#[test]
 fn changelog_that_has_grown_needs_a_warmup_again() {
     let mut script = start(6, &[]);
     for (member, log_end, task_count) in [("C", 5, 2), ("D", 500, 0)] {
