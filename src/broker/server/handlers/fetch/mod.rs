@@ -180,6 +180,13 @@ struct FetchParams {
     deadline: TimestampMs,
 }
 
+/// Whether this is the fetch that Kafka Streams sends right after it has received changelog records. If they completed a
+/// restore, a long poll would hold up the restore of the next task, which uses the same connection.
+fn follows_restore(context: &Context, request: &FetchRequest) -> bool {
+    let has_advanced = request.session_epoch > 0 && !request.topics.is_empty();
+    has_advanced && request.min_bytes <= 1 && context.client_id.ends_with("-restore-consumer")
+}
+
 impl FetchParams {
     fn new(context: &Context, request: &FetchRequest) -> Self {
         let version = context.version;
@@ -192,7 +199,7 @@ impl FetchParams {
             is_read_committed: request.isolation_level == READ_COMMITTED,
             max_bytes,
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
-            deadline: context.fetch_deadline(request.max_wait_ms),
+            deadline: context.fetch_deadline(if follows_restore(context, request) { 0 } else { request.max_wait_ms }),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use streamkeeper_runtime::work::Outcome;
 
+use super::sessions::in_session;
 use super::*;
 
 /// A fetch that waits up to ten seconds for `min_bytes`.
@@ -33,6 +34,23 @@ async fn fetch_at_the_log_end_waits_for_the_next_record() {
     assert!(!fetch_task.is_finished());
     fixture.append(partition(orders, 1), &["e"]);
     assert_eq!(read(&result(fetch_task).await), [(0, vec![]), (1, vec![0])]);
+}
+
+#[tokio::test]
+async fn restore_consumer_waits_only_if_it_has_not_just_advanced() {
+    for (client_id, has_advanced, waits) in
+        [("app-restore-consumer", true, false), ("app-restore-consumer", false, true), ("app-consumer", true, true)]
+    {
+        let (fixture, _) = fixture_with_orders(Setup::default());
+        let opening = in_session(by_name("orders", &[(0, 4)]), 0, 0);
+        let mut request = in_session(poll(&[(0, 4)], 1), fetch(&fixture, 12, opening).await.session_id, 1);
+        request.topics.truncate(has_advanced.into());
+        let mut context = fixture.context(12);
+        context.client_id = client_id.into();
+        let fetch_task = tokio::spawn(outcome_of(start(&context, request)));
+        settle().await;
+        assert_eq!(!fetch_task.is_finished(), waits, "{client_id} {has_advanced}");
+    }
 }
 
 #[tokio::test]
