@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{ErrorCode, ProducerId, TimestampMs};
+use streamkeeper_base::types::{ErrorCode, MemberId, ProducerId, TimestampMs};
 use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use streamkeeper_protocol::messages::streams_group_heartbeat_request::TaskIds;
 use streamkeeper_protocol::messages::txn_offset_commit_request::{
@@ -43,7 +43,7 @@ struct Client {
 /// The group `g`, whose members read the topic `in`.
 struct Group {
     harness: Harness,
-    group_type: GroupType,
+    kind: GroupType,
     clients: BTreeMap<&'static str, Client>,
     last_connection: u64,
 }
@@ -52,7 +52,7 @@ impl Group {
     fn new(group_type: GroupType, settings: &[(&str, &str)], partition_count: i32) -> Self {
         let mut harness = Harness::new(config(settings));
         harness.create_topic("in", partition_count);
-        Self { harness, group_type, clients: BTreeMap::new(), last_connection: 0 }
+        Self { harness, kind: group_type, clients: BTreeMap::new(), last_connection: 0 }
     }
 
     /// A group whose members `a` and `b` have two partitions each.
@@ -133,7 +133,7 @@ impl Group {
     }
 
     fn members(&self) -> Vec<&str> {
-        self.harness.coordinator.groups["g"].kind.member_ids().map(|id| id.as_str()).collect()
+        self.harness.coordinator.groups["g"].kind.member_ids().map(MemberId::as_str).collect()
     }
 
     fn causes(&mut self) -> Vec<Cause> {
@@ -176,7 +176,7 @@ impl Group {
                 ($response.error_code, $response.member_epoch, $response.heartbeat_interval_ms, assigned)
             }};
         }
-        match self.group_type {
+        match self.kind {
             Consumer => {
                 let topic_id = wire_uuid(harness.env.image.topic("in").unwrap().id);
                 let owned = message!(TopicPartitions { topic_id: topic_id, partitions: owned });

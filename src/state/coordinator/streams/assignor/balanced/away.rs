@@ -11,32 +11,34 @@ type Task = (SubtopologyId, i32);
 
 /// Leaves each such task with its owner. A task without one goes to a member that is present: preferably in the same
 /// process, then one with a replica, then the least loaded. Returns the number of these tasks.
+/// `assignment` has an entry for every member.
 pub(super) fn withhold_tasks(group: &GroupSpec, assignment: &mut Assignment) -> usize {
     let gains = gains_of_away_members(group, assignment);
-    let present: Vec<&MemberId> =
-        group.members.iter().filter(|(_, spec)| !spec.is_unresponsive).map(|(id, _)| id).collect();
-    if gains.is_empty() || present.is_empty() {
+    if gains.is_empty() || group.members.values().all(|spec| spec.is_unresponsive) {
         return 0;
     }
     let is_gained = |task: &Task| gains.contains_key(task);
     let mut owners = BTreeMap::new();
     let mut replicas: BTreeMap<Task, Vec<&MemberId>> = BTreeMap::new();
-    for (id, spec) in &group.members {
+    let mut by_load = BTreeSet::new();
+    for ((id, spec), Tasks { active, standby, warmup }) in group.members.iter().zip(assignment.values()) {
+        if !spec.is_unresponsive {
+            by_load.insert((active.len(), id));
+        }
         let owned = spec.target.iter().flat_map(|target| tasks(&target.active));
         owners.extend(owned.filter(is_gained).map(|task| (task, id)));
-        let Tasks { standby, warmup, .. } = &assignment[id];
         for task in tasks(standby).chain(tasks(warmup)).filter(is_gained) {
             replicas.entry(task).or_default().push(id);
         }
     }
 
-    let process_of = |id: &MemberId| &group.members[id].process_id;
-    let mut by_load: BTreeSet<_> = present.iter().map(|id| (assignment[*id].active.len(), *id)).collect();
+    let spec_of = |id: &MemberId| group.members.get(id).expect("only members have tasks");
+    let process_of = |id: &MemberId| &spec_of(id).process_id;
     let siblings: BTreeMap<_, _> = by_load.iter().rev().map(|(_, id)| (process_of(id), *id)).collect();
     for (task, away) in &gains {
         let holders = replicas.get(task).map_or(&[][..], Vec::as_slice);
         let receiver = owners.get(task).or_else(|| siblings.get(process_of(away)));
-        let receiver = receiver.or_else(|| holders.iter().find(|id| !group.members[**id].is_unresponsive));
+        let receiver = receiver.or_else(|| holders.iter().find(|id| !spec_of(id).is_unresponsive));
         let receiver = *receiver.unwrap_or_else(|| &by_load.first().expect("a member is present").1);
 
         let (subtopology, partition) = task;
@@ -63,8 +65,9 @@ pub(super) fn withhold_tasks(group: &GroupSpec, assignment: &mut Assignment) -> 
 /// The active tasks that a member which is away neither has nor was already due to get.
 fn gains_of_away_members<'a>(group: &'a GroupSpec, assignment: &Assignment) -> BTreeMap<Task, &'a MemberId> {
     let mut gains = BTreeMap::new();
-    for (id, spec) in group.members.iter().filter(|(_, spec)| spec.is_unresponsive) {
-        let mut gained = assignment[id].active.difference(&spec.active);
+    let members = group.members.iter().zip(assignment.values());
+    for ((id, spec), assigned) in members.filter(|((_, spec), _)| spec.is_unresponsive) {
+        let mut gained = assigned.active.difference(&spec.active);
         if let Some(target) = &spec.target {
             gained = gained.difference(&target.active);
         }
