@@ -58,7 +58,7 @@ enum Command {
     /// Take a streams group (KIP-1071) through its states on a running broker, without a JVM.
     ///
     /// Simulated members wait for a missing topic, join, scale out with a warm-up, and one is killed. Each state is
-    /// printed beside the broker's metric. The demo takes just over two minutes, and removes its group and its topics.
+    /// printed beside the broker's metric. The demo takes a minute and a half, and removes its group and its topics.
     Demo(demo::DemoArguments),
     /// Copy a schema registry with its ids, configs and modes. Repeat the command to catch up.
     CopySchemas(copy_schemas::CopySchemasArguments),

@@ -549,16 +549,14 @@ impl Coordinator {
                     streams::account_task_offsets(soft, env, group, member);
                 }
                 Record::ConsumerGroupTargetAssignmentMember { group, member, value: Some(target) }
-                    if !target.topic_partitions.is_empty()
-                        && self.consumer_group(group).is_some_and(|group| group.is_idle(member)) =>
+                    if !target.topic_partitions.is_empty() =>
                 {
-                    soft.presence.on_first_work(group, member);
+                    soft.presence.on_work_due(&(group.clone(), member.clone()));
                 }
                 Record::StreamsGroupTargetAssignmentMember { group, member, value: Some(target) }
-                    if !target.tasks.active.is_empty()
-                        && self.streams_group(group).is_some_and(|group| group.is_idle(member)) =>
+                    if !target.tasks.active.is_empty() =>
                 {
-                    soft.presence.on_first_work(group, member);
+                    soft.presence.on_work_due(&(group.clone(), member.clone()));
                 }
                 _ => {}
             }

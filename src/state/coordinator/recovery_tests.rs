@@ -277,6 +277,7 @@ fn streams_group_with_offsets_keeps_the_whole_initial_delay() {
     group.clients.clear();
     group.run(46_000);
     group.join("c");
+    assert_eq!(group.client("c").interval_ms, 500, "each response has a status, which the client logs");
     assert_eq!(group.ms_until("c", 4), 3_000);
 }
 
@@ -499,6 +500,41 @@ fn dead_member_that_never_fetched_does_not_hold_up_work() {
         group.kill("a");
         assert!(group.ms_until("c", 1) < 5_000, "{group_type:?} {assignor}");
     }
+}
+
+#[test]
+fn member_that_dies_while_it_waits_for_its_first_work_is_removed() {
+    for group_type in [Consumer, Streams] {
+        let mut group = Group::new(group_type, &[("group.streams.assignors", "sticky")], 4);
+        group.join("a");
+        group.run(1_000);
+        group.kill("a");
+        group.join("b");
+        group.run(1_500);
+        group.close_heartbeats("b");
+        group.join("c");
+        assert_eq!(group.ms_until("c", 4), 3_100, "{group_type:?}");
+    }
+}
+
+#[test]
+fn lasting_status_is_not_repeated_more_often_than_in_kafka() {
+    let mut group = Group::new(Streams, &[("group.streams.rack.aware.assignment.tags", "zone")], 4);
+    group.join("a");
+    assert_eq!(group.client("a").interval_ms, 5_000);
+}
+
+#[test]
+fn first_transaction_of_a_dead_stream_thread_is_found_by_its_name() {
+    let mut group = Group::new(Streams, &[], 4);
+    group.join("a");
+    assert_eq!(group.join_as("b", "app-StreamThread-2-consumer", None), ErrorCode::None);
+    group.run(2_000);
+    group.kill("b");
+    group.ms_until("a", 4);
+    let [Effect::AbortTransaction { id, .. }] = &group.harness.effects[..] else { panic!() };
+    // The test's process id is its client id.
+    assert_eq!(id.as_str(), "g-app-StreamThread-2-consumer-2");
 }
 
 #[test]

@@ -146,13 +146,6 @@ impl ConsumerGroup {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::emptied_at(target.assignment_timestamp))
     }
 
-    /// Whether the member has no partitions, and waits for none.
-    pub(in crate::coordinator) fn is_idle(&self, member_id: &str) -> bool {
-        self.current.get(member_id).is_some_and(|current| {
-            MemberState::from_byte(current.state) == MemberState::Stable && current.assigned_partitions.is_empty()
-        })
-    }
-
     /// The member's target assignment, if one has been computed.
     pub(super) fn target_of(&self, member_id: &str) -> Option<&Partitions> {
         self.member_targets.get(member_id).map(|target| &target.topic_partitions)

@@ -7,7 +7,8 @@
 //!
 //! 1. It has stayed disconnected for its heartbeat interval plus [`RECONNECT_MS`].
 //! 2. The same client closed a fetching connection at the same time, which makes the member a *suspect*. A process that
-//!    dies closes both connections, and a client whose heartbeat times out closes one.
+//!    dies closes both connections, and a client whose heartbeat times out closes one. A member without work never
+//!    fetches, so it is a suspect as soon as work waits for it. Its removal interrupts nothing.
 //! 3. A *witness* shows that the network worked meanwhile. That is a member of the group whose connection has outlived
 //!    the suspect's, or one that has since joined and stayed connected for as long. A restarting proxy leaves none.
 //!
@@ -53,6 +54,8 @@ pub(in crate::coordinator) struct Heartbeat<'a> {
     /// Whether the member id is new to the group.
     pub(in crate::coordinator) is_new: bool,
     pub(in crate::coordinator) is_static: bool,
+    /// Whether the member has partitions or active tasks.
+    pub(in crate::coordinator) has_work: bool,
     /// Whether the member waits for an assignment, or for another member to release something.
     pub(in crate::coordinator) is_waiting: bool,
 }
@@ -90,6 +93,7 @@ struct Member {
     link: Link,
     /// How long the member must be disconnected to count as dead. `None` if it keeps its whole session.
     grace_ms: Option<i64>,
+    has_work: bool,
     waiting_since: Option<TimestampMs>,
     timed_out_at: Option<TimestampMs>,
     producer: Option<Box<Producer>>,
@@ -161,6 +165,7 @@ pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heart
 
     let member = presence.member_mut(&key);
     member.grace_ms = (removes_early && !heartbeat.is_static).then_some(i64::from(settled_ms) + RECONNECT_MS);
+    member.has_work = heartbeat.has_work;
     member.waiting_since = heartbeat.is_waiting.then(|| member.waiting_since.unwrap_or(env.now));
     let is_waiting = member.waiting_since.is_some_and(|since| env.now < since.plus_ms(WAIT_MS_MAX));
     pace::heartbeat_interval_ms(timing, member_count, is_waiting || awaits_removal)
@@ -199,8 +204,12 @@ impl Presence {
         }
         for key in senders {
             let since = self.moment(env.now);
-            self.member_mut(&key).link = Link::Closed { since, client_hash };
-            self.unconfirmed.insert((client_hash, since.sequence), key);
+            self.unconfirmed.insert((client_hash, since.sequence), key.clone());
+            let member = self.member_mut(&key);
+            member.link = Link::Closed { since, client_hash };
+            if member.waiting_since.is_some() && !has_pending_heartbeat {
+                self.on_work_due(&key);
+            }
         }
 
         while self.closed_fetchers.pop_due(env.now).is_some() {}
@@ -215,10 +224,11 @@ impl Presence {
         }
     }
 
-    /// A member without work gets some. If it is disconnected, it becomes a suspect: it had no reason to fetch, and its
-    /// removal interrupts nothing.
-    pub(in crate::coordinator) fn on_first_work(&mut self, group_id: &GroupId, member_id: &MemberId) {
-        self.suspect(&(group_id.clone(), member_id.clone()), TimestampMs(i64::MIN));
+    /// Makes a disconnected member a suspect if it has no work yet.
+    pub(in crate::coordinator) fn on_work_due(&mut self, key: &MemberKey) {
+        if self.members.get(key).is_some_and(|member| !member.has_work) {
+            self.suspect(key, TimestampMs(i64::MIN));
+        }
     }
 
     /// Remembers the producer that has committed offsets for a streams member. In other groups, applications often treat
@@ -239,6 +249,21 @@ impl Presence {
             self.committers.remove(&(previous.connection, key.clone()));
         }
         self.committers.insert((connection, key));
+    }
+
+    /// Names the producer of a dead member that has committed no offsets since the last load.
+    pub(in crate::coordinator) fn assume_producer(
+        &mut self,
+        env: &Env,
+        key: &MemberKey,
+        id: impl FnOnce() -> Option<String>,
+    ) {
+        if matches!(self.members.get(key), Some(Member { link: Link::Dead, producer: None, .. }))
+            && let Some(id) = id()
+        {
+            let started_by = env.wall().plus_ms(-RECONNECT_MS);
+            self.aborts.push(Effect::AbortTransaction { id: id.as_str().into(), started_by });
+        }
     }
 
     /// Forgets a member that is no longer in its group. If its producer is gone too, its open transaction is aborted.

@@ -105,6 +105,7 @@ fn handle(
     let next = heartbeat.run(current, pace::assignment_interval_ms(timing, group.members.len()));
     capacity::check_fits(coordinator, env, &heartbeat.decision.records)?;
 
+    let latest_assignment = next.as_ref().unwrap_or(current);
     let renewal = presence::Heartbeat {
         group_id,
         member_id,
@@ -112,6 +113,7 @@ fn handle(
         timing,
         is_new: stored_metadata.is_none(),
         is_static: false,
+        has_work: !latest_assignment.assigned_partitions.is_empty(),
         is_waiting: heartbeat.is_waiting,
     };
     response.heartbeat_interval_ms = presence::renew(soft, env, renewal);
@@ -121,7 +123,6 @@ fn handle(
         soft_group.history.push(entry);
     }
 
-    let latest_assignment = next.as_ref().unwrap_or(current);
     let includes_assignment = request.subscribed_topic_names.is_some()
         || accepted == AcceptedEpoch::LostResponse
         || latest_assignment.assigned_partitions != current.assigned_partitions;

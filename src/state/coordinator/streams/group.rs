@@ -137,13 +137,6 @@ impl StreamsGroup {
         self.current.get(member_id).map_or(0, |current| current.member_epoch)
     }
 
-    /// Whether the member has no active tasks, and waits for none.
-    pub(in crate::coordinator) fn is_idle(&self, member_id: &str) -> bool {
-        self.current.get(member_id).is_some_and(|current| {
-            MemberState::from_byte(current.state) == MemberState::Stable && current.assigned.active.is_empty()
-        })
-    }
-
     /// Whether a member using the KIP-1071 draft dialect has initialized or confirmed the topology.
     pub(super) fn uses_draft(&self) -> bool {
         self.topology.as_ref().is_some_and(|topology| topology.topology_id.is_some())

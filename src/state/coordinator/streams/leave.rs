@@ -7,7 +7,7 @@ use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
 use super::group::initial_assignment;
-use super::member::tombstones;
+use super::member::{self, tombstones};
 use super::reconcile::MemberState;
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue,
@@ -72,6 +72,8 @@ pub(super) fn fence_member(
     member_id: &MemberId,
 ) -> Vec<Record> {
     let is_last = group.members.len() == 1;
+    let transactional_id = || member::transactional_id(group_id, group.members.get(member_id)?);
+    soft.presence.assume_producer(env, &(group_id.clone(), member_id.clone()), transactional_id);
     timers::end_session(soft, group_id, member_id);
     if let Some(soft_group) = soft.streams.get_mut(group_id) {
         soft_group.members.remove(member_id);

@@ -106,6 +106,12 @@ pub(super) fn affects_assignment(
         || before.process_id != after.process_id
 }
 
+/// The transactional id that Kafka Streams gives the producer of this member's thread.
+pub(super) fn transactional_id(group_id: &str, metadata: &StreamsGroupMemberMetadataValue) -> Option<String> {
+    let (_, thread) = metadata.client_id.strip_suffix("-consumer")?.rsplit_once("-StreamThread-")?;
+    Some(format!("{group_id}-{}-{thread}", metadata.process_id))
+}
+
 /// Returns the tombstones that delete a member.
 pub(super) fn tombstones(group_id: &GroupId, member_id: &MemberId) -> [Record; 3] {
     let group = group_id.clone();

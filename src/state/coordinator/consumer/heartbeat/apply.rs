@@ -64,6 +64,7 @@ pub(super) fn renew_session(
         soft.presence.forget(group_id, member_id);
         return interval_ms;
     }
+    let current = plan.current();
     let heartbeat = Heartbeat {
         group_id,
         member_id,
@@ -71,6 +72,7 @@ pub(super) fn renew_session(
         timing: config.consumer_timing(),
         is_new: !plan.group.members.contains_key(member_id),
         is_static: plan.metadata().instance_id.is_some(),
+        has_work: !current.assigned_partitions.is_empty() || !current.partitions_pending_revocation.is_empty(),
         is_waiting: plan.is_waiting(),
     };
     presence::renew(soft, env, heartbeat)

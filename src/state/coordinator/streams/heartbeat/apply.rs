@@ -14,6 +14,7 @@ use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::restores::Restores;
 use crate::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
 use crate::coordinator::streams::status::Status;
+use crate::coordinator::streams::timers::FIRST_START_DELAY_MS;
 use crate::coordinator::{Effect, Soft, TimerKey, members};
 use crate::{Env, RequestContext, Timers};
 
@@ -93,6 +94,13 @@ pub(super) fn renew_session(
         let minimum_ms = MISSING_TOPICS_INTERVAL_MS.min(timing.session_timeout.ms / HEARTBEATS_PER_SESSION);
         timing.heartbeat_interval = Period { ms: timing.heartbeat_interval.ms.max(minimum_ms), is_set: true };
     }
+    // Kafka Streams logs a warning for each response with a status, so a lasting one does not come more often.
+    let has_failed_topics = soft.streams.get(group_id).is_some_and(|group| group.creations.has_failures());
+    timing.heartbeat_interval.is_set |= has_failed_topics || plan.missing_tags(config).next().is_some();
+    let delay_ends = soft.timers.deadline(&TimerKey::StreamsInitialRebalance(group_id.clone()));
+    let is_long_delay = delay_ends.is_some_and(|at| at > env.now.plus_ms(i64::from(FIRST_START_DELAY_MS)));
+
+    let current = plan.current();
     let heartbeat = Heartbeat {
         group_id,
         member_id: &plan.member.member_id,
@@ -100,7 +108,8 @@ pub(super) fn renew_session(
         timing,
         is_new: !plan.group.members.contains_key(&plan.member.member_id),
         is_static: plan.metadata().instance_id.is_some(),
-        is_waiting: plan.is_waiting(),
+        has_work: !current.assigned.active.is_empty() || !current.active_pending_revocation.is_empty(),
+        is_waiting: plan.is_waiting() && !is_long_delay,
     };
     presence::renew(soft, env, heartbeat)
 }

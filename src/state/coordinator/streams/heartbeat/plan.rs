@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{MemberId, ProcessId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
@@ -100,6 +101,12 @@ impl HeartbeatPlan<'_> {
         self.problem() == Some(Status::MissingInternalTopics)
             || self.target.delay.is_some()
             || MemberState::from_byte(self.current().state) == MemberState::UnreleasedTasks
+    }
+
+    /// The tags for rack-aware assignment that the member lacks.
+    pub(super) fn missing_tags<'c>(&self, config: &'c GroupConfig) -> impl Iterator<Item = &'c str> {
+        let required = config.streams_rack_aware_assignment_tags.iter().map(String::as_str);
+        required.filter(|tag| !self.metadata().client_tags.contains_key(*tag))
     }
 
     /// What keeps the topology from running, if anything does.

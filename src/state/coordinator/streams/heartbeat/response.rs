@@ -126,9 +126,7 @@ fn statuses(plan: &HeartbeatPlan<'_>, soft: &SoftGroup) -> Vec<response::Status>
 
 /// Returns the `MISSING_CLIENT_TAGS` status if the member lacks tags that rack-aware standby assignment requires.
 fn missing_tags(plan: &HeartbeatPlan<'_>, config: &GroupConfig) -> Option<response::Status> {
-    let client_tags = &plan.metadata().client_tags;
-    let required = config.streams_rack_aware_assignment_tags.iter();
-    let missing: Vec<&str> = required.map(String::as_str).filter(|tag| !client_tags.contains_key(*tag)).collect();
+    let missing: Vec<&str> = plan.missing_tags(config).collect();
     if missing.is_empty() {
         return None;
     }

@@ -67,6 +67,7 @@ pub(in crate::coordinator) fn try_decide(
         timing: config.streams_timing(),
         is_new: false,
         is_static,
+        has_work: !group.target_of(member_id)?.active.is_empty(),
         is_waiting: false,
     };
     response.heartbeat_interval_ms = presence::renew(soft, env, heartbeat);

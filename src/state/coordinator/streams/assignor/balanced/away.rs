@@ -42,9 +42,15 @@ pub(super) fn withhold_tasks(group: &GroupSpec, assignment: &mut Assignment) -> 
         let receiver = *receiver.unwrap_or_else(|| &by_load.first().expect("a member is present").1);
 
         let (subtopology, partition) = task;
-        // A process has one replica of a task, so the receiver's standby changes places with the active one.
+        // A process has one replica of a task, so the receiver's standby changes places with the active one. A copy on the
+        // member that is away is otherwise worth more than a new standby.
+        let is_standby = |tasks: &Tasks| tasks.standby.contains(subtopology, *partition);
+        let was_standby = |id: &MemberId| spec_of(id).target.as_ref().is_some_and(is_standby);
+        let keeps_copy = was_standby(away) && process_of(away) != process_of(receiver);
+        let standbys = holders.iter().filter(|id| keeps_copy && assignment.get(**id).is_some_and(is_standby));
+        let of_receiver = holders.iter().find(|id| process_of(id) == process_of(receiver));
         let mut takes_standby = false;
-        if let Some(holder) = holders.iter().find(|id| process_of(id) == process_of(receiver)) {
+        if let Some(holder) = of_receiver.or_else(|| standbys.min_by_key(|id| was_standby(id))) {
             takes_standby = tasks_of(assignment, holder).standby.remove(subtopology, *partition);
             tasks_of(assignment, holder).warmup.remove(subtopology, *partition);
         }
