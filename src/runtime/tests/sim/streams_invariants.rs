@@ -34,6 +34,8 @@ pub(super) struct StreamsChecker {
     /// Whether the config allowed topology changes after the previous batch.
     was_updatable: bool,
     copies: Copies,
+    /// Whether standbys are dropped after a restart, when the broker no longer knows which have caught up.
+    drops_standbys_blindly: bool,
 }
 
 struct StoredTopology {
@@ -68,6 +70,7 @@ impl StreamsChecker {
             epoch: 0,
             was_updatable: false,
             copies: Copies::default(),
+            drops_standbys_blindly: false,
         }
     }
 
@@ -80,7 +83,8 @@ impl StreamsChecker {
         }
         assert!(!has_changed || is_updatable || self.was_updatable, "{} must reject topology changes", self.group);
         self.was_updatable = is_updatable;
-        if !has_changed {
+        self.drops_standbys_blindly &= self.copies.has_excess_standbys;
+        if !has_changed && !self.drops_standbys_blindly {
             self.copies.check_kept(engine, &self.group, &ctx.applications[&self.group], ctx.now, &mut ctx.coverage);
         }
         self.check_group(engine, ctx);
@@ -158,6 +162,7 @@ impl StreamsChecker {
         self.live_members = members.iter().filter(|member| member.epoch >= 0).map(|member| member.id.clone()).collect();
         self.epoch = group.map_or(0, |group| group.epochs().0);
         self.was_updatable = ctx.applications[&self.group].is_updatable(&self.group, engine.image());
+        self.drops_standbys_blindly = true;
         self.check_group(engine, ctx);
     }
 

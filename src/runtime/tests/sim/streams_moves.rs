@@ -26,6 +26,8 @@ pub(super) struct Copies {
     counts: BTreeMap<WorkUnit, usize>,
     /// The tasks whose active replica has caught up, with its process.
     running: BTreeMap<WorkUnit, String>,
+    /// Whether a task has more standbys than are configured, so that the next assignment drops one.
+    pub(super) has_excess_standbys: bool,
 }
 
 fn units(tasks: &TaskSet) -> impl Iterator<Item = WorkUnit> {
@@ -90,7 +92,12 @@ impl Copies {
         let is_highly_available = config.streams_assignor_name.as_deref() == Some(HIGHLY_AVAILABLE);
         // Tasks come and go with the topics.
         let must_keep = can_warm_up && is_highly_available && group.has_tasks(engine.image());
-        let mut copies = Self { config: must_keep.then_some(config), ..Self::default() };
+        let mut standby_counts: BTreeMap<WorkUnit, i32> = BTreeMap::new();
+        for task in members.iter().flat_map(|member| units(&member.target.standby)) {
+            *standby_counts.entry(task).or_default() += 1;
+        }
+        let has_excess_standbys = standby_counts.values().any(|count| *count > config.streams_num_standby_replicas);
+        let mut copies = Self { config: must_keep.then_some(config), has_excess_standbys, ..Self::default() };
         for member in &members {
             copies.members.insert(member.id.clone());
             for task in units(&member.target.active).filter(|task| is_copy(member, task)) {
