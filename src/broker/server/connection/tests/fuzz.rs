@@ -141,9 +141,8 @@ async fn long_pipeline_gets_its_responses_in_order() {
     let Fixture { shared, inbox, stop, .. } = Fixture::new();
     let runtime = spawn_mock_runtime(inbox, heartbeat_reply);
     let (client_end, server_end) = tokio::io::duplex(4096);
-    tokio::spawn(
-        Connection::new(server_end, shared, crate::server::testing::endpoint(), "/127.0.0.1".into(), stop).run(),
-    );
+    let endpoint = crate::server::testing::endpoint();
+    tokio::spawn(Connection::new(server_end, shared, endpoint, "/127.0.0.1".into(), stop.clone()).run());
     let mut client = Client::over(client_end);
     let mut expected_epoch = 0;
     for epoch in 0..700 {
@@ -155,6 +154,7 @@ async fn long_pipeline_gets_its_responses_in_order() {
             }
         }
     }
+    stop.cancel();
     drop(client);
     runtime.await.unwrap();
 }

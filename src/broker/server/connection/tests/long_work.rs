@@ -57,6 +57,9 @@ async fn is_long_produce(fixture: &mut Fixture, topic: &str, partitions: i32, ba
     for _ in 0..2 {
         client.receive().await.unwrap();
     }
+    drop(client);
+    let closed = fixture.inbox.next().await;
+    assert!(matches!(closed[0].input(), Input::Coordinator(coordinator::Input::ConnectionClosed(_))));
     is_long
 }
 
