@@ -36,6 +36,8 @@ test('shows tasks moving to a second instance and their restore progress', async
     'group.streams.min.task.offset.interval.ms': 100,
     'group.streams.task.offset.interval.ms': 500,
     'group.streams.num.standby.replicas': 1,
+    // The default assignor would not let an active task restore.
+    'group.streams.assignor': 'sticky',
   });
   startInstance(context, bootstrap, 'shop-1');
   context.after(stop);
