@@ -1,7 +1,7 @@
 //! `streamkeeper explain`: prints a running broker's explanation of a group, or waits for the group to reach a state.
 
 use std::fmt::Display;
-use std::io::{self, IsTerminal};
+use std::io;
 use std::time::Duration;
 
 use clap::Args;
@@ -51,7 +51,7 @@ pub(super) struct ExplainArguments {
     output: Output,
 }
 
-/// An error of the `explain` or `top` command.
+/// An error of the `explain`, `history` or `top` command.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ExplainError {
     #[error(transparent)]
@@ -87,24 +87,8 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
     if status != StatusCode::OK {
         return Err(ExplainError::Server(String::from_utf8_lossy(&body).trim().to_owned()));
     }
-    let explanation: Explanation = parse_response(arguments, &body)?;
-    print_result(arguments, explanation, &body)?;
-    // Scripts rely on the sections of the explanation.
-    if matches!(arguments.output, Output::Text) && io::stdout().is_terminal() {
-        print_lag(arguments, &credentials, &format!("/groups/{group}/wait?for=caught-up&timeout_ms=0"))?;
-    }
-    Ok(())
-}
-
-fn print_lag(arguments: &ExplainArguments, credentials: &http::Credentials, path: &str) -> Result<(), ExplainError> {
-    let (status, body) = http::get(&arguments.http, credentials, path, TIMEOUT)?;
-    let lag = match status {
-        StatusCode::OK => Some("No records follow the committed offsets.".to_owned()),
-        StatusCode::REQUEST_TIMEOUT => parse_response::<WaitResponse>(arguments, &body)?.reason,
-        // A gateway has no records.
-        _ => None,
-    };
-    Ok(print(format_args!("\nLag:\n  {}\n", lag.as_deref().unwrap_or("See `streamkeeper groups describe`.")))?)
+    let explanation: Explanation = parse_response(&arguments.http, &body)?;
+    print_result(arguments, explanation, &body)
 }
 
 fn print_result(arguments: &ExplainArguments, text: impl Display, json: &[u8]) -> Result<(), ExplainError> {
@@ -119,7 +103,7 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
     let group = printable(group);
     let path = format!("{path}&timeout_ms={}", timeout.as_millis());
     let (status, body) = http::get(http, &arguments.access.read()?, &path, timeout.saturating_add(TIMEOUT))?;
-    let response: WaitResponse = parse_response(arguments, &body)?;
+    let response: WaitResponse = parse_response(&arguments.http, &body)?;
     match response {
         WaitResponse { state: Some(state), members: Some(members), nearest, .. } if status == StatusCode::OK => {
             if state == ClassicGroupState::Dead.name() {
@@ -133,7 +117,7 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
     }
 }
 
-fn parse_response<T: DeserializeOwned>(arguments: &ExplainArguments, body: &[u8]) -> Result<T, RequestFailed> {
-    let invalid = |error: serde_json::Error| RequestFailed::new(&arguments.http, &format!("invalid response: {error}"));
+pub(super) fn parse_response<T: DeserializeOwned>(address: &http::Endpoint, body: &[u8]) -> Result<T, RequestFailed> {
+    let invalid = |error: serde_json::Error| RequestFailed::new(address, &format!("invalid response: {error}"));
     http::printable_from_json(body).map_err(invalid)
 }

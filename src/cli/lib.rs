@@ -16,6 +16,7 @@ mod explain;
 mod gateway;
 mod health;
 mod help;
+mod history;
 mod http;
 mod logging;
 mod notify;
@@ -64,8 +65,10 @@ enum Command {
     CopySchemas(copy_schemas::CopySchemasArguments),
     /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
     Gateway(gateway::GatewayArguments),
-    /// Explain a group's state, what it is waiting for, and its assignment. On a terminal, also explain its lag.
+    /// Explain a group's state, what it is waiting for, why it lags, and its assignment.
     Explain(explain::ExplainArguments),
+    /// Show who changed what, and what happened in the groups, also before a restart.
+    History(history::HistoryArguments),
     /// Monitor groups, their lag and their tasks.
     ///
     /// The figures are sampled, so they can be a few seconds old, or more with many groups. `groups describe` reads the
@@ -135,6 +138,7 @@ fn run() -> ExitCode {
         Command::Demo(arguments) => exit_code(demo::run(&arguments)),
         Command::CopySchemas(arguments) => exit_code(copy_schemas::run(&arguments)),
         Command::Gateway(arguments) => exit_code(gateway::run(arguments)),
+        Command::History(arguments) => exit_code(history::run(&arguments)),
         Command::Explain(arguments) => exit_code(explain::run(&arguments)),
         Command::Top(arguments) => exit_code(top::run(arguments)),
         Command::Health(arguments) => exit_code(health::run(arguments)),

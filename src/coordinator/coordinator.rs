@@ -217,6 +217,8 @@ impl Coordinator {
             client_host: Arc::clone(&self.client_host),
             authorizer: Authorizer::default(),
             connection: None,
+            principal: None,
+            may_reset_offsets: false,
             request,
         };
         slot.submit(|to| to_input(context(to))).await.map_err(to_error)

@@ -22,6 +22,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::backup::Backups;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
+use super::history::History;
 use super::turn::{Turn, Turns};
 use super::{BusyTime, Call, Durability, Expiry, Input, Reply, Slowness, Status, Unavailable};
 
@@ -90,6 +91,8 @@ pub(super) struct Shared {
     pub(super) backups: Option<Arc<Backups>>,
     /// `None` if the runtime has no data directory.
     pub(super) disk: Option<Arc<DiskMonitor>>,
+    /// `None` if the runtime has no data directory.
+    pub(super) history: Option<Arc<History>>,
 }
 
 impl Handle {
@@ -133,6 +136,11 @@ impl Handle {
     /// [`Unavailable`] if the runtime has stopped.
     pub async fn expire_now(&self, timer: Expiry) -> Result<bool, Unavailable> {
         self.call(|to| Call::expire_now(to, timer)).await
+    }
+
+    /// The history, unless the runtime has no data directory.
+    pub fn history(&self) -> Option<Arc<History>> {
+        self.shared.history.clone()
     }
 
     /// The latest durable metadata image.
@@ -382,6 +390,7 @@ impl Shared {
             durability: Durability::Synced,
             backups: None,
             disk: None,
+            history: None,
             retention_trigger: mpsc::channel(1).0,
             compaction_trigger: mpsc::channel(1).0,
             offsets_topic_readers: mpsc::channel(1).0,

@@ -20,6 +20,7 @@
 //! - `recovery`: loading a data directory, at startup and for the offline commands.
 //! - `lost_writes` and `successor`: precautions for clients that remember changes which the data lacks.
 //! - `offline`: the commands for a stopped broker's data directory.
+//! - `events` and `history`: what the log says about each change, and the files that keep it.
 //! - `metrics`: the definitions of all Prometheus metrics.
 //!
 //! In addition, `assignments` runs slow task assignors on separate threads, and `remote` is the gateway's diskless
@@ -47,6 +48,7 @@ mod events;
 mod failures;
 mod gauges;
 mod handle;
+pub mod history;
 mod lost_writes;
 mod maintenance;
 pub mod metrics;
@@ -149,6 +151,8 @@ pub struct LoadedRuntime {
     opened: OpenedDataDir,
     options: Options,
     disk: Arc<dyn Disk>,
+    /// False on a simulated disk.
+    keeps_history: bool,
 }
 
 impl Runtime {
@@ -160,7 +164,7 @@ impl Runtime {
     pub fn load(options: &Options) -> Result<LoadedRuntime, OpenError> {
         let loaded = LoadedRuntime::load(options, Arc::new(options.durability.disk()))?;
         origin::renew(&*loaded.disk, &options.data_dir, loaded.opened.recovered.journal.sync_marker_path())?;
-        Ok(loaded)
+        Ok(LoadedRuntime { keeps_history: true, ..loaded })
     }
 }
 
@@ -176,7 +180,7 @@ impl LoadedRuntime {
         opened.recovered.check_for_copy(&options)?;
         opened.recovered.prepare_to_serve(&mut options)?;
         opened.recovered.engine.env.retention_hold_end = backup::resume_retention_hold(&options);
-        Ok(Self { opened, options, disk })
+        Ok(Self { opened, options, disk, keeps_history: false })
     }
 
     /// Assigns these ids to the topics that are later created under these names. Only valid for an empty data
@@ -188,7 +192,7 @@ impl LoadedRuntime {
     /// Starts the tasks and threads. Must be called within a tokio runtime.
     #[allow(clippy::too_many_lines, reason = "the wiring is easier to follow in one function")]
     pub fn start(self) -> Runtime {
-        let Self { opened, options, disk } = self;
+        let Self { opened, options, disk, keeps_history } = self;
         let OpenedDataDir { dir, mut recovered } = opened;
 
         // The state that the threads share.
@@ -200,6 +204,7 @@ impl LoadedRuntime {
             Arc::clone(&options.metrics),
         );
         let space = Arc::new(space);
+        let history = keeps_history.then(|| Arc::new(history::History::start(&options)));
         let memory = recovered.memory;
         options.metrics.memory.observe(&memory);
         let progress = Arc::new(progress::Progress::new(recovered.engine.last_lsn()));
@@ -258,6 +263,7 @@ impl LoadedRuntime {
             status: status.clone(),
             durability: options.durability,
             loss_marker: recovered.loss_marker,
+            history: history.clone(),
             crashed: Arc::clone(&crashed),
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
@@ -311,6 +317,7 @@ impl LoadedRuntime {
             durability: options.durability,
             backups: Some(Arc::new(backups)),
             disk: Some(Arc::clone(&space)),
+            history,
         };
         let sequencer_task = panics::spawn_task("sequencer", &status, sequencer.run());
         // Every thread that writes shares the directory lock, so the lock is held even after the `Runtime` is dropped.

@@ -154,6 +154,7 @@ impl Loaded {
             status: status.clone(),
             durability: options.durability,
             loss_marker: recovered.loss_marker,
+            history: None,
             crashed: Arc::new(AtomicBool::new(false)),
             space: Arc::clone(&disk_monitor),
             metrics: Arc::clone(metrics),

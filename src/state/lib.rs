@@ -51,7 +51,7 @@ pub use timers::Timers;
 
 use streamkeeper_base::config::Config;
 use streamkeeper_base::memory::{StateKind, StateShare};
-use streamkeeper_base::types::{Authorizer, Lsn, MetadataImage, Rng, TimestampMs};
+use streamkeeper_base::types::{Authorizer, Lsn, MetadataImage, Principal, Rng, TimestampMs};
 
 /// A deterministic state machine. The implementing type is its hard state.
 pub trait StateMachine: Default {
@@ -183,6 +183,11 @@ pub struct RequestContext<R> {
     pub authorizer: Authorizer,
     /// The connection that the request came on, if the state machines will learn that its client has closed it.
     pub connection: Option<ConnectionId>,
+    /// The principal of a client's connection.
+    pub principal: Option<Principal>,
+    /// Whether a commit may be an administrator's: it is the first on its connection, or that connection has described
+    /// a group. The request alone looks like a commit of a consumer that assigns its own partitions.
+    pub may_reset_offsets: bool,
     /// The request itself.
     pub request: R,
 }

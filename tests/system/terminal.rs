@@ -102,11 +102,9 @@ async fn only_a_terminal_gets_confirmations_and_tips() {
     let server = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders").start();
     let steps = [
         ("produce ordrs -b $1 </dev/null", "(did you mean orders?)"),
-        ("explain billing --http $2", "No records follow the committed offsets."),
         ("consume orders -g billing -b $1", "No new records for this member"),
         ("groups reset-offsets billing --to-earliest --dry-run -b $1", "Dry run: nothing was changed."),
         ("groups reset-offsets billing --to-earliest --execute -b $1", "These offsets were set."),
-        ("explain billing --http $2", "orders-0 (committed offset 0, end offset 1). The group has no members"),
         ("topics delete orders --if-exists -b $1", "Deleted topic orders."),
     ];
     let arguments = [BINARY, server.bootstrap(), server.http()];

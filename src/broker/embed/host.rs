@@ -476,6 +476,8 @@ async fn allocate_producer_id(handle: &Handle) -> Option<i64> {
         client_host: "".into(),
         authorizer: Authorizer::default(),
         connection: None,
+        principal: None,
+        may_reset_offsets: false,
         request,
     };
     let slot = handle.reserve().await.ok()?;

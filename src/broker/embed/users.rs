@@ -78,6 +78,8 @@ async fn create(handle: &Handle, name: &str, password: &str) -> Result<(), Strin
         client_host: "".into(),
         authorizer: Authorizer::default(),
         connection: None,
+        principal: None,
+        may_reset_offsets: false,
         request,
     };
     let slot = handle.reserve().await.map_err(|error| error.to_string())?;

@@ -119,6 +119,8 @@ async fn expire_groups(gateway: Arc<ActiveGateway>) {
                 client_host: Arc::default(),
                 authorizer: Authorizer::default(),
                 connection: None,
+                principal: None,
+                may_reset_offsets: false,
                 request,
             };
             // If a group has gained members since the inventory was taken, the coordinator rejects its deletion.

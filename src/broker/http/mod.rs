@@ -20,6 +20,7 @@ mod call;
 pub(crate) mod control;
 mod control_error;
 pub mod explain;
+pub mod history;
 mod hosts;
 mod members;
 mod offsets_topic;

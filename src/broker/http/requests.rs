@@ -27,7 +27,17 @@ pub(super) async fn submit<R>(
     let client_id = "streamkeeper".into();
     let client_host = "".into();
     let authorizer = Authorizer::default();
-    let context = |to| RequestContext { to, version, client_id, client_host, authorizer, connection: None, request };
+    let context = |to| RequestContext {
+        to,
+        version,
+        client_id,
+        client_host,
+        authorizer,
+        connection: None,
+        principal: None,
+        may_reset_offsets: true,
+        request,
+    };
     let slot = handle.reserve().await?;
     slot.submit(|to| input(context(to))).await
 }

@@ -7,7 +7,7 @@ use streamkeeper_runtime::metrics::StateNames;
 
 use super::GATEWAY_ON_STANDBY;
 use super::call::Call;
-use super::explain::{ExplainError, explain};
+use super::explain::report::{ExplainError, explain};
 use super::parameters::{GROUP, Parameter, ParameterValue};
 use super::responses::{HttpError, HttpResponse, HttpResult, ok, text, with_content_type};
 use crate::server::limits::{configured_max, limit_reached};

@@ -1,6 +1,7 @@
 //! The server state and client identity available to request handlers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use streamkeeper_base::types::{Authorizer, Principal, TimestampMs};
 use streamkeeper_protocol::StrBytes;
@@ -8,6 +9,7 @@ use streamkeeper_runtime::Handle;
 use streamkeeper_state::{ConnectionId, ReplyTo, RequestContext};
 use tokio_util::sync::CancellationToken;
 
+use super::hindrances::{Hindrance, Reason};
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
@@ -37,6 +39,8 @@ pub(super) struct Context {
     /// The authenticated principal.
     pub(super) principal: Principal,
     pub(super) connection: ConnectionId,
+    /// See [`RequestContext::may_reset_offsets`].
+    pub(super) may_reset_offsets: bool,
     /// Closes the connection's share sessions when the connection closes.
     pub(super) share_connection: Arc<ShareConnection>,
     /// The connection's last Metadata request for a missing topic.
@@ -72,6 +76,7 @@ impl Context {
             client_host,
             principal: Principal::default(),
             connection: next_connection_id(),
+            may_reset_offsets: true,
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             fetcher: Arc::default(),
@@ -85,6 +90,13 @@ impl Context {
     /// Identifies the client across its connections.
     pub(super) fn client_hash(&self) -> u64 {
         client_hash((&self.client_host, self.principal.as_str(), &self.client_id))
+    }
+
+    /// Records that this client is held up from now on, for `length`.
+    pub(super) fn record_hindrance(&self, reason: Reason, length: Duration) {
+        let (client_id, host) = (self.client_id.to_string(), self.client_host.trim_start_matches('/').to_owned());
+        let hindrance = Hindrance { reason, client_id, host, principal: self.principal.clone() };
+        self.shared.registry.hindrances.record(hindrance, self.handle().now(), length, self.handle().access().lsn);
     }
 
     /// Logs why this client was rejected.
@@ -148,6 +160,8 @@ impl Context {
             client_host: Arc::clone(&self.client_host),
             authorizer: self.authorizer(),
             connection: Some(self.connection),
+            principal: Some(self.principal.clone()),
+            may_reset_offsets: self.may_reset_offsets,
             request,
         }
     }

@@ -26,6 +26,7 @@ mod dispatch;
 mod fetch_memory;
 mod frames;
 mod handlers;
+pub(crate) mod hindrances;
 mod lifecycle;
 pub(crate) mod limits;
 mod listener;

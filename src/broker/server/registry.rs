@@ -1,5 +1,5 @@
 //! The registry of open connections, which lets tests disconnect clients. It also holds the recent producers and
-//! fetches, and the lookups of missing topics.
+//! fetches, the lookups of missing topics, and the clients that were denied or throttled.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::hindrances::Hindrances;
 use super::lookups::Lookups;
 use super::recent_fetches::RecentFetches;
 use super::recent_producers::RecentProducers;
@@ -17,6 +18,7 @@ pub(crate) struct ConnectionRegistry {
     pub(crate) producers: RecentProducers,
     pub(crate) fetches: Arc<RecentFetches>,
     pub(crate) lookups: Lookups,
+    pub(crate) hindrances: Hindrances,
 }
 
 #[derive(Debug, Default)]

@@ -61,7 +61,9 @@ pub(super) fn render(words: &[String], is_long: bool) -> String {
 /// Says what replaces `--bootstrap-server` in a command that is not a Kafka client.
 pub(super) fn add_address_tip(error: &mut clap::Error, command: &str) {
     let tip = match command {
-        "explain" | "top" | "health" => "use --http with the broker's HTTP address, which `serve` prints at startup",
+        "explain" | "history" | "top" | "health" => {
+            "use --http with the broker's HTTP address, which `serve` prints at startup"
+        }
         "backup" => "use --data-dir for a broker on this host, or --http for one on another host",
         "serve" => "use --listen to set the broker's address",
         "gateway" => "use --upstream for the cluster's address",

@@ -184,6 +184,10 @@ const MONITORING: &[Page] = &[
         ("Wait until it has no lag, or fail with the reason", "billing --wait caught-up --timeout 5s"),
         ("Wait in a script until it has two members", "billing --wait stable --members 2"),
     ]),
+    page("history", "Show who changed what, and what happened in the groups").examples(&[
+        ("Find out who deleted a topic", "--topic orders"),
+        ("Show a group's members, task moves and offset resets of last night", "--group billing --since 12h"),
+    ]),
     page("top", "Monitor groups, their lag and their tasks")
         .examples(&[("Watch the groups with the most lag", "--sort lag"), ("Print one group", "billing --once")]),
     page("health", "Check whether a broker or gateway is ready").examples(&[("Check the broker on this host", "")]),

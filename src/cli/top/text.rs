@@ -95,6 +95,9 @@ fn push_group(out: &mut Lines, group: &GroupView) {
     for line in explanation.warnings.iter().cloned().chain(waits).chain(explanation.refused_join.clone()) {
         out.push(Style::Warning, &line);
     }
+    for line in &explanation.lag {
+        out.push(Style::Plain, &format!("Lag in {line}"));
+    }
     let members = pluralize(summary.members, "member");
     let excluded = match group.uncommitted_partitions {
         0 => String::new(),

@@ -37,6 +37,7 @@ use super::engine::LogUpdate;
 use super::engine::inputs::{Outcome, Pause};
 use super::progress::{NO_DUMP, Progress};
 use super::{Durability, Failure, Status, Unavailable};
+use crate::history::{self, History};
 use crate::metrics::Metrics;
 use appender::Appender;
 use staged::{StagedBatches, SyncJob};
@@ -55,6 +56,8 @@ pub(super) struct CommitBatch {
     pub(super) replies: Vec<(oneshot::Sender<Outcome>, Outcome)>,
     /// The updates to publish to log readers once the entries are durable.
     pub(super) log_updates: Vec<LogUpdate>,
+    /// The events to add to the history once the entries are durable.
+    pub(super) events: Vec<history::Event>,
     /// The new metadata image, if it changed.
     pub(super) image: Option<Arc<MetadataImage>>,
     /// The new ACLs, credentials and quotas, if they changed.
@@ -91,6 +94,7 @@ impl CommitBatch {
             self.memory.extend(next.memory);
             self.replies.extend(next.replies);
             self.log_updates.extend(next.log_updates);
+            self.events.extend(next.events);
             self.rolls.extend(next.rolls);
             self.image = next.image.or(self.image);
             self.access = next.access.or(self.access);
@@ -112,6 +116,7 @@ impl CommitBatch {
         self.entries.is_empty()
             && self.replies.is_empty()
             && self.log_updates.is_empty()
+            && self.events.is_empty()
             && self.image.is_none()
             && self.access.is_none()
             && self.registry.is_none()
@@ -169,6 +174,8 @@ pub(super) struct Committer {
     pub(super) durability: Durability,
     /// Present with relaxed durability.
     pub(super) loss_marker: Option<LossMarker>,
+    /// `None` on a simulated disk.
+    pub(super) history: Option<Arc<History>>,
     /// Set to simulate a crash: the committer exits without writing the queued batches.
     pub(super) crashed: Arc<AtomicBool>,
     pub(super) space: Arc<DiskMonitor>,
@@ -197,6 +204,8 @@ impl Committer {
         }
         if let Err(failure) = self.remove_loss_marker() {
             self.fail(CommitBatch::default(), failure);
+        } else if let Some(history) = &self.history {
+            history.stop();
         }
     }
 
@@ -264,6 +273,10 @@ impl Committer {
         let pause = batch.pause.take();
         if let Err(failure) = self.write(&batch) {
             return Err(Box::new((batch, failure)));
+        }
+
+        if let Some(history) = &self.history {
+            history.append(&batch.events);
         }
 
         let last_lsn = batch.entries.last().map(|entry| entry.lsn);

@@ -41,6 +41,8 @@ use streamkeeper_storage::journal::{Entry, Item};
 use streamkeeper_storage::log::{AbortedTxn, Logs};
 
 use super::disk_space::LowDiskSpace;
+use super::events::Events;
+use super::events::groups::GroupChanges;
 use super::{Expiry, Input, Reply, Unavailable, events, persist};
 use entry::Rejection;
 use inputs::Pause;
@@ -99,6 +101,8 @@ pub(crate) struct Step {
     pub(crate) pause: Option<Pause>,
     /// Set if the input is known to have left all group state and counters unchanged.
     pub(crate) is_inert: bool,
+    /// What the log has said about this input, for the history.
+    pub(crate) events: Events,
     /// Set if this input made a group stable.
     pub(crate) stabilized: Option<coordinator::unstable::Stabilized>,
 }
@@ -248,7 +252,8 @@ impl Engine {
     pub(crate) fn step(&mut self, input: Input, caller: Option<ReplyTo>) -> Step {
         let mut step = Step::default();
         let Some(input) = self.admit(input, caller, &mut step) else { return step };
-        let _requester = events::enter_request_span(&input);
+        step.events = Events::of(&input, self.env.wall());
+        let _requester = step.events.enter_span();
         match input {
             Input::Coordinator(input) => self.step_coordinator(input, caller, &mut step),
             Input::Access(input) => self.step_access(input, caller, &mut step),
@@ -291,7 +296,13 @@ impl Engine {
     /// Processes an input for the partition state. If it deletes records, `reason` is logged as the cause.
     fn step_partitions(&mut self, input: partitions::Input, reason: &str, caller: Option<ReplyTo>, step: &mut Step) {
         if let Some(decision) = decide(&mut self.partitions, &mut self.env, input, caller, step) {
-            events::log_deleted_records(&self.env.image, &self.partitions.hard, &decision.records, reason);
+            events::log_deleted_records(
+                &mut step.events,
+                &self.env.image,
+                &self.partitions.hard,
+                &decision.records,
+                reason,
+            );
             self.apply_partitions(decision, Vec::new(), step);
         }
     }
@@ -310,7 +321,7 @@ impl Engine {
             return;
         };
         if let Some(reason) = abort_reason {
-            events::log_transactions(&decision, reason);
+            events::log_transactions(&mut step.events, &decision, reason);
         }
         self.apply_txn(decision, items, caller, step);
     }
@@ -388,10 +399,20 @@ impl Engine {
             // A warm-up can catch up without changing the assignment.
             let has_warmed_up = self.coordinator.soft.meters().streams_warmups != warmups_before;
             step.is_inert = changes_only_by_records && decision.records.is_empty() && !has_warmed_up;
+            if step.events.is_requested() {
+                let share_progress = |group: &GroupId| self.share_progress(group);
+                events::offsets::log_resets(
+                    &mut step.events,
+                    &self.coordinator.hard,
+                    &self.env.image,
+                    &decision,
+                    share_progress,
+                );
+            }
             if origin.is_routine(&decision.records) {
                 self.apply_coordinator(decision, items, step);
             } else {
-                origin.log_deletions(&decision.records);
+                origin.log_deletions(&mut step.events, &decision.records);
                 self.apply_and_log_group_changes(decision, items, group.as_ref(), step);
             }
         }
@@ -417,12 +438,10 @@ impl Engine {
             return;
         };
 
-        let type_before = self.coordinator.hard.type_of(group);
+        let changes =
+            GroupChanges::before(&self.coordinator.hard, &mut self.coordinator.soft, group, &decision.records);
         self.apply_coordinator(decision, items, step);
-        events::groups::log_type_change(group, type_before, self.coordinator.hard.type_of(group));
-        for history_entry in self.coordinator.soft.take_new_decisions(group) {
-            events::groups::log_rebalance(group, history_entry);
-        }
+        changes.log(&mut step.events, &self.coordinator.hard, &self.coordinator.soft, group);
     }
 
     fn explain(&mut self, to: ReplyTo, group: &GroupId, step: &mut Step) {
@@ -465,7 +484,7 @@ impl Engine {
                     step.next.push(Input::Transactions(transactions::Input::Abandoned { id, started_by }));
                 }
                 coordinator::Effect::LogTopologyChange { group, change } => {
-                    events::groups::log_topology_change(&group, &change);
+                    events::groups::log_topology_change(&mut step.events, &group, &change);
                 }
                 coordinator::Effect::ContinueRegexScan => {
                     step.later.push(Input::Coordinator(coordinator::Input::RegexScan));
@@ -485,7 +504,7 @@ impl Engine {
         let Some(items) = self.encode(items, rejection, step) else { return };
 
         for record in &decision.records {
-            events::admin::log_access(&self.access.hard, record);
+            events::admin::log_access(&mut step.events, &self.access.hard, record);
             self.access.hard.replay(lsn, record);
         }
         self.finish(items, decision.required_lsn, decision.replies, Reply::response, step);
@@ -513,7 +532,7 @@ impl Engine {
         self.env.image = Arc::default();
         let mut share_removals = Vec::new();
         for record in &decision.records {
-            events::admin::log_metadata(self.metadata.hard.image(), record);
+            events::admin::log_metadata(&mut step.events, self.metadata.hard.image(), record);
             self.metadata.hard.replay(lsn, record);
             if let metadata::Record::Topic { topic_id, value: None } = record {
                 self.partitions.hard.remove_topic(*topic_id);

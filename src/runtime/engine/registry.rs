@@ -19,7 +19,7 @@ impl Engine {
         let lsn = self.last_lsn.next();
         let mut items = Vec::with_capacity(decision.records.len());
         for record in &decision.records {
-            events::admin::log_registry(self.registry(), record);
+            events::admin::log_registry(&mut step.events, self.registry(), record);
             self.registry.hard.replay(lsn, record);
             items.push(persist::registry_item(lsn, record));
         }

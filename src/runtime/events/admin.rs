@@ -8,15 +8,15 @@ use streamkeeper_protocol::shortened;
 use streamkeeper_state::access::{self, AccessControl};
 use streamkeeper_state::metadata::{ConfigValue, Record, TopicValue};
 use streamkeeper_state::registry::{self, RegistryImage, SubjectConfigValue};
-use tracing::field::debug;
-use tracing::info;
+use tracing::field::{debug, display};
 
-use super::truncated;
+use super::event::event;
+use super::{Events, truncated};
 
 type Configs = BTreeMap<String, String>;
 
 /// Logs what `record` is about to change in `image`.
-pub(crate) fn log_metadata(image: &MetadataImage, record: &Record) {
+pub(crate) fn log_metadata(events: &mut Events, image: &MetadataImage, record: &Record) {
     let no_configs = Configs::new();
     let diff = |before: &Configs, after: Option<&ConfigValue>, keys| {
         config_changes(before, after.map_or(&no_configs, |value| &value.configs), keys)
@@ -24,39 +24,45 @@ pub(crate) fn log_metadata(image: &MetadataImage, record: &Record) {
     match record {
         // The leader epoch is already in the startup log line.
         Record::Cluster { .. } => {}
-        Record::Topic { topic_id, value } => log_topic(image, *topic_id, value.as_ref()),
+        Record::Topic { topic_id, value } => log_topic(events, image, *topic_id, value.as_ref()),
         Record::GroupConfig { group, value } => {
             let before = image.group_configs.get(group).map_or(&no_configs, |configs| &**configs);
             if let Some(changes) = diff(before, value.as_ref(), GROUP_KEYS) {
-                info!(group_id = truncated(group), changes, "group config changed");
+                event!(events, group_id = truncated(group), changes, "group config changed");
             }
         }
         Record::BrokerConfig { default, value } => {
             let (scope, before) =
                 if *default { ("cluster", &image.cluster_configs) } else { ("broker", &image.node_configs) };
             if let Some(changes) = diff(before, value.as_ref(), BROKER_KEYS) {
-                info!(scope, changes, "broker config changed");
+                event!(events, scope, changes, "broker config changed");
             }
         }
     }
 }
 
-fn log_topic(image: &MetadataImage, id: TopicId, after: Option<&TopicValue>) {
+fn log_topic(events: &mut Events, image: &MetadataImage, id: TopicId, after: Option<&TopicValue>) {
     match (image.topic_by_id(id), after) {
         (None, None) => {}
         (None, Some(after)) => {
-            // The closure formats the configs only if the line is logged.
-            let configs = || config_changes(&Configs::new(), &after.configs, TOPIC_KEYS);
-            info!(topic = &*after.name, %id, partitions = after.partition_count, configs = configs(), "topic created");
+            let configs = config_changes(&Configs::new(), &after.configs, TOPIC_KEYS);
+            event!(
+                events,
+                topic = &*after.name,
+                id = display(id),
+                partitions = after.partition_count,
+                configs,
+                "topic created"
+            );
         }
-        (Some(before), None) => info!(topic = &*before.name, %id, "topic deleted"),
+        (Some(before), None) => event!(events, topic = &*before.name, id = display(id), "topic deleted"),
         (Some(before), Some(after)) => {
             let topic = &*after.name;
             if before.partition_count != after.partition_count {
-                info!(topic, from = before.partition_count, to = after.partition_count, "partitions added");
+                event!(events, topic, from = before.partition_count, to = after.partition_count, "partitions added");
             }
             if let Some(changes) = config_changes(&before.configs, &after.configs, TOPIC_KEYS) {
-                info!(topic, changes, "topic config changed");
+                event!(events, topic, changes, "topic config changed");
             }
         }
     }
@@ -93,7 +99,7 @@ fn config_changes(before: &Configs, after: &Configs, keys: &[Key]) -> Option<Str
 }
 
 /// Logs what `record` is about to change in `image`.
-pub(crate) fn log_registry(image: &RegistryImage, record: &registry::Record) {
+pub(crate) fn log_registry(events: &mut Events, image: &RegistryImage, record: &registry::Record) {
     match record {
         registry::Record::SubjectVersion { subject, version, value } => {
             let change = match value {
@@ -101,7 +107,13 @@ pub(crate) fn log_registry(image: &RegistryImage, record: &registry::Record) {
                 Some(_) => "registered",
                 None => "deleted permanently",
             };
-            info!(subject = truncated(subject), version, id = value.map(|value| value.id), "schema {change}");
+            event!(
+                events,
+                subject = truncated(subject),
+                version = *version,
+                id = value.map(|value| value.id),
+                "schema {change}"
+            );
         }
         registry::Record::SubjectConfig { subject, value } => {
             let SubjectConfigValue { settings, mode } = &value.clone().unwrap_or_default();
@@ -112,41 +124,49 @@ pub(crate) fn log_registry(image: &RegistryImage, record: &registry::Record) {
             let compatibility = settings.compatibility.map(debug);
             let normalize = settings.normalize;
             let mode = mode.map(debug);
-            info!(subject = truncated(subject), compatibility, normalize, mode, "schema registry settings changed");
+            event!(
+                events,
+                subject = truncated(subject),
+                compatibility,
+                normalize,
+                mode,
+                "schema registry settings changed"
+            );
         }
         _ => {}
     }
 }
 
 /// Logs what `record` is about to change in `state`.
-pub(crate) fn log_access(state: &AccessControl, record: &access::Record) {
+pub(crate) fn log_access(events: &mut Events, state: &AccessControl, record: &access::Record) {
     match record {
         access::Record::Acl { id, value } => {
             let Some(acl) = value.as_ref().or_else(|| state.acl(*id)) else { return };
-            info!(
+            let change = if value.is_some() { "created" } else { "deleted" };
+            event!(
+                events,
                 principal = truncated(&acl.principal),
                 host = truncated(&acl.host),
-                permission = ?acl.permission_type,
-                operation = ?acl.operation,
-                resource = ?acl.resource_type,
-                pattern = ?acl.pattern_type,
+                permission = debug(acl.permission_type),
+                operation = debug(acl.operation),
+                resource = debug(acl.resource_type),
+                pattern = debug(acl.pattern_type),
                 name = truncated(&acl.resource_name),
-                "ACL {}",
-                if value.is_some() { "created" } else { "deleted" }
+                "ACL {change}"
             );
         }
         access::Record::ScramCredentials { user, value: Some(credentials) } if !credentials.is_empty() => {
-            info!(user = truncated(user), mechanisms = ?credentials.keys(), "SCRAM credentials changed");
+            event!(events, user = truncated(user), mechanisms = debug(credentials.keys()), "SCRAM credentials changed");
         }
         access::Record::ScramCredentials { user, .. } => {
-            info!(user = truncated(user), "SCRAM credentials deleted");
+            event!(events, user = truncated(user), "SCRAM credentials deleted");
         }
         access::Record::ClientQuota { value: Some(value), .. } => {
-            info!(entity = ?value.entity, quotas = ?value.quotas, "client quotas changed");
+            event!(events, entity = debug(&value.entity), quotas = debug(&value.quotas), "client quotas changed");
         }
         access::Record::ClientQuota { id, value: None } => {
             if let Some(entity) = state.quota_entity(*id) {
-                info!(?entity, "client quotas deleted");
+                event!(events, entity = debug(entity), "client quotas deleted");
             }
         }
     }

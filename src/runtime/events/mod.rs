@@ -1,53 +1,84 @@
-//! Logs state changes: one INFO line for each change that an operator would look for after an incident.
+//! One event for each change that an operator would look for after an incident. It is an INFO line in the log, and an
+//! entry in the history.
 //!
 //! The engine derives the lines from the decisions it applies, so the state machines do no logging and recovery does
-//! not repeat the lines. Appends, offset commits and transactions ended by their producer are not logged.
+//! not repeat the lines. Appends, consumers' commits and transactions ended by their producer are not logged.
 //! Client-supplied text appears only in string or `Debug` fields, which the `tracing` subscriber quotes and escapes.
 
 pub(super) mod admin;
+mod event;
 pub(super) mod groups;
+pub(super) mod offsets;
 
-use streamkeeper_base::types::MetadataImage;
+use streamkeeper_base::types::{MetadataImage, Principal, TimestampMs};
 use streamkeeper_state::partitions::{self, PartitionStates};
 use streamkeeper_state::transactions::{self, TransactionCoordinator};
 use streamkeeper_state::{Decision, RequestContext, access, coordinator, metadata};
 use tracing::span::EnteredSpan;
-use tracing::{debug, info, info_span};
+use tracing::{debug, info_span};
 
 use super::Input;
+pub(crate) use event::Events;
+use event::event;
+pub use event::{Event, Requester};
 
 /// Maximum length of client-supplied text in a log line. Longer text is truncated.
 const TEXT_BYTES_MAX: usize = 256;
 
-fn truncated(text: &str) -> &str {
+pub(crate) fn truncated(text: &str) -> &str {
     text.get(..text.floor_char_boundary(TEXT_BYTES_MAX)).unwrap_or_default()
 }
 
-/// For an admin request, enters a span that adds the client id and host to the resulting log lines.
-pub(super) fn enter_request_span(input: &Input) -> Option<EnteredSpan> {
-    fn span<R>(context: &RequestContext<R>) -> EnteredSpan {
-        let client_id = truncated(&context.client_id);
-        let host = context.client_host.trim_start_matches('/');
-        info_span!("request", client_id, host).entered()
+impl Events {
+    /// Starts to collect the events of `input`.
+    pub(super) fn of(input: &Input, at_ms: TimestampMs) -> Self {
+        Self { at_ms, by: requester(input), list: Vec::new() }
+    }
+
+    /// Whether the input is an administrative request.
+    pub(super) fn is_requested(&self) -> bool {
+        self.by.is_some()
+    }
+
+    /// For an administrative request, enters a span that adds its sender to the log lines.
+    pub(super) fn enter_span(&self) -> Option<EnteredSpan> {
+        let Requester { principal, client_id, host } = self.by.as_ref()?;
+        Some(info_span!("request", principal, client_id, host).entered())
+    }
+}
+
+fn requester(input: &Input) -> Option<Requester> {
+    fn sender<R>(context: &RequestContext<R>) -> Requester {
+        let principal = context.principal.as_ref().filter(|principal| **principal != Principal::default());
+        Requester {
+            principal: principal.map(|principal| truncated(principal.as_str()).to_owned()),
+            client_id: truncated(&context.client_id).to_owned(),
+            host: context.client_host.trim_start_matches('/').to_owned(),
+        }
     }
     Some(match input {
-        Input::Metadata(metadata::Input::CreateTopics(context)) => span(context),
-        Input::Metadata(metadata::Input::DeleteTopics(context)) => span(context),
-        Input::Metadata(metadata::Input::CreatePartitions(context)) => span(context),
-        Input::Metadata(metadata::Input::IncrementalAlterConfigs(context)) => span(context),
-        Input::Metadata(metadata::Input::AlterConfigs(context)) => span(context),
-        Input::Access(access::Input::CreateAcls(context)) => span(context),
-        Input::Access(access::Input::DeleteAcls(context)) => span(context),
-        Input::Access(access::Input::AlterUserScramCredentials(context)) => span(context),
-        Input::Access(access::Input::AlterClientQuotas(context)) => span(context),
-        Input::Coordinator(coordinator::Input::DeleteGroups(context)) => span(context),
-        Input::Coordinator(coordinator::Input::OffsetDelete(context)) => span(context),
+        Input::Metadata(metadata::Input::CreateTopics(context)) => sender(context),
+        Input::Metadata(metadata::Input::DeleteTopics(context)) => sender(context),
+        Input::Metadata(metadata::Input::CreatePartitions(context)) => sender(context),
+        Input::Metadata(metadata::Input::IncrementalAlterConfigs(context)) => sender(context),
+        Input::Metadata(metadata::Input::AlterConfigs(context)) => sender(context),
+        Input::Access(access::Input::CreateAcls(context)) => sender(context),
+        Input::Access(access::Input::DeleteAcls(context)) => sender(context),
+        Input::Access(access::Input::AlterUserScramCredentials(context)) => sender(context),
+        Input::Access(access::Input::AlterClientQuotas(context)) => sender(context),
+        Input::Coordinator(coordinator::Input::DeleteGroups(context)) => sender(context),
+        Input::Coordinator(coordinator::Input::OffsetDelete(context)) => sender(context),
+        Input::Coordinator(coordinator::Input::DeleteShareGroupOffsets(context)) => sender(context),
+        Input::Coordinator(coordinator::Input::AlterShareGroupOffsets(context)) => sender(context),
+        Input::Coordinator(coordinator::Input::OffsetCommit(context)) if offsets::is_reset(context) => sender(context),
+        Input::Transactions(transactions::Input::InitProducerId(context)) => sender(context),
         _ => return None,
     })
 }
 
 /// Logs deleted records. `reason` names the cause of the new log start offset.
 pub(super) fn log_deleted_records(
+    events: &mut Events,
     image: &MetadataImage,
     states: &PartitionStates,
     records: &[partitions::Record],
@@ -63,7 +94,7 @@ pub(super) fn log_deleted_records(
         if topic.ends_with("-repartition") {
             debug!(topic, partition, from_offset, to_offset, reason, "records deleted");
         } else {
-            info!(topic, partition, from_offset, to_offset, reason, "records deleted");
+            event!(events, topic, partition, from_offset, to_offset, reason, "records deleted");
         }
     }
 }
@@ -85,14 +116,14 @@ pub(super) fn abort_reason(input: &transactions::Input) -> Option<&'static str> 
 }
 
 /// Logs forced aborts and expired transactional ids. `reason` is from [`abort_reason`].
-pub(super) fn log_transactions(decision: &Decision<TransactionCoordinator>, reason: &str) {
+pub(super) fn log_transactions(events: &mut Events, decision: &Decision<TransactionCoordinator>, reason: &str) {
     for record in &decision.records {
         let transactions::Record::TransactionalId { id, value } = record else { continue };
         let transactional_id = truncated(id);
         match (value, decision.effects.first()) {
-            (None, _) => info!(transactional_id, "transactional id expired"),
+            (None, _) => event!(events, transactional_id, "transactional id expired"),
             (Some(_), Some(ended)) => {
-                info!(transactional_id, producer_id = ended.producer_id.0, reason, "transaction aborted");
+                event!(events, transactional_id, producer_id = ended.producer_id.0, reason, "transaction aborted");
             }
             (Some(_), None) => {}
         }

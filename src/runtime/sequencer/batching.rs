@@ -469,6 +469,7 @@ impl Batcher {
         let deletions = step.log_updates.iter().filter(|update| matches!(update, LogUpdate::TopicDeleted(_)));
         self.deleted_topics += deletions.count();
         batch.log_updates.extend(step.log_updates);
+        batch.events.extend(step.events.list);
 
         let durable = Lsn(self.progress.durable_lsn.load(Ordering::Acquire));
         for mut reply in step.replies {

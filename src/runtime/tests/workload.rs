@@ -142,6 +142,8 @@ pub(super) fn context<R>(to: ReplyTo, version: i16, request: R) -> RequestContex
         client_host: Arc::from("/127.0.0.1"),
         authorizer: Authorizer::default(),
         connection: None,
+        principal: None,
+        may_reset_offsets: false,
         request,
     }
 }

@@ -119,6 +119,8 @@ impl Harness {
             client_host: "/127.0.0.1".into(),
             authorizer: Authorizer::default(),
             connection: self.connection,
+            principal: None,
+            may_reset_offsets: false,
             request,
         };
         (to, self.input(input(context)))

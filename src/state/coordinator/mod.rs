@@ -6,7 +6,7 @@
 //! `convert`.
 
 mod capacity;
-mod changes;
+pub mod changes;
 pub mod classic;
 pub mod consumer;
 mod convert;

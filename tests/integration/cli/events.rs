@@ -77,10 +77,11 @@ async fn changes_to_topics_configs_and_transactions_are_logged() {
     call!(client, DeleteTopics 5, message!(DeleteTopicsRequest { topic_names: vec!["orders".into()] }));
     expect![[r#"
         request{client_id="ops\n\u{1b}[2J" host="127.0.0.1"}: topic created topic="orders" partitions=1
+        request{client_id="ops" host="127.0.0.1"}: offsets set by a non-member group_id="billing" topic="orders" changes="partition 0 from none to 2"
         request{client_id="ops" host="127.0.0.1"}: topic config changed topic="orders" changes="retention.ms=100000"
         request{client_id="ops" host="127.0.0.1"}: broker config changed scope="cluster" changes="log.retention.ms=200000"
         request{client_id="ops" host="127.0.0.1"}: group config changed group_id="billing" changes="consumer.session.timeout.ms=50000"
-        transaction aborted transactional_id="payments" reason="producer initialized again"
+        request{client_id="streamkeeper" host="127.0.0.1"}: transaction aborted transactional_id="payments" reason="producer initialized again"
         transaction aborted transactional_id="payments" reason="transaction.timeout.ms exceeded"
         records deleted topic="orders" partition=0 from_offset=0 to_offset=9 reason="retention"
         request{client_id="ops" host="127.0.0.1"}: topic deleted topic="orders"
@@ -127,19 +128,20 @@ async fn changes_to_groups_of_every_type_are_logged() {
     call!(client, DeleteGroups 2, message!(DeleteGroupsRequest { groups_names: vec!["share".into()] }));
     expect![[r#"
         group created group_id="streams\r\n" group_type="streams"
-        member joined group_id="streams\r\n" epoch=2 member_id="m1"
+        member joined group_id="streams\r\n" epoch=2 member_id="m1" client_id="streamkeeper" host="127.0.0.1"
         group has a new assignment group_id="streams\r\n" epoch=2
-        member left group_id="streams\r\n" epoch=3 member_id="m1"
+        member got active tasks group_id="streams\r\n" member_id="m1" client_id="streamkeeper" host="127.0.0.1" tasks="0_0"
+        member left group_id="streams\r\n" epoch=3 member_id="m1" client_id="streamkeeper" host="127.0.0.1"
         group created group_id="consumer" group_type="consumer"
-        member joined group_id="consumer" epoch=2 member_id="m2"
+        member joined group_id="consumer" epoch=2 member_id="m2" client_id="app" host="127.0.0.1"
         group has a new assignment group_id="consumer" epoch=2
         group created group_id="share" group_type="share"
-        member joined group_id="share" epoch=2 member_id="m3"
+        member joined group_id="share" epoch=2 member_id="m3" client_id="app" host="127.0.0.1"
         group has a new assignment group_id="share" epoch=2
         group created group_id="classic" group_type="classic"
-        member joined group_id="classic" epoch=0 member_id="app"
-        member removed: its session timeout expired group_id="consumer" epoch=3 member_id="m2"
-        member removed: its session timeout expired group_id="share" epoch=3 member_id="m3"
+        member joined group_id="classic" epoch=0 member_id="app" client_id="app" host="127.0.0.1"
+        member removed: its session timeout expired group_id="consumer" epoch=3 member_id="m2" client_id="app" host="127.0.0.1"
+        member removed: its session timeout expired group_id="share" epoch=3 member_id="m3" client_id="app" host="127.0.0.1"
         member removed: its session timeout expired group_id="classic" epoch=1 member_id="app"
         request{client_id="app" host="127.0.0.1"}: group deleted group_id="share" reason="request"
         stopping

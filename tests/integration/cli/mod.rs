@@ -4,6 +4,7 @@
 mod addresses;
 #[cfg(unix)]
 mod backup;
+mod causes;
 #[cfg(unix)]
 mod chaos;
 mod command_tree;
@@ -16,6 +17,8 @@ mod diagnoses;
 mod events;
 mod explain;
 mod faults;
+#[cfg(unix)]
+mod history;
 mod http_access;
 #[cfg(target_os = "linux")]
 mod image;

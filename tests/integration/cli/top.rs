@@ -39,8 +39,9 @@ async fn piped_top_prints_everything_once_as_plain_text() {
     assert!(lines.len() == 4 + 202 && !list.contains('\x1b'), "{list}");
 
     Member::join(server.bootstrap(), "audit", "m", "orders").await;
-    expect![[r"
+    expect![[r#"
         audit (streams) is Stable. Its only member has all tasks.
+        Lag in orders-1 (committed offset 20, end offset 50) and others. The consumer has not fetched past these records on an open connection.
         1 member; lag 36
         The committed offset is beyond the log end in 1 partition.
 
@@ -53,7 +54,7 @@ async fn piped_top_prints_everything_once_as_plain_text() {
         orders          1      20   50   30  streamkeeper@127.0.0.1
         orders          0       4   10    6  streamkeeper@127.0.0.1
         orders          2      99    0    0  streamkeeper@127.0.0.1
-    "]]
+    "#]]
     .assert_eq(&top(server.http(), &["audit"]).expect("top succeeds"));
 
     // Partition 2 has no commit either, but it is empty.

@@ -37,7 +37,7 @@ async fn declared_topics_are_created_at_startup_and_existing_ones_are_unchanged(
             .start();
     let created = counts([("clicks", 4), ("orders", 6), ("payments", 2), ("table", 1)]);
     assert_eq!(topics(&server).await, created);
-    server.kill();
+    assert_eq!(server.terminate(), Some(0));
 
     let invalid_launcher = with_arguments(&["--topic", "more:2", "--topic", "wrong:1:cleanup.policy=shred"]);
     let error = expect_failure(&mut invalid_launcher.command());

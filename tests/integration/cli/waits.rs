@@ -107,7 +107,7 @@ async fn group_is_caught_up_when_no_readable_records_remain() {
     assert_eq!(
         timeout_reason(&server, caught_up),
         "billing has not caught up on partition orders-0 (committed offset 3, end offset 5). The group has no \
-         members. Its consumers may not be running, may be unable to join, or may use assign()."
+         members."
     );
     commit(0, 6).await;
     let reason = timeout_reason(&server, caught_up);
@@ -129,7 +129,7 @@ async fn group_is_caught_up_when_no_readable_records_remain() {
     assert_eq!(
         timeout_reason(&server, caught_up),
         "billing has not caught up on partition orders-0 (committed offset 5, end offset 8). The group has no \
-         members. Its consumers may not be running, may be unable to join, or may use assign()."
+         members."
     );
     assert_eq!(producer.end(false).await, 0);
     assert_eq!(http::json(server.http(), "GET", caught_up, ""), (200, reached.clone()));

@@ -275,13 +275,13 @@ async fn stable_group_with_an_overdue_member_needs_attention() {
 }
 
 #[tokio::test]
-async fn classic_member_with_a_long_heartbeat_interval_needs_no_attention() {
+async fn classic_member_needs_no_attention_for_two_thirds_of_its_session() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders:1");
     let server = launcher.argument("--test-control").start();
     let mut client = connect(server.bootstrap()).await;
     join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;
-    assert_eq!(http::json(server.http(), "POST", "/test/v1/clock", r#"{"advance_ms":41000}"#).0, 200);
+    assert_eq!(http::json(server.http(), "POST", "/test/v1/clock", r#"{"advance_ms":20000}"#).0, 200);
     // Wait for a sample from after the advance.
     join_consumer(&mut client, "modern", "m1", &["orders"], None).await;
     wait_until_flagged(&server, "modern", "1 member missed heartbeats").await;

@@ -347,6 +347,8 @@ async fn explain_other_group_types(api: &mut Api) {
     });
     assert_eq!(call!(client, ShareGroupHeartbeat 1, share).error_code, 0);
     api.get("/groups/share/explain");
+    assert!(api.get("/history?group=share")["events"].is_array());
+    api.expect(400, "GET /history?limit=0", &Value::Null);
 }
 
 fn back_up(api: &mut Api) {

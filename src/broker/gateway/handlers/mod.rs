@@ -179,6 +179,8 @@ impl<'a> Session<'a> {
             client_host,
             authorizer: Authorizer::default(),
             connection: Some(self.connection),
+            principal: None,
+            may_reset_offsets: false,
             request,
         }
     }

@@ -5,7 +5,9 @@
 
 mod commands;
 pub(super) mod diagnoses;
+pub(super) mod lag;
 mod messages;
+pub(super) mod report;
 mod tags;
 pub(super) mod warnings;
 
@@ -13,7 +15,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::commands::Commands;
+use self::commands::Commands;
 use streamkeeper_base::config::similar;
 use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::{GroupId, MetadataImage, TopicName};
@@ -25,11 +27,9 @@ use streamkeeper_state::coordinator::stats::{GroupDetails, GroupStats, StatsQuer
 use streamkeeper_state::coordinator::{self, GroupExplanation, GroupType};
 
 use self::diagnoses::Diagnosis;
-use super::call::Call;
 use super::requests::submit;
 use super::responses::HttpError;
 use super::sampler::query_stats;
-use crate::server::{Running, lookups};
 pub use messages::format_span;
 
 /// The first `ListGroups` version that filters by state.
@@ -51,7 +51,7 @@ pub struct Explanation {
     pub(crate) state: String,
     /// A sentence that explains the state.
     pub why: String,
-    /// Likely mistakes that the state does not show: missing topics, idle members, lag that keeps rising.
+    /// Problems that the state does not show, the gravest first.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub warnings: Vec<String>,
     /// The topology changes and the shutdown request of a streams group, with the steps that resolve them.
@@ -59,6 +59,9 @@ pub struct Explanation {
     pub(crate) diagnoses: Vec<Diagnosis>,
     /// What the group or its members are waiting for. Each entry completes the phrase "Waiting for".
     pub waits: Vec<String>,
+    /// Why records are unread, the cause with the most lag first.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub lag: Vec<String>,
     pub members: Vec<Member>,
     /// The task assignment of a streams group.
     pub(crate) tasks: Vec<AssignedTasks>,
@@ -71,6 +74,9 @@ pub struct Explanation {
     /// The most recent rejected join and its reason.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub refused_join: Option<String>,
+    /// The last changes that administrators made to the group's offsets and settings, newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub(crate) changes: Vec<String>,
     /// The most recent decisions, newest first.
     pub(crate) decisions: Vec<Decision>,
 }
@@ -158,17 +164,6 @@ pub(crate) struct Decision {
     pub(crate) text: String,
 }
 
-/// The reason a group cannot be explained.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum ExplainError {
-    /// The group does not exist. The message includes hints.
-    #[error("{0}")]
-    UnknownGroup(String),
-    /// The runtime did not reply.
-    #[error("cannot query the group: {0}")]
-    Unavailable(#[from] Unavailable),
-}
-
 /// Queries the coordinator for the state of a group.
 pub(super) async fn query_group(handle: &Handle, group: &str) -> Result<GroupExplanation, Unavailable> {
     let group = GroupId::from(group);
@@ -202,33 +197,6 @@ pub(super) async fn find_group(handle: &Handle, group: &str) -> Result<(GroupSta
 /// Builds the explanation, without warnings and diagnoses. Returns `None` if the group does not exist.
 pub(super) fn to_explanation(handle: &Handle, group: &str, explained: &GroupExplanation) -> Option<Explanation> {
     messages::explanation(group, explained, handle.now(), handle.wall())
-}
-
-/// Explains a group, including warnings and diagnoses.
-pub(super) async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<Explanation, ExplainError> {
-    let handle = &running.handle;
-    let ui = &call.context.ui;
-    let image = handle.image();
-    let lookups = ui.connections.lookups.all();
-    let explained = query_group(handle, group).await?;
-    let Some(mut explanation) = to_explanation(handle, group, &explained) else {
-        let similar_group = nearest_group(handle, group).await?;
-        let message = with_suggestion(unknown_group(handle, group), similar_group.as_deref());
-        let hints = warnings::absent_consumer_hints(&lookups, &image).join(" ");
-        return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
-    };
-    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
-    if let Some(mut stats) = page.groups.pop() {
-        lookups::attribute_missing_topics(&mut stats.findings, &lookups, &image);
-        let rise = ui.sampler.history().lag_rise(group);
-        let streams = page.details.and_then(|details| details.streams);
-        explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, handle);
-    }
-    explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, running, group), handle.now());
-    if explanation.members.is_empty() {
-        explanation.warnings.extend(warnings::absent_consumer_hints(&lookups, &image));
-    }
-    Ok(explanation)
 }
 
 /// Appends a "did you mean" suggestion to a message about an unknown name.
@@ -277,14 +245,16 @@ impl fmt::Display for Explanation {
             write!(out, "\n{diagnosis}")?;
         }
         let epoch_label = if self.group_type == GroupType::Classic.name() { "generation" } else { "epoch" };
-        let sections: [(&str, Vec<String>); 8] = [
+        let sections: [(&str, Vec<String>); 10] = [
             ("Warnings", self.warnings.clone()),
             ("Waiting for", self.waits.clone()),
+            ("Lag", self.lag.clone()),
             ("Members", self.members.iter().map(|member| member.line(epoch_label)).collect()),
             ("Tasks", self.tasks.iter().map(ToString::to_string).collect()),
             ("Partitions", self.partitions.iter().map(ToString::to_string).collect()),
             ("Deliveries", self.deliveries.iter().map(ToString::to_string).collect()),
             ("Last rejected join", self.refused_join.clone().into_iter().collect()),
+            ("Recent changes", self.changes.clone()),
             ("Recent decisions", self.decisions.iter().map(|decision| decision.line(epoch_label)).collect()),
         ];
         for (title, lines) in sections.iter().filter(|(_, lines)| !lines.is_empty()) {

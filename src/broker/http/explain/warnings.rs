@@ -1,34 +1,51 @@
-//! Warnings about problems that a group's state does not show: a full disk, missing topics, idle members, tags and rising lag.
+//! Warnings about problems that a group's state does not show.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use streamkeeper_base::types::MetadataImage;
+use streamkeeper_base::types::access::{Operation, ResourceType};
 use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_runtime::Handle;
 use streamkeeper_state::coordinator::GroupType;
 use streamkeeper_state::coordinator::stats::GroupStats;
 use streamkeeper_state::coordinator::streams::stats::StreamsDetails;
+use streamkeeper_state::coordinator::streams::tasks::Role;
 
-use super::{nearest_topic, tags, with_suggestion};
+use super::{format_span, nearest_topic, tags, with_suggestion};
+use crate::http::members::GroupMember;
 use crate::http::sampler::LagRise;
+use crate::server::ConnectionRegistry;
+use crate::server::hindrances::{Hindrance, Reason};
 use crate::server::lookups::Lookup;
 
-/// Maximum number of clients named in hints about missing topics.
+/// Maximum number of clients named in the warnings of one kind.
 const CLIENTS_MAX: usize = 3;
 
-/// Returns all warnings for a group.
-pub(in crate::http) fn for_group(
+/// Returns what keeps a group from consuming, the gravest first.
+pub(in crate::http) fn obstacles(
+    handle: &Handle,
+    connections: &ConnectionRegistry,
     stats: &GroupStats,
     streams: Option<&StreamsDetails>,
-    rise: Option<LagRise>,
-    handle: &Handle,
+    members: &[GroupMember],
 ) -> Vec<String> {
-    let mut warnings = Vec::from_iter(about_disk(handle));
     let image = handle.image();
+    let mut warnings = Vec::from_iter(about_disk(handle));
     warnings.extend(about_topics(stats, &image));
+    if let count @ 1.. = stats.findings.overdue_count {
+        let (members, unit) = (pluralize(count, "member"), assignment_unit(stats));
+        warnings.push(format!("{members} missed heartbeats. A silent member keeps its {unit}s until it is removed."));
+    }
+    warnings.extend(about_hindrances(handle, connections, &stats.id, members));
+    warnings.extend(about_restores(stats));
     warnings.extend(streams.and_then(|streams| about_uneven_sources(streams, &image)));
-    warnings.extend(idle_members(stats));
+    warnings
+}
+
+/// Returns the remaining warnings, which follow the [`obstacles`].
+pub(super) fn symptoms(stats: &GroupStats, streams: Option<&StreamsDetails>, rise: Option<LagRise>) -> Vec<String> {
+    let mut warnings = Vec::from_iter(idle_members(stats));
     warnings.extend(streams.into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
         let seconds = over.as_secs();
@@ -45,9 +62,54 @@ pub(in crate::http) fn about_disk(handle: &Handle) -> Option<String> {
     handle.low_disk_space().map(|low_space| format!("The broker rejects records and commits, because {low_space}."))
 }
 
+/// Returns warnings about clients that may not join the group, and about members that are denied or throttled.
+pub(super) fn about_hindrances(
+    handle: &Handle,
+    connections: &ConnectionRegistry,
+    group: &str,
+    members: &[GroupMember],
+) -> Vec<String> {
+    let concerns_group = |(hindrance, _): &(Hindrance, _)| match &hindrance.reason {
+        Reason::Denied { resource: ResourceType::Group, operation, name } => {
+            name == group && *operation == Operation::Read
+        }
+        Reason::Denied { resource: ResourceType::Cluster, .. } => false,
+        _ => members.iter().any(|member| is_client_of(member, hindrance)),
+    };
+    let now = handle.now();
+    let current = connections.hindrances.current(now, handle.access().lsn);
+    let describe = |(Hindrance { reason, client_id, host, principal }, at)| {
+        let what = match reason {
+            Reason::Denied { operation, resource, name } => {
+                format!("An ACL check denied {operation:?} on {resource:?} {name} to")
+            }
+            Reason::Throttled(quota) => format!("The quota {} throttled", quota.key()),
+        };
+        format!("{what} client {client_id} on {host} ({principal}) {} ago.", format_span(at, now))
+    };
+    current.into_iter().filter(concerns_group).take(CLIENTS_MAX).map(describe).collect()
+}
+
+/// The client ids of a Kafka Streams thread's consumer and producer differ only in their last word.
+fn is_client_of(member: &GroupMember, Hindrance { client_id, host, .. }: &Hindrance) -> bool {
+    let thread = member.client_id.strip_suffix("-consumer").filter(|thread| thread.contains("-StreamThread-"));
+    let is_producer = thread.is_some() && client_id.strip_suffix("-producer") == thread;
+    member.host == *host && (member.client_id == *client_id || is_producer)
+}
+
+fn about_restores(stats: &GroupStats) -> Option<String> {
+    let restoring = stats.health.restores().filter(|restore| restore.role == Role::Active && restore.lag > 0);
+    let lags: Vec<i64> = restoring.map(|restore| restore.lag).collect();
+    let records = pluralize(lags.iter().copied().reduce(i64::saturating_add)?, "record");
+    Some(format!(
+        "The state of {} is being restored, with {records} left. Processing waits for that.",
+        pluralize(lags.len(), "task")
+    ))
+}
+
 /// Returns a warning if a subtopology with tasks reads topics of different partition counts. With the streams protocol,
 /// the 4.4.0 client waits for the lag of the partitions that the smaller topic lacks.
-pub(in crate::http) fn about_uneven_sources(streams: &StreamsDetails, image: &MetadataImage) -> Option<String> {
+fn about_uneven_sources(streams: &StreamsDetails, image: &MetadataImage) -> Option<String> {
     let uneven = streams.subtopologies.iter().find(|subtopology| {
         let counts: BTreeSet<i32> =
             subtopology.inputs().filter_map(|name| Some(image.topic(name)?.partition_count)).collect();
@@ -79,7 +141,7 @@ pub(in crate::http) fn summary(stats: &GroupStats, rise: Option<LagRise>) -> Opt
 }
 
 /// Returns warnings about subscribed topics that do not exist and regexes that match no topic.
-pub(in crate::http) fn about_topics(stats: &GroupStats, image: &MetadataImage) -> Vec<String> {
+fn about_topics(stats: &GroupStats, image: &MetadataImage) -> Vec<String> {
     let mut warnings = Vec::new();
     let missing = &stats.findings.missing_topics;
     for topic in &missing.first {

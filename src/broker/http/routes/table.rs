@@ -15,7 +15,7 @@ use crate::http::parameters::{GROUP, TOPIC};
 use crate::http::responses::ok;
 use crate::http::ui::{self, UiRule, cached, files, listing, records, subjects};
 use crate::http::waits::routes as waits;
-use crate::http::{backup, status};
+use crate::http::{backup, history, status};
 
 const EXCLUSIVE: Access = Access::TestControl(ControlRule::Exclusive);
 const IMMEDIATE: Access = Access::TestControl(ControlRule::Immediate);
@@ -77,6 +77,14 @@ pub(super) static ROUTES: &[Route] = &[
             text(400, "The group id is not UTF-8."),
             text(404, "The group does not exist. The text has hints."),
             NOT_SERVING,
+        ]),
+    Route::get("/history", Access::Authenticated, Async(|call| history::list(call).boxed()))
+        .summary("listEvents", "Lists the newest events: who changed what, and what happened in the groups.")
+        .parameters(&[&history::GROUP, &history::TOPIC, &history::AGE, &history::LIMIT])
+        .responses(&[
+            json(200, "EventList", "The events."),
+            error(400, "A parameter is invalid, or this is a gateway."),
+            error(503, "The broker is starting, or the history cannot be read."),
         ]),
     // Waits.
     Route::get("/groups/{group}/wait", Access::Authenticated, Async(|call| waits::for_group(call).boxed()))

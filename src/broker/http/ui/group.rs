@@ -10,17 +10,15 @@ use super::groups::GroupRow;
 use super::listing::{ListQuery, Listing};
 pub use super::streams::StreamsView;
 use streamkeeper_base::types::{CollectMap, TopicName};
-use streamkeeper_runtime::Unavailable;
 use streamkeeper_state::coordinator::GroupExplanation;
 use streamkeeper_state::coordinator::stats::GroupDetails;
 
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{Commands, Explanation, diagnoses, find_group, is_gateway, to_explanation, warnings};
+use crate::http::explain::{Explanation, find_group, is_gateway, report};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample};
-use crate::server::lookups;
 
 pub(in crate::http) const ID: Parameter<String> =
     Parameter::new("id").if_missing("missing parameter 'id': the group id");
@@ -82,18 +80,14 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let running = call.running()?;
     let handle = &running.handle;
-    let (mut stats, GroupDetails { explained, streams }) = find_group(handle, &id).await?;
+    let (mut stats, details) = find_group(handle, &id).await?;
     ui.sampler.mark_viewed(&stats.id);
-    let mut explanation = to_explanation(handle, &id, &explained).ok_or(Unavailable::Panicked)?;
+    let mut explanation = report::of(call, &running, &mut stats, &details).await?;
+    let GroupDetails { explained, streams } = details;
     let owners = partition_owners(&explained, &explanation);
     explanation.tasks.clear();
 
     let image = handle.image();
-    lookups::attribute_missing_topics(&mut stats.findings, &ui.connections.lookups.all(), &image);
-    let rise = ui.sampler.history().lag_rise(&id);
-    explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, handle);
-    explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, &running, &id), handle.now());
-
     let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
     let existing = names.into_iter().filter_map(|name| image.topic(name));

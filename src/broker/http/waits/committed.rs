@@ -17,7 +17,7 @@ const OFFSET_FETCH_VERSION: i16 = 9;
 
 /// A group's position in a partition.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Committed {
+pub(in crate::http) enum Committed {
     At(Offset),
     /// An open transaction has an offset, which hides the committed one.
     Pending,
@@ -25,7 +25,7 @@ pub(super) enum Committed {
 }
 
 /// Returns the group's committed offsets, or a share group's start offsets.
-pub(super) async fn committed_offsets(
+pub(in crate::http) async fn committed_offsets(
     handle: &Handle,
     group: &str,
     explained: &GroupExplanation,

@@ -105,7 +105,7 @@ fn list_members(explanation: &Explanation) -> String {
 
 /// Returns `None` if the group has finished rebalancing with the expected number of members. Otherwise describes what
 /// is missing.
-pub(super) fn describe_rebalance(
+pub(in crate::http) fn describe_rebalance(
     explained: &GroupExplanation,
     explanation: &Explanation,
     expected: Option<usize>,
@@ -150,15 +150,34 @@ fn describe_state(explanation: &Explanation) -> String {
     format!("{group} is {state}. {why}{waits}")
 }
 
-/// A partition in which a group still has records to read.
-pub(super) struct Lagging {
-    pub(super) key: PartitionKey,
-    pub(super) log: Arc<PartitionLog>,
-    pub(super) committed: Committed,
+/// A partition in which a group may still have records to read.
+pub(in crate::http) struct Lagging {
+    pub(in crate::http) key: PartitionKey,
+    pub(in crate::http) log: Arc<PartitionLog>,
+    pub(in crate::http) committed: Committed,
 }
 
 impl Lagging {
-    fn describe(&self) -> String {
+    /// The first offset that the group has not committed.
+    pub(in crate::http) fn start(&self) -> Offset {
+        if let Committed::At(offset) = self.committed { offset } else { self.log.bounds().log_start }
+    }
+
+    /// The number of offsets between the start and the log end, in either direction.
+    pub(in crate::http) fn distance(&self) -> u64 {
+        self.start().0.abs_diff(self.log.bounds().high_watermark.0)
+    }
+
+    pub(in crate::http) fn is_beyond_end(&self) -> bool {
+        self.start() > self.log.bounds().high_watermark
+    }
+
+    /// Whether the log has records from the start on, or ends before it.
+    pub(in crate::http) async fn has_lag(&self) -> bool {
+        self.is_beyond_end() || has_records_from(&self.log, self.start()).await
+    }
+
+    pub(in crate::http) fn describe(&self) -> String {
         let (topic, partition) = &self.key;
         let position = match self.committed {
             Committed::At(offset) => format!("committed offset {offset}"),
@@ -186,20 +205,23 @@ async fn describe_lag(
     }
     let unassigned =
         if rebalance.is_some() { inputs.partitions(explained, &committed, &image) } else { BTreeSet::new() };
-    let partitions = lagging(handle, group, explained, &committed, unassigned).await;
-    if partitions.is_empty() {
+    let mut descriptions = Vec::new();
+    for partition in may_lag(handle, group, explained, &committed, unassigned) {
+        if partition.has_lag().await {
+            descriptions.push(partition.describe());
+        }
+    }
+    if descriptions.is_empty() {
         // Members that wait for their first assignment may have subscribed to further topics.
         let members = members_of(explained, &image);
         let is_unassigned = !members.is_empty() && members.iter().all(|member| member.partitions.is_empty());
         return Ok(if is_unassigned { rebalance } else { None });
     }
-    let descriptions: Vec<String> = partitions.iter().map(Lagging::describe).collect();
     Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &descriptions))))
 }
 
-/// Returns the partitions that have records after their committed offset or end before it, among the committed ones,
-/// the assigned ones and `partitions`.
-pub(super) async fn lagging(
+/// Returns the group's inputs: the committed partitions, the assigned ones and `partitions`.
+pub(in crate::http) fn may_lag(
     handle: &Handle,
     group: &str,
     explained: &GroupExplanation,
@@ -221,10 +243,7 @@ pub(super) async fn lagging(
             continue;
         }
         let committed = committed.get(&key).copied().unwrap_or(Committed::Nothing);
-        let from = if let Committed::At(offset) = committed { offset } else { Offset(0) };
-        if from > log.bounds().high_watermark || has_records_from(&log, from).await {
-            lagging.push(Lagging { key, log, committed });
-        }
+        lagging.push(Lagging { key, log, committed });
     }
     lagging
 }

@@ -5,11 +5,11 @@
 //! exponential backoff.
 
 mod changelogs;
-mod committed;
+pub(super) mod committed;
 mod condition;
 mod consuming;
 mod goals;
-mod groups;
+pub(super) mod groups;
 mod hints;
 mod inputs;
 mod lists;

@@ -2,12 +2,14 @@
 //! distinct denial is logged at most once a minute.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use streamkeeper_base::types::access::{Operation, ResourceType};
 use streamkeeper_base::types::{Principal, TimestampMs};
 
 use crate::server::context::Context;
+use crate::server::hindrances::Reason;
 
 const PERIOD_MS: i64 = 60_000;
 /// The maximum number of denials logged per period.
@@ -34,6 +36,7 @@ struct Denial {
 
 impl DenialLog {
     pub(super) fn log(&self, context: &Context, operation: Operation, resource: ResourceType, name: &str) {
+        context.record_hindrance(Reason::Denied { operation, resource, name: name.to_owned() }, Duration::ZERO);
         let name = name.get(..name.floor_char_boundary(NAME_BYTES_MAX)).unwrap_or_default();
         let now = context.handle().now();
         let mut period = self.0.lock();

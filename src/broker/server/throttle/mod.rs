@@ -22,6 +22,7 @@ pub(super) use buckets::Buckets;
 pub(super) use connections::{pace_accepts, throttle_ip};
 
 use super::context::Context;
+use super::hindrances::Reason;
 use buckets::Allowance;
 
 /// One connection's quota state.
@@ -51,7 +52,7 @@ impl Throttle {
         if api == ApiKey::Produce
             && let Some(allowance) = self.produce
         {
-            self.pause_for(context, allowance, count_to_f64(frame_bytes));
+            self.pause_for(context, Quota::ProducerByteRate, allowance, count_to_f64(frame_bytes));
         }
     }
 
@@ -59,13 +60,13 @@ impl Throttle {
     pub(super) fn end(&mut self, context: &Context, response: Option<&mut Response>) {
         if let Some(allowance) = self.request_time {
             let percent_of_a_second = self.busy.take().as_secs_f64() * 100.0;
-            self.pause_for(context, allowance, percent_of_a_second);
+            self.pause_for(context, Quota::RequestPercentage, allowance, percent_of_a_second);
         }
         let Some(response) = response else { return };
         if let Some(allowance) = self.fetch
             && let Some(bytes) = response.record_bytes()
         {
-            self.pause_for(context, allowance, count_to_f64(bytes));
+            self.pause_for(context, Quota::ConsumerByteRate, allowance, count_to_f64(bytes));
         }
         if let Some(pause) = &self.pause {
             let remaining = pause.deadline().saturating_duration_since(Instant::now());
@@ -120,13 +121,14 @@ impl Throttle {
         }
     }
 
-    fn pause_for(&mut self, context: &Context, allowance: Allowance, used: f64) {
+    fn pause_for(&mut self, context: &Context, quota: Quota, allowance: Allowance, used: f64) {
         let now = Instant::now();
         let wait = context.shared.buckets.charge(allowance, used, now);
         let paused_until = self.pause.as_ref().map_or(now, |pause| pause.deadline().max(now));
         let extension = (now + wait).saturating_duration_since(paused_until);
         if extension >= Duration::from_millis(1) {
             context.shared.metrics.requests.record_throttled(extension);
+            context.record_hindrance(Reason::Throttled(quota), wait);
             self.pause = Some(Box::pin(tokio::time::sleep_until(now + wait)));
         }
     }

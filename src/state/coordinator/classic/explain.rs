@@ -11,6 +11,7 @@ use super::live::{LiveGroup, Member};
 use super::subscription::Subscription;
 use super::{ClassicGroup, ClassicGroupState};
 use crate::Env;
+use crate::coordinator::changes::MemberClient;
 use crate::coordinator::members::classic_requests::CONSUMER;
 use crate::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
 use crate::coordinator::members::history::History;
@@ -76,15 +77,19 @@ pub(in crate::coordinator) fn membership(group_id: &GroupId, soft: &Soft, env: &
     }
 }
 
-/// Finds missing topics and idle members. Finds nothing unless the group uses the consumer protocol and all of its
-/// subscriptions can be decoded.
+/// Finds overdue members. If the group uses the consumer protocol and all of its subscriptions can be decoded, also finds
+/// missing topics and idle members.
 pub(in crate::coordinator) fn findings(group_id: &GroupId, soft: &Soft, env: &Env) -> Findings {
     let Some(live) = soft.classic.get(group_id) else { return Findings::default() };
-    let Subscription::Topics(topics) = &live.subscription else { return Findings::default() };
+    let overdue_count = missed_heartbeats(group_id, live, soft, env).count();
+    let Subscription::Topics(topics) = &live.subscription else {
+        return Findings { overdue_count, ..Findings::default() };
+    };
     let topics = topics.iter().map(String::as_str);
     let clients = live.members().values().map(|member| (&member.metadata.client_id, &member.metadata.client_host));
     let mut findings = Findings {
         missing_topics: NameSample::missing(topics.clone(), &env.image),
+        overdue_count,
         classic_consumers: Some(ClassicConsumers::new(clients, topics, &env.image)),
         ..Findings::default()
     };
@@ -132,6 +137,19 @@ pub(in crate::coordinator) fn group(
         loaded_at: soft.loaded_at,
         history: soft.classic.history(group_id).cloned().unwrap_or_default(),
     }
+}
+
+/// The client of a live member, or else of a member in the `stored` group.
+pub(in crate::coordinator) fn client_of(
+    soft: &Soft,
+    group_id: &str,
+    stored: Option<&super::ClassicGroup>,
+    member_id: &MemberId,
+) -> Option<MemberClient> {
+    let live = soft.classic.get(group_id).and_then(|live| live.members().get(member_id));
+    let find_stored = || stored?.metadata()?.members.iter().find(|member| member.member_id == *member_id);
+    let member = live.map(|member| &member.metadata).or_else(find_stored)?;
+    Some(MemberClient::new(&member.client_id, &member.client_host, member.group_instance_id.as_ref()))
 }
 
 fn members(live: &LiveGroup) -> Vec<ExplainedClassicMember> {
@@ -221,17 +239,23 @@ fn waits(group_id: &GroupId, live: &LiveGroup, soft: &Soft, env: &Env) -> Vec<Cl
         Empty | Dead => {}
     }
 
-    for (member_id, member) in live.members() {
-        // Members awaiting a join or sync response do not send heartbeats.
-        if member.has_parked_request() {
-            continue;
-        }
-        let Some(until) = session_deadline(member_id) else { continue };
+    waits.extend(missed_heartbeats(group_id, live, soft, env));
+    waits
+}
+
+fn missed_heartbeats(
+    group_id: &GroupId,
+    live: &LiveGroup,
+    soft: &Soft,
+    env: &Env,
+) -> impl Iterator<Item = ClassicWait> {
+    // Members awaiting a join or sync response do not send heartbeats.
+    let senders = live.members().iter().filter(|(_, member)| !member.has_parked_request());
+    senders.filter_map(|(member_id, member)| {
+        let until = soft.timers.deadline(&timers::session(group_id, member_id))?;
         let session_ms = member.metadata.session_timeout;
         let heartbeat_ms = session_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION;
-        if let Some(last_heartbeat_at) = timers::last_heartbeat_if_overdue(env.now, until, session_ms, heartbeat_ms) {
-            waits.push(ClassicWait::MissedHeartbeats { member: member_id.clone(), last_heartbeat_at, until });
-        }
-    }
-    waits
+        let last_heartbeat_at = timers::last_heartbeat_if_overdue(env.now, until, session_ms, heartbeat_ms)?;
+        Some(ClassicWait::MissedHeartbeats { member: member_id.clone(), last_heartbeat_at, until })
+    })
 }

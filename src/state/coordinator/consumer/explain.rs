@@ -87,11 +87,10 @@ pub(in crate::coordinator) fn membership(group: &ConsumerGroup) -> Membership {
 pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &ConsumerGroup, soft: &Soft, env: &Env) -> Findings {
     let topics = group.name_subscribers.keys().map(TopicName::as_str);
     let unmatched = group.resolved_regexes.iter().filter(|(_, resolved)| resolved.topics.is_empty());
-    let non_classic = group.members.keys().filter(|&member_id| !group.is_classic_member(member_id));
     let mut findings = Findings {
         missing_topics: NameSample::missing(topics.clone(), &env.image),
         unmatched_regexes: unmatched.map(|(pattern, _)| &**pattern).collect(),
-        overdue_count: timers::overdue_count(&soft.timers, group_id, non_classic, env.now),
+        overdue_count: timers::overdue_count(&soft.timers, group_id, group.members.keys(), env.now),
         ..Findings::default()
     };
     if group.classic_member_count > 0 {

@@ -6,9 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::members::pace;
-use streamkeeper_base::config::ConsumerAssignor;
-use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::config::{ConsumerAssignor, GroupConfig};
 use streamkeeper_base::types::{MemberId, TimestampMs, TopicId, TopicName};
 
 use super::reconcile::MemberState;
@@ -18,10 +16,11 @@ use super::records::{
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use super::{Partitions, assignor};
+use crate::coordinator::changes::MemberClient;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
-use crate::coordinator::members::schedule;
 use crate::coordinator::members::static_members::StaticMembers;
 use crate::coordinator::members::{Counts, Holders};
+use crate::coordinator::members::{pace, schedule};
 
 /// The state of a consumer group, derived from its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,6 +133,11 @@ impl ConsumerGroup {
     /// was upgraded from a classic group.
     pub(super) fn assignment_timestamp(&self) -> TimestampMs {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::assigned_at(target.assignment_timestamp))
+    }
+
+    pub(in crate::coordinator) fn client_of(&self, member_id: &MemberId) -> Option<MemberClient> {
+        let member = self.members.get(member_id)?;
+        Some(MemberClient::new(&member.client_id, &member.client_host, member.instance_id.as_ref()))
     }
 
     /// The minimum time between two target assignments.

@@ -21,8 +21,7 @@ pub struct Findings {
     pub unmatched_regexes: NameSample,
     /// Members of a stable group without any partition or task.
     pub idle_members: NameSample,
-    /// The number of members that have missed their recent heartbeats. Excludes classic members, because their
-    /// heartbeat interval is unknown.
+    /// The number of members that have missed their recent heartbeats.
     pub overdue_count: usize,
     /// The number of partitions or active tasks across all members. May be 0 if no member is idle.
     pub assigned_count: usize,

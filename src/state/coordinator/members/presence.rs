@@ -46,6 +46,7 @@ pub struct ClosedConnection {
 
 /// An accepted heartbeat.
 #[derive(Clone, Copy)]
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(in crate::coordinator) struct Heartbeat<'a> {
     pub(in crate::coordinator) group_id: &'a GroupId,
     pub(in crate::coordinator) member_id: &'a MemberId,

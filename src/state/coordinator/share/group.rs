@@ -11,6 +11,7 @@ use super::records::{
     ShareGroupTargetAssignmentMetadataValue,
 };
 use crate::coordinator::Record;
+use crate::coordinator::changes::MemberClient;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
 use crate::coordinator::members::replay::put;
 use crate::coordinator::members::topics::metadata_hash;
@@ -62,6 +63,11 @@ impl Default for ShareGroup {
 }
 
 impl ShareGroup {
+    pub(in crate::coordinator) fn client_of(&self, member_id: &MemberId) -> Option<MemberClient> {
+        let member = self.members.get(member_id)?;
+        Some(MemberClient::new(&member.client_id, &member.client_host, None))
+    }
+
     /// Applies a share group record.
     pub(in crate::coordinator) fn apply(&mut self, record: &Record) {
         match record {

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::members::pace;
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{MemberId, TimestampMs, TopicName};
 
@@ -18,10 +17,11 @@ use super::records::{
 };
 use super::state::StreamsGroupState;
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
+use crate::coordinator::changes::MemberClient;
 use crate::coordinator::members::Counts;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
-use crate::coordinator::members::schedule;
 use crate::coordinator::members::static_members::StaticMembers;
+use crate::coordinator::members::{pace, schedule};
 
 /// The topology epoch that means "no topology".
 pub(super) const NO_TOPOLOGY_EPOCH: i32 = -1;
@@ -115,6 +115,15 @@ impl StreamsGroup {
     /// empty.
     pub(super) fn assignment_timestamp(&self) -> TimestampMs {
         self.target.as_ref().map_or(TimestampMs(0), |target| schedule::assigned_at(target.assignment_timestamp))
+    }
+
+    pub(in crate::coordinator) fn client_of(&self, member_id: &MemberId) -> Option<MemberClient> {
+        let member = self.members.get(member_id)?;
+        Some(MemberClient::new(&member.client_id, &member.client_host, member.instance_id.as_ref()))
+    }
+
+    pub(in crate::coordinator) fn active_tasks_of(&self, member_id: &MemberId) -> Option<TaskSet> {
+        Some(self.current.get(member_id)?.assigned.active.to_set())
     }
 
     /// The minimum time between two target assignments.

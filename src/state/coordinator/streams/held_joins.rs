@@ -147,6 +147,8 @@ impl HeldJoin {
             authorizer: join.authorizer.clone(),
             // The connection may close during the hold.
             connection: None,
+            principal: None,
+            may_reset_offsets: false,
             request,
         };
         Self { next_heartbeat, response }

@@ -154,6 +154,8 @@ fn request_context<R>(version: i16, request: R) -> RequestContext<R> {
         client_host: "/127.0.0.1".into(),
         authorizer: Authorizer::default(),
         connection: None,
+        principal: None,
+        may_reset_offsets: false,
         request,
     }
 }

@@ -17,6 +17,8 @@ impl Fixture {
             client_host: Arc::from(""),
             authorizer: Authorizer::default(),
             connection: None,
+            principal: None,
+            may_reset_offsets: false,
             request: idempotent_init_request(),
         };
         self.decide(Input::InitProducerId(context))

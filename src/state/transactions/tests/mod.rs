@@ -73,6 +73,8 @@ impl Fixture {
             client_host: Arc::from("/127.0.0.1"),
             authorizer: Authorizer::default(),
             connection: None,
+            principal: None,
+            may_reset_offsets: false,
             request,
         };
         let mut decision = self.decide(input(context));

@@ -72,6 +72,8 @@ impl Fixture {
             client_host: "/127.0.0.1".into(),
             authorizer: Authorizer::default(),
             connection: None,
+            principal: None,
+            may_reset_offsets: false,
             request,
         };
         let result = self.harness.input(input(context));

@@ -77,6 +77,8 @@ fn handle(
         client_host: Arc::clone(&context.client_host),
         authorizer: context.authorizer.clone(),
         connection: context.connection,
+        principal: None,
+        may_reset_offsets: false,
         request: translate::heartbeat(request, &member_id, endpoint_epoch)?,
     };
     let origin = topology_id.map_or(heartbeat::Origin::Member, heartbeat::Origin::Draft);

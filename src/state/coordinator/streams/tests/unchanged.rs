@@ -24,6 +24,8 @@ fn takes_fast_path(script: &mut Script, member: &str, epoch: i32, words: &str) -
         client_host: "/127.0.0.1".into(),
         authorizer: Authorizer::default(),
         connection: None,
+        principal: None,
+        may_reset_offsets: false,
         request,
     };
     try_decide(&harness.coordinator, &mut harness.soft, &harness.env, &context).is_some()

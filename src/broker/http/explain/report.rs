@@ -1,0 +1,86 @@
+//! Assembles the whole explanation of a group. `explain`, `top` and the web UI only print it.
+
+use streamkeeper_runtime::history::Query;
+use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_state::coordinator::stats::{GroupDetails, GroupStats, StatsQuery};
+
+use super::{
+    Commands, Explanation, diagnoses, lag, nearest_group, to_explanation, unknown_group, warnings, with_suggestion,
+};
+use crate::http::call::Call;
+use crate::http::history;
+use crate::http::members::members_of;
+use crate::http::sampler::query_stats;
+use crate::server::{ConnectionRegistry, Running, lookups};
+
+/// The number of administrative changes in an explanation.
+const CHANGES_MAX: usize = 5;
+
+/// The reason a group cannot be explained.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::http) enum ExplainError {
+    /// The group does not exist. The message includes hints.
+    #[error("{0}")]
+    UnknownGroup(String),
+    /// The runtime did not reply.
+    #[error("cannot query the group: {0}")]
+    Unavailable(#[from] Unavailable),
+}
+
+/// Looks up a group and explains it.
+pub(in crate::http) async fn explain(
+    call: &Call<'_>,
+    running: &Running,
+    group: &str,
+) -> Result<Explanation, ExplainError> {
+    let handle = &running.handle;
+    let connections = &call.context.ui.connections;
+    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
+    let (Some(mut stats), Some(details)) = (page.groups.pop(), page.details) else {
+        let similar_group = nearest_group(handle, group).await?;
+        let message = with_suggestion(unknown_group(handle, group), similar_group.as_deref());
+        let hints = absence_hints(handle, connections, group).join(" ");
+        return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
+    };
+    let mut explanation = of(call, running, &mut stats, &details).await?;
+    if explanation.members.is_empty() {
+        explanation.warnings.extend(warnings::absent_consumer_hints(&connections.lookups.all(), &handle.image()));
+    }
+    Ok(explanation)
+}
+
+/// Explains a group that exists.
+pub(in crate::http) async fn of(
+    call: &Call<'_>,
+    running: &Running,
+    stats: &mut GroupStats,
+    GroupDetails { explained, streams }: &GroupDetails,
+) -> Result<Explanation, Unavailable> {
+    let (handle, ui) = (&running.handle, &call.context.ui);
+    let image = handle.image();
+    lookups::attribute_missing_topics(&mut stats.findings, &ui.connections.lookups.all(), &image);
+    let group = &*stats.id;
+    let mut explanation = to_explanation(handle, group, explained).ok_or(Unavailable::Panicked)?;
+
+    let rise = ui.sampler.history().lag_rise(group);
+    let members = members_of(explained, &image);
+    explanation.warnings = warnings::obstacles(handle, &ui.connections, stats, streams.as_ref(), &members);
+    explanation.warnings.extend(warnings::symptoms(stats, streams.as_ref(), rise));
+    explanation.diagnoses = diagnoses::of(explained, &Commands::new(call, running, group), handle.now());
+    explanation.lag =
+        lag::causes(handle, &ui.connections, group, explained).await?.iter().map(lag::LagCause::line).collect();
+
+    let query = Query { group: Some(group.to_owned()), only_requested: true, limit: CHANGES_MAX, ..Query::default() };
+    match history::read(handle, query).await {
+        Ok(events) => explanation.changes = events.iter().rev().map(history::line).collect(),
+        Err(reason) => explanation.warnings.push(format!("Changes are not shown, because {reason}.")),
+    }
+    Ok(explanation)
+}
+
+/// Why the consumers of a group that does not exist may be unable to join.
+pub(in crate::http) fn absence_hints(handle: &Handle, connections: &ConnectionRegistry, group: &str) -> Vec<String> {
+    let mut hints = warnings::about_hindrances(handle, connections, group, &[]);
+    hints.extend(warnings::absent_consumer_hints(&connections.lookups.all(), &handle.image()));
+    hints
+}

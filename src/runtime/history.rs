@@ -1,0 +1,239 @@
+//! The history: the newest [`Event`]s, as JSON lines in the data directory's `history/`.
+//!
+//! The committer appends the events of a change after it is durable and before it is acknowledged. The files are not
+//! synced, and the broker runs on without them: they explain the data, and are no part of it.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use streamkeeper_base::clock::Clock;
+use streamkeeper_base::types::TimestampMs;
+use streamkeeper_storage::disk::{Disk, RealDisk, private};
+
+use crate::Options;
+use crate::events::truncated;
+pub use crate::events::{Event, Requester};
+
+/// A file of this size becomes the older one of its kind, and replaces the previous one.
+const FILE_BYTES_MAX: u64 = 2 * 1024 * 1024;
+/// Exists from the startup until a graceful stop.
+const RUNNING_FILE: &str = "RUNNING";
+
+const STARTED: &str = "server started";
+const STARTED_AFTER_CRASH: &str = "server started; its previous run did not stop cleanly";
+const STOPPED: &str = "server stopped";
+
+/// Each kind has its own files, so that busy groups cannot displace the changes of administrators.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Administrative,
+    Automatic,
+}
+
+impl Kind {
+    fn of(event: &Event) -> Self {
+        if event.by.is_some() || is_about_server(event) { Self::Administrative } else { Self::Automatic }
+    }
+
+    /// The newer file and the older one.
+    fn files(self, dir: &Path) -> [PathBuf; 2] {
+        let name = if self == Self::Administrative { "administrative" } else { "automatic" };
+        [dir.join(format!("{name}.jsonl")), dir.join(format!("{name}.old.jsonl"))]
+    }
+}
+
+fn is_about_server(event: &Event) -> bool {
+    [STARTED, STARTED_AFTER_CRASH, STOPPED].contains(&&*event.message)
+}
+
+/// Selects events. The starts and stops of the server concern every group and topic.
+#[derive(Clone, Debug, Default)]
+pub struct Query {
+    pub group: Option<String>,
+    pub topic: Option<String>,
+    pub since: Option<TimestampMs>,
+    /// Selects only the events that have a [`Requester`].
+    pub only_requested: bool,
+    /// Only this many of the newest events are returned.
+    pub limit: usize,
+}
+
+impl Query {
+    fn matches(&self, event: &Event) -> bool {
+        let has = |field: &str, name: &Option<String>| {
+            name.as_deref().is_none_or(|name| event.details.get(field).is_some_and(|value| value == truncated(name)))
+        };
+        let is_concerned = is_about_server(event) || (has("group_id", &self.group) && has("topic", &self.topic));
+        is_concerned && (event.by.is_some() || !self.only_requested)
+    }
+}
+
+/// The history of one data directory.
+pub struct History {
+    dir: PathBuf,
+    disk: RealDisk,
+    clock: Clock,
+    /// Held while the files are renamed, and while a reader opens them.
+    rotation: Mutex<()>,
+    /// Whether the last write failed. Only the first failure in a row is logged.
+    has_failed: AtomicBool,
+}
+
+impl History {
+    /// Records a startup. A runtime that replaces the data, as in a test reset, starts a new history.
+    pub(crate) fn start(options: &Options) -> Self {
+        let history = Self {
+            dir: options.data_dir.join("history"),
+            disk: options.durability.disk(),
+            clock: options.clock.clone(),
+            rotation: Mutex::default(),
+            has_failed: AtomicBool::default(),
+        };
+        if options.predecessor.is_some() {
+            let _ = fs::remove_dir_all(&history.dir);
+        }
+        let running_file = history.dir.join(RUNNING_FILE);
+        let has_crashed = running_file.exists();
+        if has_crashed {
+            tracing::info!("the previous run did not stop cleanly");
+        }
+        history
+            .report(private::create_dir_all(&history.dir).and_then(|()| private::create_file(&running_file).map(drop)));
+        history.append_now(if has_crashed { STARTED_AFTER_CRASH } else { STARTED });
+        history
+    }
+
+    /// Records a graceful stop.
+    pub(crate) fn stop(&self) {
+        self.append_now(STOPPED);
+        self.report(fs::remove_file(self.dir.join(RUNNING_FILE)).and_then(|()| self.disk.sync_dir(&self.dir)));
+    }
+
+    pub(crate) fn append(&self, events: &[Event]) {
+        for events in events.chunk_by(|previous, next| Kind::of(previous) == Kind::of(next)) {
+            self.report(self.write(events));
+        }
+    }
+
+    /// Returns the selected events, oldest first. Blocks.
+    pub fn read(&self, query: &Query) -> io::Result<Vec<Event>> {
+        let mut events = self.read_kind(Kind::Administrative, query)?;
+        if !query.only_requested {
+            events.extend(self.read_kind(Kind::Automatic, query)?);
+        }
+        events.sort_by_key(|event| event.at_ms);
+        Ok(events.split_off(events.len().saturating_sub(query.limit)))
+    }
+
+    fn read_kind(&self, kind: Kind, query: &Query) -> io::Result<Vec<Event>> {
+        let files = {
+            let _rotation = self.rotation.lock();
+            kind.files(&self.dir).map(fs::File::open)
+        };
+        // Parsing takes longer than looking for the name first.
+        let name = query.group.as_deref().or(query.topic.as_deref()).map(truncated);
+        let quoted_name = name.map(serde_json::to_string).transpose()?.unwrap_or_default();
+        let mut events = Vec::new();
+        for file in files {
+            let mut bytes = Vec::new();
+            match file {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                file => io::copy(&mut file?, &mut bytes)?,
+            };
+            let text = String::from_utf8_lossy(&bytes);
+            let lines = text.lines().rev().filter(|line| line.contains(&quoted_name) || line.contains("\"server st"));
+            // A power loss or a full disk can leave part of a line.
+            let parsed = lines.filter_map(|line| serde_json::from_str::<Event>(line).ok());
+            let recent = parsed.take_while(|event| query.since.is_none_or(|since| event.at_ms >= since));
+            let room = query.limit - events.len();
+            events.extend(recent.filter(|event| query.matches(event)).take(room));
+        }
+        events.reverse();
+        Ok(events)
+    }
+
+    fn append_now(&self, message: &str) {
+        let details = [("version".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into();
+        self.append(&[Event { at_ms: self.clock.wall(), message: message.to_owned(), details, by: None }]);
+    }
+
+    /// Appends events of one kind. Each starts a new line, so a partly written one does not spoil the next.
+    fn write(&self, mut events: &[Event]) -> io::Result<()> {
+        while let Some(first) = events.first() {
+            let [newer, older] = Kind::of(first).files(&self.dir);
+            let mut file = private::options().append(true).create(true).open(&newer)?;
+            let room = usize::try_from(FILE_BYTES_MAX.saturating_sub(file.metadata()?.len())).unwrap_or(usize::MAX);
+            let mut lines = Vec::new();
+            while lines.len() < room
+                && let Some(event) = events.split_off_first()
+            {
+                lines.push(b'\n');
+                serde_json::to_writer(&mut lines, event)?;
+            }
+            file.write_all(&lines)?;
+            drop(file);
+            if lines.len() >= room {
+                let _rotation = self.rotation.lock();
+                fs::rename(newer, older)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn report(&self, result: io::Result<()>) {
+        let had_failed = self.has_failed.swap(result.is_err(), Ordering::Relaxed);
+        if !had_failed && let Err(error) = result {
+            tracing::warn!(dir = %self.dir.display(), %error, "the history cannot be written, and will lack events");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn event(at_ms: i64, group: &str, is_requested: bool) -> Event {
+        let by = is_requested.then(|| Requester { principal: None, client_id: "ops".into(), host: "::1".into() });
+        let details = [("group_id".to_owned(), group.to_owned()), ("padding".to_owned(), "x".repeat(1_000))].into();
+        Event { at_ms: TimestampMs(at_ms), message: "something".to_owned(), details, by }
+    }
+
+    fn start(dir: &Path) -> History {
+        History::start(&Options { clock: Clock::manual(TimestampMs(0)), ..Options::offline(dir).unwrap() })
+    }
+
+    fn times(history: &History, query: &Query) -> Vec<i64> {
+        history.read(query).unwrap().iter().map(|event| event.at_ms.0).collect()
+    }
+
+    #[test]
+    fn busy_group_fills_only_its_own_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let history = start(dir.path());
+        history.append(&[event(1, "quiet \"one\"", true)]);
+        history.append(&(2..=7_000).map(|at_ms| event(at_ms, "busy", false)).collect::<Vec<_>>());
+
+        let bytes: u64 = fs::read_dir(&history.dir).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+        assert!((FILE_BYTES_MAX..2 * FILE_BYTES_MAX).contains(&bytes), "{bytes}");
+        let of = |group: &str, limit| Query { group: Some(group.to_owned()), limit, ..Query::default() };
+        assert_eq!(times(&history, &of("quiet \"one\"", 10)), [0, 1]);
+        assert_eq!(times(&history, &of("busy", 2_000)), (5_001..=7_000).collect::<Vec<_>>());
+        assert_eq!(times(&history, &Query { since: Some(TimestampMs(6_999)), ..of("busy", 10) }), [6_999, 7_000]);
+        assert_eq!(times(&history, &Query { only_requested: true, limit: 10, ..Query::default() }), [1]);
+    }
+
+    #[test]
+    fn partly_written_line_costs_only_its_own_event() {
+        let dir = tempfile::tempdir().unwrap();
+        let history = start(dir.path());
+        history.append(&[event(1, "g", false), event(2, "g", false)]);
+        let [newer, _] = Kind::Automatic.files(&history.dir);
+        let bytes = fs::read(&newer).unwrap();
+        fs::write(&newer, [&bytes[..bytes.len() - 9], b"\0\xff"].concat()).unwrap();
+        history.append(&[event(3, "g", false)]);
+        assert_eq!(times(&history, &Query { limit: 10, ..Query::default() }), [0, 1, 3]);
+    }
+}

@@ -1,0 +1,233 @@
+//! Each cause of lag is staged with a client, and comes first in `explain`, `top`, the web UI's API and the waits.
+
+use std::process::Command;
+
+use serde_json::{Value, json};
+use streamkeeper::client::Client;
+use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use streamkeeper::protocol::messages::create_acls_request::AclCreation;
+use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper::protocol::messages::streams_group_heartbeat_request::{TaskOffset, TopicInfo};
+use streamkeeper::protocol::messages::{
+    AlterClientQuotasRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest, FetchRequest, JoinGroupRequest,
+    SyncGroupRequest,
+};
+use tempfile::TempDir;
+
+use crate::support::kafka::{Member, TxnProducer, call, commit_offsets, connect, produce};
+use crate::support::{Launcher, Process, expect_failure, http};
+
+/// The group `billing` has one unread record in `pay-0`, and five in `pay-1`.
+struct Stage {
+    server: Process,
+    admin: Client,
+    consumer: Client,
+    _dir: TempDir,
+}
+
+impl Stage {
+    async fn new() -> Self {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let server = Launcher::ephemeral(dir.path())
+            .argument("--test-control")
+            .argument("--topic=pay:2")
+            .argument("--topic=log:2")
+            .set("group.initial.rebalance.delay.ms", "0")
+            .set("group.streams.initial.rebalance.delay.ms", "0")
+            .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+            .set("allow.everyone.if.no.acl.found", "true")
+            .start();
+        let (mut admin, mut consumer) = (connect(server.bootstrap()).await, connect(server.bootstrap()).await);
+        consumer.set_client_id(Some("worker"));
+        produce(&mut admin, "pay", 0, 1).await;
+        produce(&mut admin, "pay", 1, 5).await;
+        commit_offsets(&mut admin, "billing", "pay", &[0, 0]).await;
+        Self { server, admin, consumer, _dir: dir }
+    }
+
+    async fn joined(topics: &[&str]) -> Self {
+        let mut stage = Self::new().await;
+        let join = message!(ConsumerGroupHeartbeatRequest {
+            group_id: "billing".into(),
+            member_id: "m1".into(),
+            rebalance_timeout_ms: 60_000,
+            subscribed_topic_names: Some(topics.iter().map(|topic| (*topic).into()).collect()),
+            topic_partitions: Some(Vec::new()),
+        });
+        assert_eq!(call!(stage.consumer, ConsumerGroupHeartbeat 1, join).error_code, 0);
+        stage
+    }
+
+    async fn fetch(&mut self, partition: i32, offset: i64) {
+        let partition =
+            message!(FetchPartition { partition: partition, fetch_offset: offset, partition_max_bytes: 1 << 20 });
+        let topics = vec![message!(FetchTopic { topic: "pay".into(), partitions: vec![partition] })];
+        call!(self.consumer, Fetch 12, message!(FetchRequest { topics: topics, isolation_level: 1 }));
+    }
+
+    async fn add_acl(&mut self, (resource_type, name): (i8, &str), operation: i8, permission_type: i8) {
+        let acl = message!(AclCreation {
+            resource_type: resource_type,
+            resource_name: name.into(),
+            resource_pattern_type: 3,
+            principal: "User:*".into(),
+            host: "*".into(),
+            operation: operation,
+            permission_type: permission_type,
+        });
+        call!(self.admin, CreateAcls 3, message!(CreateAclsRequest { creations: vec![acl] }));
+    }
+
+    fn advance_clock(&self, ms: u64) {
+        assert_eq!(http::post(self.server.http(), "/test/v1/clock", &json!({ "advance_ms": ms })).0, 200);
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+        command.args(arguments).args(["--http", self.server.http()]);
+        command
+    }
+
+    fn output(&self, arguments: &[&str]) -> String {
+        String::from_utf8(self.command(arguments).output().expect("the binary starts").stdout).expect("text")
+    }
+
+    async fn assert_first_cause(&self, expected: &str) {
+        // The web UI's views are cached for a moment.
+        http::get_until(self.server.http(), "/api/group?id=billing", expected).await;
+        let first = |explanation: &Value| {
+            let cause = explanation.pointer("/warnings/0").or_else(|| explanation.pointer("/lag/0"));
+            cause.and_then(Value::as_str).unwrap_or_default().to_owned()
+        };
+        let as_json: Value = self.output(&["explain", "billing", "--output", "json"]).parse().expect("JSON");
+        let (_, in_web_ui) = http::json(self.server.http(), "GET", "/api/group?id=billing", "");
+        let line = |text: String, number: usize| text.lines().nth(number).unwrap_or_default().to_owned();
+        let mut wait = self.command(&["explain", "billing", "--wait", "caught-up", "--timeout", "0"]);
+        for (view, text) in [
+            ("JSON", first(&as_json)),
+            ("web UI", first(in_web_ui.get("explanation").expect("an explanation"))),
+            ("explain", line(self.output(&["explain", "billing"]), 3)),
+            ("top", line(self.output(&["top", "billing", "--once"]), 1)),
+            ("wait", expect_failure(&mut wait)),
+        ] {
+            assert!(text.contains(expected), "{view}: {text}\n{as_json}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn no_members() {
+    Stage::new().await.assert_first_cause("The group has no members.").await;
+}
+
+#[tokio::test]
+async fn missing_topic() {
+    Stage::joined(&["pay", "pai"]).await.assert_first_cause("Topic pai does not exist (did you mean pay?).").await;
+}
+
+#[tokio::test]
+async fn silent_member() {
+    let stage = Stage::joined(&["pay"]).await;
+    stage.advance_clock(20_000);
+    stage.assert_first_cause("1 member missed heartbeats.").await;
+}
+
+#[tokio::test]
+async fn silent_classic_member_is_flagged_in_the_group_list() {
+    let mut stage = Stage::new().await;
+    let join = message!(JoinGroupRequest {
+        group_id: "billing".into(),
+        session_timeout_ms: 300_000,
+        rebalance_timeout_ms: 300_000,
+        protocol_type: "consumer".into(),
+        protocols: vec![message!(JoinGroupRequestProtocol { name: "range".into() })],
+    });
+    let member_id = call!(stage.consumer, JoinGroup 3, join).member_id;
+    let sync = message!(SyncGroupRequest { group_id: "billing".into(), generation_id: 1, member_id: member_id });
+    assert_eq!(call!(stage.consumer, SyncGroup 3, sync).error_code, 0);
+    stage.advance_clock(210_000);
+    stage.assert_first_cause("1 member missed heartbeats.").await;
+    http::get_until(stage.server.http(), "/api/groups", r#""why":"1 member missed heartbeats","is_troubled":true"#)
+        .await;
+}
+
+#[tokio::test]
+async fn open_transaction_in_the_partition_with_the_most_lag() {
+    let mut stage = Stage::joined(&["pay"]).await;
+    let mut producer = TxnProducer::new(stage.server.bootstrap(), "nightly-job").await;
+    assert_eq!(producer.write("pay", 1, 200).await, 0);
+    stage.fetch(1, 2).await;
+    stage.assert_first_cause("ago, 203 records before the end.").await;
+    stage.fetch(1, 5).await;
+    stage
+        .assert_first_cause("holds back its own records and all later ones. Its transactional id is nightly-job,")
+        .await;
+}
+
+#[tokio::test]
+async fn denying_acl_until_the_acls_change() {
+    const TOPIC: (i8, &str) = (2, "pay");
+    let [all, read, deny, allow] = [2, 3, 2, 3];
+    let mut stage = Stage::joined(&["pay"]).await;
+    stage.add_acl(TOPIC, read, deny).await;
+    stage.fetch(1, 0).await;
+    stage
+        .assert_first_cause("An ACL check denied Read on Topic pay to client worker on 127.0.0.1 (User:ANONYMOUS)")
+        .await;
+    stage.add_acl(TOPIC, all, allow).await;
+    stage.assert_first_cause("The consumer has not fetched past these records").await;
+}
+
+#[tokio::test]
+async fn acl_that_keeps_a_group_from_being_created() {
+    let mut stage = Stage::new().await;
+    stage.add_acl((3, "new"), 3, 2).await;
+    let join = message!(ConsumerGroupHeartbeatRequest { group_id: "new".into(), member_id: "m1".into() });
+    assert_eq!(call!(stage.consumer, ConsumerGroupHeartbeat 1, join).error_code, 30);
+    let error = expect_failure(&mut stage.command(&["explain", "new"]));
+    assert!(
+        error.starts_with("group new does not exist. An ACL check denied Read on Group new to client worker"),
+        "{error}"
+    );
+}
+
+#[tokio::test]
+async fn quota() {
+    let mut stage = Stage::joined(&["pay"]).await;
+    let entry = message!(EntryData {
+        entity: vec![message!(EntityData { entity_type: "client-id".into(), entity_name: Some("worker".into()) })],
+        ops: vec![message!(OpData { key: "consumer_byte_rate".into(), value: 1.0 })],
+    });
+    call!(stage.admin, AlterClientQuotas 1, message!(AlterClientQuotasRequest { entries: vec![entry] }));
+    stage.fetch(1, 0).await;
+    stage.assert_first_cause("The quota consumer_byte_rate throttled client worker on 127.0.0.1").await;
+}
+
+#[tokio::test]
+async fn restore() {
+    let mut stage = Stage::new().await;
+    let mut request = Member::join_request("billing", "m1", "pay");
+    let subtopology = request.topology.as_mut().and_then(|topology| topology.subtopologies.first_mut());
+    subtopology.expect("a subtopology").state_changelog_topics = vec![message!(TopicInfo { name: "log".into() })];
+    let offsets =
+        |offset| Some(vec![message!(TaskOffset { subtopology_id: "0".into(), partition: 1, offset: offset })]);
+    (request.task_offsets, request.task_end_offsets) = (offsets(100), offsets(500));
+    produce(&mut stage.admin, "log", 1, 500).await;
+    let mut member = Member::new(stage.server.bootstrap(), 1, request).await;
+    for _ in 0..3 {
+        assert_eq!(member.heartbeat().await.error_code, 0);
+    }
+    stage.assert_first_cause("The state of 1 task is being restored, with 400 records left.").await;
+}
+
+#[tokio::test]
+async fn consumer_that_is_slow_and_then_does_not_commit() {
+    let mut stage = Stage::joined(&["pay"]).await;
+    stage.fetch(1, 1).await;
+    stage.advance_clock(3_000);
+    stage.assert_first_cause(" s ago, 4 records before the end.").await;
+    stage.fetch(1, 5).await;
+    stage.assert_first_cause("is past all records, and has not committed them.").await;
+}

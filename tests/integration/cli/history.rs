@@ -1,0 +1,123 @@
+//! `streamkeeper history` tells who did what, also after a crash.
+
+use std::process::Command;
+
+use expect_test::expect;
+use serde_json::{Value, json};
+
+use crate::support::kafka::{Member, commit_offsets, connect, produce};
+use crate::support::{Launcher, Process, http};
+
+fn streamkeeper(arguments: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    command.args(arguments.split(' '));
+    command
+}
+
+fn run(arguments: &str) -> String {
+    let output = streamkeeper(arguments).output().expect("the binary starts");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).expect("text")
+}
+
+/// The output without times, versions and random ids.
+fn history(server: &Process, options: &str) -> String {
+    let varying = regex::Regex::new(r"(?m)^20\S+Z  | id=\S{22}| version=\S+").expect("a valid regex");
+    varying.replace_all(&run(&format!("history --http {} {options}", server.http())), "").into_owned()
+}
+
+#[test]
+fn administrative_changes_keep_their_user_across_a_crash() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::on(&dir.path().join("data"))
+        .set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT")
+        .set("sasl.enabled.mechanisms", "SCRAM-SHA-512")
+        .set("http.anonymous.enable", "true")
+        .argument("--user=roberta:a-password")
+        .log(&dir.path().join("log"));
+    let server = launcher.start();
+    let config = dir.path().join("client");
+    let properties = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.username=roberta\n\
+                      sasl.password=a-password\nclient.id=ops\n";
+    std::fs::write(&config, properties).expect("the file is written");
+    for command in [
+        "topics create orders",
+        "topics create other",
+        "groups consumer --reset-offsets --group billing --topic orders --to-earliest --execute",
+        "topics delete orders",
+    ] {
+        let mut command = streamkeeper(&format!("{command} -b {} --command-config", server.bootstrap()));
+        let output = command.arg(&config).output().expect("the binary starts");
+        assert!(output.status.success(), "{output:?}");
+    }
+    server.kill();
+    assert_eq!(launcher.start().terminate(), Some(0));
+    let log = std::fs::read_to_string(dir.path().join("log")).expect("the log is text");
+    assert_eq!(log.matches("the previous run did not stop cleanly").count(), 1, "{log}");
+
+    expect![[r#""#]].assert_eq(&history(&launcher.start(), "--topic orders"));
+}
+
+#[tokio::test]
+async fn group_keeps_its_members_task_moves_and_resets_across_a_restart() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::on(dir.path()).argument("--dev").argument("--topic=orders:2").quiet();
+    let server = launcher.start();
+    let mut member = Member::join(server.bootstrap(), "app", "m1", "orders").await;
+    member.heartbeat().await;
+    member.leave().await;
+    let mut consumer = connect(server.bootstrap()).await;
+    consumer.set_client_id(Some("self-assigned\u{1b}[2J"));
+    produce(&mut consumer, "orders", 0, 9).await;
+    // Only a connection's first commit is an event.
+    for offset in 1..=5 {
+        commit_offsets(&mut consumer, "app", "orders", &[offset]).await;
+    }
+    run(&format!("groups reset-offsets app --topic orders:0 --to-latest --execute -b {}", server.bootstrap()));
+    assert_eq!(server.terminate(), Some(0));
+
+    let server = launcher.start();
+    expect![[r#"
+        server started
+        group created group_id=app group_type=streams
+        member joined client_id=streamkeeper epoch=2 group_id=app host=127.0.0.1 member_id=m1
+        group has a new assignment epoch=2 group_id=app
+        member got active tasks client_id=streamkeeper group_id=app host=127.0.0.1 member_id=m1 tasks="0_0 0_1"
+        member left client_id=streamkeeper epoch=3 group_id=app host=127.0.0.1 member_id=m1
+        offsets set by a non-member changes="partition 0 from none to 1" group_id=app topic=orders (by client self-assigned\u{1b}[2J on 127.0.0.1)
+        offsets set by a non-member changes="partition 0 from 5 to 9" group_id=app topic=orders (by client kafka-groups on 127.0.0.1)
+        server stopped
+        server started
+    "#]].assert_eq(&history(&server, "--group app"));
+    let explanation = run(&format!("explain app --http {}", server.http()));
+    let newest_change = explanation.lines().skip_while(|line| *line != "Recent changes:").nth(1);
+    assert!(newest_change.is_some_and(|line| line.contains("partition 0 from 5 to 9")), "{explanation}");
+
+    let newest: Value = history(&server, "--group app --limit 1 --output json").parse().expect("JSON");
+    assert_eq!(
+        (newest.pointer("/events/0/message"), &newest["has_more"]),
+        (Some(&json!("server started")), &json!(true))
+    );
+    let rejected = streamkeeper("history --limit 0").output().expect("the binary starts");
+    assert!(String::from_utf8_lossy(&rejected.stderr).contains("expected a number from 1 to 10000"), "{rejected:?}");
+    assert_eq!(http::json(server.http(), "GET", "/history?limit=10001", "").0, 400);
+}
+
+#[tokio::test]
+async fn share_group_reset_is_an_event_until_it_is_too_old_or_the_broker_is_reset() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).argument("--test-control").argument("--topic=jobs").start();
+    produce(&mut connect(server.bootstrap()).await, "jobs", 0, 9).await;
+    for target in ["earliest", "latest"] {
+        assert_eq!(http::post(server.http(), "/test/v1/clock", &json!({ "advance_ms": 600_000 })).0, 200);
+        run(&format!(
+            "groups share --reset-offsets --group queue --topic jobs --to-{target} --execute -b {}",
+            server.bootstrap()
+        ));
+    }
+    expect![[r#"
+        offsets set by a non-member changes="partition 0 from 0 to 9" group_id=queue topic=jobs (by client kafka-share-groups on 127.0.0.1)
+    "#]].assert_eq(&history(&server, "--since 5m"));
+    assert_eq!(http::post(server.http(), "/test/v1/reset", &json!({})).0, 200);
+    assert_eq!(history(&server, "--group queue"), "server started\n");
+}
