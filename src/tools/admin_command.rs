@@ -1,4 +1,4 @@
-//! The parts that the commands for configs, ACLs and users share.
+//! The parts that the commands for configs, ACLs, users and transactions share.
 
 use super::ToolError;
 use super::command::Session;

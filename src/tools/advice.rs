@@ -8,11 +8,12 @@ use streamkeeper_client::admin::{AdminError, Subject};
 
 use super::exceptions::message;
 
-/// A topic or group that the cluster does not show to this client.
+/// A topic, group or transactional id that the cluster does not show to this client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Missing {
     Topic(String),
     Group(String),
+    TransactionalId(String),
 }
 
 impl Missing {
@@ -29,6 +30,7 @@ impl Missing {
         match self {
             Self::Topic(name) => format!("topic '{name}' was not found"),
             Self::Group(id) => format!("group '{id}' was not found"),
+            Self::TransactionalId(id) => format!("transactional id '{id}' was not found"),
         }
     }
 }
@@ -62,6 +64,7 @@ pub fn admin_error(error: &AdminError) -> String {
             }
             ErrorCode::TopicAuthorizationFailed
             | ErrorCode::GroupAuthorizationFailed
+            | ErrorCode::TransactionalIdAuthorizationFailed
             | ErrorCode::ClusterAuthorizationFailed => {
                 format!("{subject}: not authorized; check the user in --command-config and its ACLs")
             }

@@ -8,7 +8,7 @@ use super::spec::CommandSpec;
 use super::style::Style;
 use super::{
     GroupTool, acls, api_versions, application_reset, cluster, configs, consume, delete_records, get_offsets,
-    group_command, produce, registry, specs, topics, users,
+    group_command, produce, registry, specs, topics, transactions, users,
 };
 
 /// A tool, which is a native command, a replacement for one of Kafka's scripts, or both.
@@ -149,6 +149,11 @@ static TOOLS: &[Tool] = &[
         native: Some(NativeCommand { name: "users", place: Place::Top, spec: &specs::admin::USERS }),
         kafka: None,
         handler: users::run,
+    },
+    Tool {
+        native: Some(NativeCommand { name: "transactions", place: Place::Top, spec: &transactions::SPEC }),
+        kafka: None,
+        handler: transactions::run,
     },
     Tool { native: None, kafka: Some(&specs::API_VERSIONS), handler: api_versions::run },
     Tool { native: None, kafka: Some(&cluster::SPEC), handler: cluster::run },

@@ -78,7 +78,7 @@ impl Failure {
         Self { native: Some(Native::Text(message.into())), ..self }
     }
 
-    /// Makes native commands report a missing topic or group.
+    /// Makes native commands report a missing topic, group or transactional id.
     pub(super) fn lacking(self, missing: Missing) -> Self {
         Self { native: Some(Native::Missing(missing)), ..self }
     }

@@ -63,6 +63,7 @@ mod table;
 mod time;
 mod topics;
 mod topology;
+mod transactions;
 mod transfer;
 mod usage;
 mod users;

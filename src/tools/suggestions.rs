@@ -1,4 +1,4 @@
-//! Suggests the nearest name for a mistyped topic, group or action.
+//! Suggests the nearest name for a mistyped topic, group, transactional id or action.
 
 use streamkeeper_base::config::did_you_mean;
 use streamkeeper_client::admin::ListGroupsOptions;
@@ -18,6 +18,7 @@ impl<T> Session<T> {
         let list = self.options.suggested_command(match missing {
             Missing::Topic(_) => "topics list",
             Missing::Group(_) => "groups list",
+            Missing::TransactionalId(_) => "transactions list --all",
         });
         format!("{}{suggestion}; {list} shows those you may see", missing.text())
     }
@@ -55,6 +56,10 @@ impl<T> Session<T> {
             Missing::Group(id) => {
                 let groups = self.admin.list_groups(&ListGroupsOptions::default()).await.unwrap_or_default();
                 did_you_mean(id, groups.iter().map(|group| &*group.group_id))
+            }
+            Missing::TransactionalId(id) => {
+                let transactions = self.admin.list_transactions(false).await.unwrap_or_default();
+                did_you_mean(id, transactions.iter().map(|transaction| &*transaction.transactional_id))
             }
         }
     }

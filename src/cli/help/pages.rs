@@ -70,6 +70,7 @@ const TOOLS: &[Page] = &[
     page("consume", "Print records, one per line")
         .takes("<TOPIC>...", "group from last follow max-messages partition key-separator schema-registry"),
     page("groups", "List groups, show their lag or reset their offsets").children(GROUP_TOOLS),
+    page("transactions", "List, describe or abort open transactions").children(TRANSACTIONS),
     page("configs", "Show or change configs and client quotas").children(CONFIGS),
     page("acls", "List, add or remove ACLs").children(ACLS),
     page("users", "List, create, alter or delete SCRAM users").children(USERS),
@@ -125,6 +126,18 @@ const GROUP_TOOLS: &[Page] = &[
     page("consumer", "Use the options of kafka-consumer-groups").takes("", GROUP_ACTIONS),
     page("share", "Use the options of kafka-share-groups").takes("", GROUP_ACTIONS),
     page("streams", "Use the options of kafka-streams-groups").takes("", GROUP_ACTIONS),
+];
+
+const TRANSACTIONS: &[Page] = &[
+    page("list", "List open transactions, oldest first (default)")
+        .takes("", "all")
+        .examples(&[("Find the transaction that holds back a consumer", "")]),
+    page("describe", "Show the state, producer and partitions of a transactional id")
+        .takes("<ID>", "")
+        .examples(&[("Describe a transaction", "payments-1")]),
+    page("abort", "Abort the open transaction of a transactional id, and fence its producer")
+        .takes("<ID>", "")
+        .examples(&[("Let read_committed consumers continue", "payments-1")]),
 ];
 
 const CONFIGS: &[Page] = &[

@@ -48,6 +48,7 @@ mod results;
 mod share_offsets;
 mod static_membership;
 mod topics;
+mod transaction_states;
 mod transactions;
 mod types;
 
@@ -82,6 +83,7 @@ pub use self::quotas::ClientQuotaEntity;
 pub use self::records::FetchPosition;
 pub use self::resource_configs::ConfigResourceType;
 pub use self::static_membership::{StaticMembership, StaticMembershipOptions};
+pub use self::transaction_states::TransactionDescription;
 pub use self::transactions::TransactionalWriter;
 use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};

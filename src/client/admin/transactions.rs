@@ -17,7 +17,7 @@ use super::error::Subject;
 use super::{Admin, AdminError, CoordinatorRoute, TopicPartition, all};
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
-const INIT_PRODUCER_ID_VERSION: i16 = 4;
+pub(super) const INIT_PRODUCER_ID_VERSION: i16 = 4;
 const ADD_PARTITIONS_VERSION: i16 = 3;
 const END_TXN_VERSION: i16 = 3;
 

@@ -5,6 +5,7 @@
 use std::process::{Command, Stdio};
 
 use super::{Broker, call, call_with_input, write_file};
+use crate::support::kafka::TxnProducer;
 use crate::support::{Launcher, Process};
 
 const READ: &str = "(principal=User:ann, host=*, operation=READ, permissionType=ALLOW)";
@@ -99,6 +100,25 @@ fn roles_expand_to_their_operations() {
     assert_eq!(matching.matches("\"pattern_type\": \"PREFIXED\"").count(), 4, "{matching}");
     broker.check(&[(&format!("streamkeeper acls remove --allow-principal ann --force {options}"), &table)]);
     assert_eq!(broker.call("kafka-acls --list"), "exit code 0");
+}
+
+#[tokio::test]
+async fn aborting_a_transaction_needs_the_permission_to_write() {
+    let broker = Broker::with_authorizer();
+    broker.call_with_input("streamkeeper users create ann", b"secret\n");
+    let mut producer = TxnProducer::new(broker.server.bootstrap(), "pay").await;
+    assert_eq!(producer.write("orders", 0, 1).await, 0);
+    let as_ann = |line| broker.call_as_ann(&format!("streamkeeper transactions {line}"), "SCRAM-SHA-256", "secret");
+    assert_eq!(as_ann("list --output json"), "out| []\nexit code 0");
+    for (operation, expected) in [
+        ("describe", "not authorized; check the user in --command-config and its ACLs\nexit code 1"),
+        ("write", "while this command ran.\nexit code 0"),
+    ] {
+        broker.call(&format!("streamkeeper acls allow ann --operation {operation} --transactional-id pay"));
+        assert!(as_ann("list").contains("Ongoing"));
+        let printed = as_ann("abort pay");
+        assert!(printed.ends_with(expected), "{printed}");
+    }
 }
 
 #[test]

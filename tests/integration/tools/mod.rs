@@ -23,6 +23,7 @@ mod registry;
 mod rejected_records;
 mod streams;
 mod topics;
+mod transactions;
 mod transfer;
 mod usage;
 
