@@ -2,6 +2,7 @@
 
 import { render } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
+import { DialogHost } from './actions/dialog.js';
 import { html } from './html.js';
 import { polling, useLive } from './live.js';
 import { RecordView } from './records/detail.js';
@@ -38,7 +39,7 @@ function View({ view, parameters, features }) {
   }, []);
   const [error] = useErrorBoundary((error) => console.error(error));
   if (error) return html`<p class="notice bad" role="alert">Failed to render this view: ${String(error)}</p>`;
-  return html`<${VIEWS.get(view) ?? Groups} parameters=${parameters} features=${features} />`;
+  return html`<${DialogHost}><${VIEWS.get(view) ?? Groups} parameters=${parameters} features=${features} /><//>`;
 }
 
 /** Shows whether the data is live. Clicking pauses or resumes polling. */
@@ -75,7 +76,7 @@ function toggleTheme() {
 function App() {
   const [{ view, parameters }, setRoute] = useState(route);
   useLayoutEffect(() => addEventListener('hashchange', () => setRoute(route())), []);
-  const features = useLive('features', {}, { isOnce: true, isRetried: true }).data;
+  const features = useLive('features', {}, { isOnce: true }).data;
   const tabs = ['Groups', 'Topics', ...(features?.has_registry ? ['Subjects'] : []), 'Server'].map((title) => {
     const name = title.toLowerCase();
     return html`<a href="#/${name}" aria-current=${name === (PARENTS[view] ?? view) ? 'page' : null}>${title}</a>`;

@@ -15,16 +15,31 @@ const TIMEOUT_MS = 70000;
 /** Polling state, shared with the status button in the header. */
 export const polling = { isPaused: false, onResult: /** @type {(isFresh: boolean) => void} */ (() => {}) };
 
+/** The requests of the current view whose last attempt failed. @type {Set<symbol>} */
+const failing = new Set();
+
+/** @type {(request: symbol, hasFailed: boolean) => void} */
+function report(request, hasFailed) {
+  if (hasFailed) failing.add(request);
+  else failing.delete(request);
+  polling.onResult(!failing.size);
+}
+
+/** A failure that is not caused by the request, so that the same request can succeed later. */
+export class Outage extends Error {}
+
 /** @type {(path: string, options?: RequestInit) => Promise<any>} */
 export async function fetchJson(path, options) {
   // Do not resolve against the document URL: fetch rejects URLs that contain credentials.
   const url = new URL(path, location.origin + location.pathname);
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(options?.signal ? [options.signal] : [])]);
-  const response = await fetch(url, { ...options, signal }).catch(() => {
-    throw new Error('the server is not responding');
-  });
-  if (response.ok) return response.json();
-  throw new Error((await response.json().catch(() => ({}))).error ?? `the server returned HTTP ${response.status}`);
+  const fail = () => {
+    throw new Outage('the server is not responding');
+  };
+  const response = await fetch(url, { ...options, signal }).catch(fail);
+  if (response.ok) return response.json().catch(fail);
+  const message = (await response.json().catch(() => ({}))).error ?? `the server returned HTTP ${response.status}`;
+  throw response.status >= 500 ? new Outage(message) : new Error(message);
 }
 
 /**
@@ -52,28 +67,34 @@ export function poll(refresh) {
  * @template {keyof Responses} View
  * @param {View} view
  * @param {Parameters} parameters
- * @param {{ isOnce?: boolean, isRetried?: boolean }} options `isRetried` repeats a single request until it succeeds.
+ * @param {{ isOnce?: boolean }} options With `isOnce`, the request is repeated only during an outage.
  */
-export function useLive(view, parameters = {}, { isOnce = false, isRetried = false } = {}) {
+export function useLive(view, parameters = {}, { isOnce = false } = {}) {
   const path = `api/${view}${query(parameters)}`;
   const [{ data, at, error }, setState] = useState(
     /** @type {{ data?: Responses[View], at?: number, error?: string }} */ ({}),
   );
   useLayoutEffect(() => {
     let isActive = true;
+    const request = Symbol();
     const stop = poll(async () => {
+      let isOutage = false;
       const result = await fetchJson(path, isOnce ? {} : { signal: AbortSignal.timeout(POLL_TIMEOUT_MS) }).then(
         (data) => ({ data, at: Date.now(), error: undefined }),
-        (error) => ({ error: String(error.message) }),
+        (error) => {
+          isOutage = error instanceof Outage;
+          return { error: String(error.message) };
+        },
       );
       if (!isActive) return true;
       setState((previous) => ({ ...previous, ...result }));
-      if (!isOnce) polling.onResult(!result.error);
-      return isOnce && !(isRetried && result.error);
+      report(request, isOnce ? isOutage : !!result.error);
+      return isOnce && !isOutage;
     });
     return () => {
       isActive = false;
       stop();
+      report(request, false);
     };
   }, [path]);
   const lastUpdate = at && ` Last updated at ${time(at).slice(11, 19)}.`;

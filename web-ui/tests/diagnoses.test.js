@@ -1,11 +1,13 @@
-// Tests what the view of a streams group says about a changed topology and about tags.
+// Tests what the view of a streams group says about a changed topology, tags and revocations.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { after, afterEach, test } from 'node:test';
-import { checkAppearance, expectText, start } from './harness.js';
+import { BINARY, checkAppearance, expectText, rows, start, until } from './harness.js';
 
-const { page, url, wire, browserErrors, stop } = await start({
-  'create.topics': 'orders:2;refunds:3;shop-totals-changelog:2;shop-seen-changelog:2;zones-totals-changelog:2',
+const { page, url, bootstrap, wire, browserErrors, stop } = await start({
+  'create.topics':
+    'orders:2;refunds:3;shop-totals-changelog:2;shop-seen-changelog:2;zones-totals-changelog:2;moves-totals-changelog:2',
   'group.streams.initial.rebalance.delay.ms': 0,
   'group.streams.num.standby.replicas': 1,
   'group.streams.rack.aware.assignment.tags': 'zone',
@@ -41,4 +43,32 @@ test('instances show their tags as text, and replicas in one zone get a warning'
   await expectText(page, '.tags code', /^rack=<b>1<\/b>\nzone=east\nzone=east$/);
   await expectText(page, '.notice', /Replicas share a value of the tag zone in tasks 0_0 \(east\), 0_1 \(east\)/);
   await checkAppearance(page, 'tags');
+});
+
+test('a replica that is being revoked is marked, and not counted in its role', async () => {
+  const topology = [{ sources: ['orders'], changelogs: ['moves-totals-changelog'] }];
+  /** @type {Record<string, number>} */
+  const epochs = {};
+  for (const member of ['first', 'second'])
+    epochs[member] = (await wire.heartbeat('moves', member, { topology, tags: { zone: member } })).epoch;
+  /** Sends heartbeats, which confirm no revocation. @type {(member: string, pattern: RegExp) => Promise<void>} */
+  const beatUntil = (member, pattern) =>
+    until(async () => {
+      epochs[member] = (await wire.heartbeat('moves', member, { epoch: epochs[member] })).epoch;
+      assert.match((await page.locator(rows('Tasks')).allInnerTexts()).join().replace(/\s+/g, ' '), pattern);
+    });
+  await page.goto(`${url}#/group?id=moves`);
+  await beatUntil('second', /B second standby/);
+  assert.equal(await page.locator('.task .badge.revoking').count(), 0);
+
+  // An active task becomes a standby on the same instance.
+  await beatUntil('first', /A first active, being revoked moving to second A first standby/);
+  await expectText(page, '.instances li', /^A first 1 active · 1 standby · 1 being revoked /);
+
+  execFileSync(BINARY, ['configs', 'set', 'group', 'moves', 'streams.num.standby.replicas=0', '-b', bootstrap]);
+  await beatUntil('second', /B second standby, being revoked/);
+  await expectText(page, '.instances li', /^B second 0 active · 1 being revoked /m);
+  await expectText(page, `${rows('Tasks')} .badge.standby.revoking`, /^B$/);
+  await expectText(page, '.task[title*="standby on second, being revoked"]', /^0_\d/);
+  await checkAppearance(page, 'revoked');
 });

@@ -1,7 +1,9 @@
 // The dialog that all actions share. Actions are available only if the server has test control enabled.
 
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { createContext } from 'preact';
+import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { html } from '../html.js';
+import { number } from '../format.js';
 import { fetchJson } from '../live.js';
 /** @import { Features } from '../api' */
 
@@ -13,19 +15,36 @@ export const post = (action, body) =>
     body: JSON.stringify(body),
   });
 
+/** @typedef {(onClose: () => void) => unknown} Form */
+
+const OpenDialog = createContext(/** @type {(dialog: { form: Form }) => void} */ (() => {}));
+
+/**
+ * Holds the open dialog of a view. A dialog must outlive its button, which an update of the view can remove.
+ * @param {{ children: unknown }} props
+ */
+export function DialogHost({ children }) {
+  const [dialog, setDialog] = useState(/** @type {{ form: Form } | null} */ (null));
+  return html`<${OpenDialog.Provider} value=${setDialog}>${children}<//>${dialog?.form(() => setDialog(null))}`;
+}
+
 /**
  * A button that opens a dialog. `form` renders the dialog, so the form's state starts afresh each time. If
  * actions are disabled, the dialog says how to enable them instead.
- * @param {{ label: string, features?: Features, form: (onClose: () => void) => unknown, disabledReason?: string | false }} props
+ * @param {{ label: string, features?: Features, form: Form, disabledReason?: string | false }} props
  */
 export function ActionButton({ label, features, form, disabledReason }) {
-  const [isOpen, setOpen] = useState(false);
+  const open = useContext(OpenDialog);
+  const reasonId = useId();
   if (!features || features.is_gateway) return null;
-  const close = () => setOpen(false);
-  return html`<button disabled=${!!disabledReason} title=${disabledReason || null} onClick=${() => setOpen(true)}>
-      ${label}
-    </button>
-    ${isOpen && (features.has_actions ? form(close) : html`<${Dialog} title="Actions are disabled" onClose=${close}>${actionsHelp(features)}<//>`)}`;
+  if (disabledReason)
+    return html`<span class="unavailable">
+      <button disabled aria-describedby=${reasonId}>${label}</button><small id=${reasonId}>${disabledReason}</small>
+    </span>`;
+  /** @type {Form} */
+  const help = (onClose) =>
+    html`<${Dialog} title="Actions are disabled" onClose=${onClose}>${actionsHelp(features)}<//>`;
+  return html`<button onClick=${() => open({ form: features.has_actions ? form : help })}>${label}</button>`;
 }
 
 /** Names the actions, and says how to enable them if they are disabled. @param {Features} features */
@@ -76,6 +95,21 @@ export function Dialog({ title, action, onSubmit, onClose, children }) {
       </div>
     </form>
   </dialog>`;
+}
+
+/**
+ * Parses a field of a form, or returns null if it is empty. The error names the field by its label.
+ * @type {(label: string, text: string, range?: { min?: number, max?: number }) => number | null}
+ */
+export function wholeNumber(label, text, { min = 0, max = 2 ** 31 - 1 } = {}) {
+  if (!text) return null;
+  const value = /^\s*\d+\s*$/.test(text) ? Number(text) : NaN;
+  if (value >= min && value <= max) return value;
+  throw new Error(
+    value > max
+      ? `${label} must be at most ${number(max)}.`
+      : `${label} must be a whole number of ${min} or more, in digits only.`,
+  );
 }
 
 /** The attributes that bind an input to a value. @type {(value: string, set: (value: string) => void) => object} */

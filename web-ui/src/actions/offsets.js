@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { count, number } from '../format.js';
 import { labelled, select, table } from '../components.js';
-import { ActionButton, Dialog, bind, post } from './dialog.js';
+import { ActionButton, Dialog, bind, post, wholeNumber } from './dialog.js';
 /** @import * as api from '../api' */
 /** @typedef {{ partition: number, old: number | null, new: number, end: number }} Change */
 
@@ -28,13 +28,20 @@ function ResetForm({ group, onClose }) {
   const [offset, setOffset] = useState('');
   const [time, setTime] = useState('');
   const [preview, setPreview] = useState(/** @type {{ key: string, changes: Change[] } | null} */ (null));
-  const to =
-    { offset: { offset: Number(offset) }, time: { time: Math.max(0, new Date(time).getTime()) } }[target] ?? target;
-  const request = { group: group.summary.id, topic, partition: partition ? Number(partition) : null, to };
+  const parseTarget = () => {
+    if (target === 'offset') return { offset: wholeNumber('Offset', offset, { max: Number.MAX_SAFE_INTEGER }) };
+    return target === 'time' ? { time: Math.max(0, new Date(time).getTime()) } : target;
+  };
   // A preview counts only for the inputs that it was made with.
-  const key = JSON.stringify(request);
+  const key = JSON.stringify([topic, partition, target, offset, time]);
   const previewed = preview?.key === key && preview.changes;
   const onSubmit = async () => {
+    const request = {
+      group: group.summary.id,
+      topic,
+      partition: wholeNumber('Partition', partition),
+      to: parseTarget(),
+    };
     /** @type {{ changes: Change[] }} */
     const { changes } = await post('reset-offsets', { ...request, dry_run: !previewed });
     setPreview(previewed ? null : { key, changes });
@@ -58,12 +65,12 @@ function ResetForm({ group, onClose }) {
           setTopic,
         ),
       )}
-      ${labelled('Partition', html`<input class="short" type="number" min="0" placeholder="All" ...${bind(partition, setPartition)} />`)}
+      ${labelled('Partition', html`<input class="short" inputmode="numeric" placeholder="All" ...${bind(partition, setPartition)} />`)}
     </div>
     <div class="controls">
       ${labelled('Reset to', select(Object.entries(TARGETS), target, setTarget))}
-      ${target === 'offset' && labelled('Offset', html`<input class="short" type="number" min="0" required ...${bind(offset, setOffset)} />`)}
-      ${target === 'time' && labelled('Local time', html`<input type="datetime-local" step="1" required ...${bind(time, setTime)} />`)}
+      ${target === 'offset' && labelled('Offset', html`<input class="short" inputmode="numeric" required ...${bind(offset, setOffset)} />`)}
+      ${target === 'time' && labelled('Local time', html`<input type="datetime-local" step="1" max="9999-12-31T23:59:59" required ...${bind(time, setTime)} />`)}
     </div>
     ${previewed && changeTable(previewed)}
   <//>`;

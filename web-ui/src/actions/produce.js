@@ -7,7 +7,7 @@ import { indent } from '../json.js';
 import { fetchJson, useLive } from '../live.js';
 import { labelled, select } from '../components.js';
 import { link, query } from '../route.js';
-import { ActionButton, Dialog, bind, post } from './dialog.js';
+import { ActionButton, Dialog, bind, post, wholeNumber } from './dialog.js';
 /** @import * as api from '../api' */
 
 /**
@@ -99,7 +99,7 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
     const current = await fetchJson(`api/topic-subjects${query({ topic })}`);
     const position = await post('produce', {
       topic,
-      partition: partition ? Number(partition) : null,
+      partition: wholeNumber('Partition', partition),
       key: toInput(withDefaultFormat(key, current.key)),
       value: toInput(withDefaultFormat(value, current.value)),
       headers: headers.map(({ name, value }) => [name, toInput(value)]),
@@ -113,14 +113,14 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
     /** @param {Draft} value */
     const setValue = (value) => setHeaders(headers.with(index, { name, value }));
     return html`<div class="controls">
-      <input
-        aria-label="Header name"
-        placeholder="Name"
-        required
-        ...${bind(name, (name) => setHeaders(headers.with(index, { name, value })))}
-      />
-      <input aria-label="Header value" placeholder="Value" ...${bindText(value, setValue)} />
-      ${select(Object.entries(FORMATS), value.format, (format) => setValue(edit(value, { format, isNullIfEmpty: false })), 'Header format')}
+      ${labelled('Header name', html`<input required ...${bind(name, (name) => setHeaders(headers.with(index, { name, value })))} />`)}
+      ${labelled('Header value', html`<input ...${bindText(value, setValue)} />`)}
+      ${labelled(
+        'Header format',
+        select(Object.entries(FORMATS), value.format, (format) =>
+          setValue(edit(value, { format, isNullIfEmpty: false })),
+        ),
+      )}
       <button type="button" onClick=${() => setHeaders(headers.toSpliced(index, 1))}>Remove</button>
     </div>`;
   });
@@ -134,7 +134,7 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
   >
     <div class="controls">
       ${labelled('Topic', html`<input required ...${bind(topic, setTopic)} />`)}
-      ${labelled('Partition', html`<input class="short" type="number" min="0" placeholder="By key" ...${bind(partition, setPartition)} />`)}
+      ${labelled('Partition', html`<input class="short" inputmode="numeric" placeholder="By key" ...${bind(partition, setPartition)} />`)}
     </div>
     <${DraftEditor} ...${shared} name="Key" rows="2" topicSubject=${subjects?.key} draft=${key} set=${setKey} />
     <${DraftEditor} ...${shared} name="Value" rows="9" topicSubject=${subjects?.value} draft=${value} set=${setValue} />
@@ -180,7 +180,7 @@ function DraftEditor({ rows, topic, topicSubject, features, name, draft: edited,
       ${format === 'subject' && html`<${SubjectInput} ...${props} />`}
       ${format === 'id' && draft.isProtobuf && messageInput(props)}
     </div>
-    <textarea aria-label=${name} rows=${rows} placeholder=${placeholder} ...${bindText(draft, set)} />
+    ${labelled(name, html`<textarea rows=${rows} placeholder=${placeholder} ...${bindText(draft, set)} />`)}
     ${
       topicSubject &&
       lacksSchemaId &&
@@ -190,11 +190,10 @@ function DraftEditor({ rows, topic, topicSubject, features, name, draft: edited,
 
 /** @param {DraftProps} props */
 const messageInput = ({ name, draft, set }) =>
-  html`<input
-    aria-label="${name} message"
-    placeholder="Message, if not the first"
-    ...${bind(draft.message ?? '', (message) => set(edit(draft, { message })))}
-  />`;
+  labelled(
+    `${name} message`,
+    html`<input placeholder="The first" ...${bind(draft.message ?? '', (message) => set(edit(draft, { message })))} />`,
+  );
 
 /** @param {DraftProps} props */
 function SubjectInput(props) {
@@ -204,7 +203,7 @@ function SubjectInput(props) {
   const binding = bind(draft.subject ?? '', (subject) =>
     set(edit(draft, { subject, message: '', followsTopic: false, isNullIfEmpty: false })),
   );
-  return html`<input aria-label="${name} subject" placeholder="Subject" list=${list} required ...${binding} />
+  return html`${labelled(`${name} subject`, html`<input list=${list} required ...${binding} />`)}
     <datalist id=${list}>${subjects.map((row) => html`<option value=${row.name} />`)}</datalist>
     ${subjects.some((row) => row.name === draft.subject && row.type === 'PROTOBUF') && messageInput(props)}`;
 }

@@ -33,6 +33,7 @@ function useScan({ topic, parameters }, generation) {
     scan.run();
     return () => scan.stop();
   }, [scan]);
+  useLayoutEffect(() => poll(async () => (scan.isInterrupted ? scan.run() : undefined)), [scan]);
   useLayoutEffect(() => (tail && !from && !cursor ? poll(() => scan.tail()) : undefined), [scan, tail]);
   return scan;
 }
@@ -60,7 +61,7 @@ export function RecordBrowser(props) {
   });
   const refresh = () => {
     restart({});
-    setGeneration(generation + 1);
+    setGeneration((current) => current + 1);
   };
   const toggleTail = () => (parameters.tail ? change({ tail: null }) : restart({ tail: 'on', from: null, at: null }));
   const tools = html`<button onClick=${refresh}>

@@ -1,6 +1,6 @@
 // Fills one page of records. The server bounds the work of each request, so a search is a series of requests.
 
-import { fetchJson } from '../live.js';
+import { Outage, fetchJson } from '../live.js';
 import { query } from '../route.js';
 /** @import * as api from '../api' */
 /** @import { Parameters } from '../route.js' */
@@ -40,6 +40,8 @@ export class Scan {
   /** @type {string | undefined} */
   error;
   isRunning = true;
+  /** Whether an outage has ended `run` before the page was complete. */
+  isInterrupted = false;
   #requests = new AbortController();
 
   /**
@@ -56,6 +58,7 @@ export class Scan {
   /** Reads until the page is complete. After `stop`, it continues where it stopped. */
   async run() {
     this.isRunning = true;
+    this.isInterrupted = false;
     await this.#read(this.page, this.start, {}, (page) => {
       this.page = page;
       this.isRunning = !isComplete(page);
@@ -106,6 +109,7 @@ export class Scan {
     } catch (error) {
       if (signal.aborted) return;
       this.error = /** @type {Error} */ (error).message;
+      this.isInterrupted = this.isRunning && error instanceof Outage;
       this.isRunning = false;
     }
     this.onChange();

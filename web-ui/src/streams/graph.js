@@ -7,7 +7,7 @@ import { card } from '../components.js';
 import { change, link } from '../route.js';
 import { STORES_MAX, TASKS_MAX, buildGraph, drawTopology } from './layout.js';
 import { percent, shortTopicName } from './model.js';
-import { ROLES, instanceName, badge, status } from './tables.js';
+import { REVOKING, ROLES, instanceName, badge, status } from './tables.js';
 /** @import { Application, Subtopology, Task } from './model.js' */
 /** @import { Drawing, Topic } from './layout.js' */
 /** @import { ViewProps } from '../components.js' */
@@ -166,7 +166,9 @@ function chip(task, selectedInstance) {
   const { active, replicas, next } = task;
   const allReplicas = active ? [active, ...replicas] : replicas;
   const restore = allReplicas.find((replica) => replica.role !== 'standby' && replica.restore?.lag)?.restore;
-  const locations = allReplicas.map((replica) => `${ROLES[replica.role]} on ${replica.instance.name}`);
+  const locations = allReplicas.map(
+    ({ role, instance, phase }) => `${ROLES[role]} on ${instance.name}${phase === 'revoking' ? `, ${REVOKING}` : ''}`,
+  );
   const isDimmed = selectedInstance && !allReplicas.some((replica) => replica.instance.id === selectedInstance);
   const classes = ['task', active && 'instance-color', next && 'moving', task.from && 'moved', isDimmed && 'dimmed'];
   const showInTable = () => {
@@ -183,7 +185,7 @@ function chip(task, selectedInstance) {
   >
     ${task.id}
     <span
-      >${next ? [active && badge(active.instance), '›', badge(next)] : allReplicas.slice(0, 3).map((replica) => badge(replica.instance, replica.role))}</span
+      >${next ? [active && badge(active.instance, active), '›', badge(next)] : allReplicas.slice(0, 3).map((replica) => badge(replica.instance, replica))}</span
     >
     ${restore && html`<progress max="100" value=${percent(restore)} />`}
   </button>`;
@@ -209,7 +211,7 @@ function legend({ instances, streams }, selectedInstance) {
   return html`<footer>
       <div class="button-group">${buttons}</div>
       <div class="roles">
-        ${Object.entries(ROLES).map(([role, name]) => html`<span class="instance"><span class="badge ${role}" />${name}</span>`)}<span
+        ${Object.entries({ ...ROLES, revoking: REVOKING }).map(([role, name]) => html`<span class="instance"><span class="badge ${role}" />${name}</span>`)}<span
           class="instance"
           ><progress value="0.6" aria-hidden="true" />restoring</span
         >

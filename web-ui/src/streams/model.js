@@ -11,7 +11,7 @@
  * @property {string} address
  * @property {api.Streams['members']} members
  * @property {number} [staleTopologyEpoch] The instance's topology epoch, if it differs from the group's.
- * @property {Record<api.TaskReplica['role'], number>} counts
+ * @property {Record<api.TaskReplica['role'] | 'revoking', number>} counts Replicas that are being revoked count only as such.
  *
  * @typedef {api.TaskReplica & { instance: Instance }} Replica
  *
@@ -127,7 +127,7 @@ export class Tracker {
         name: nameOf(client_id) || id,
         address: member.endpoint ?? host,
         members: [],
-        counts: { active: 0, standby: 0, warmup: 0 },
+        counts: { active: 0, standby: 0, warmup: 0, revoking: 0 },
       };
       instances.set(id, instance);
       instance.members.push(member);
@@ -154,7 +154,7 @@ export class Tracker {
         if (replica.role === 'active') task.next = instance;
         continue;
       }
-      instance.counts[replica.role]++;
+      instance.counts[replica.phase === 'revoking' ? 'revoking' : replica.role]++;
       if (replica.role === 'active') task.active = { ...replica, instance };
       else task.replicas.push({ ...replica, instance });
     }

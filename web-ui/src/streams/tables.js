@@ -8,27 +8,33 @@ import { percent } from './model.js';
 
 export const ROLES = { active: 'active', standby: 'standby', warmup: 'warm-up' };
 
-/** @type {(instance: Instance, role?: string) => unknown} */
-export const badge = (instance, role = 'active') =>
+export const REVOKING = 'being revoked';
+
+/** @type {(instance: Instance, replica?: Replica) => unknown} */
+export const badge = (instance, replica) =>
   html`<span
-    class="badge instance-color ${role} ${instance.staleTopologyEpoch == null ? '' : 'stale'}"
+    class="badge instance-color ${replica?.role ?? 'active'} ${replica?.phase ?? ''} ${instance.staleTopologyEpoch == null ? '' : 'stale'}"
     style=${{ '--hue': instance.hue }}
     >${instance.letter}</span
   >`;
 
-/** @type {(instance: Instance, role?: string) => unknown} */
-export const instanceName = (instance, role) =>
-  html`<span class="instance" title=${instance.address}>${badge(instance, role)}${instance.name}</span>`;
+/** @type {(instance: Instance, replica?: Replica) => unknown} */
+export const instanceName = (instance, replica) =>
+  html`<span class="instance" title=${instance.address}>${badge(instance, replica)}${instance.name}</span>`;
 
 /** Describes a task's pending or recent move. Empty if there is none. @param {Task} task */
-export function status({ active, next, from }) {
+export function status({ next, from }) {
   if (next) return `moving to ${next.name}`;
-  if (active?.phase === 'revoking') return 'being revoked';
   return from ? `moved from ${from.name}` : '';
 }
 
 /** @param {Replica} replica */
-function replicaCell({ instance, role, restore }) {
+function replicaCell(replica) {
+  const { instance, role, phase, restore } = replica;
+  if (phase === 'revoking')
+    return html`<div class="replica">
+      ${instanceName(instance, replica)} <small>${ROLES[role]}, ${REVOKING}</small>
+    </div>`;
   const label = { active: 'restoring', standby: 'standby', warmup: 'warm-up' }[role];
   const progress = restore?.lag
     ? html`<small class="restore"
@@ -36,7 +42,7 @@ function replicaCell({ instance, role, restore }) {
         ${number(restore.lag)} remaining</small
       >`
     : role !== 'active' && html`<small>${label}${restore && ', no lag reported'}</small>`;
-  return html`<div class="replica">${instanceName(instance, role)} ${progress}</div>`;
+  return html`<div class="replica">${instanceName(instance, replica)} ${progress}</div>`;
 }
 
 /** Matches a search word: a task id such as `0_1`, a partition number, or part of a store or instance name. @type {(task: Task, word: string) => boolean} */
@@ -107,6 +113,7 @@ export function instances({ instances, streams }) {
       `${counts.active} active`,
       counts.standby && `${counts.standby} standby`,
       counts.warmup && `${counts.warmup} warm-up`,
+      counts.revoking && `${counts.revoking} ${REVOKING}`,
     ];
     const mismatch =
       staleTopologyEpoch === -1
