@@ -1,4 +1,4 @@
-# Recording rules for dashboards built for kafka-lag-exporter. Its time-based lag (in seconds) is not provided.
+# Recording rules for dashboards built for kafka-lag-exporter. Lag in seconds exists only per group.
 groups:
   - name: streamkeeper-lag-exporter-names
     rules:
@@ -16,6 +16,9 @@ groups:
         labels: {cluster_name: streamkeeper}
       - record: kafka_consumergroup_group_max_lag
         expr: kafka_server_group_coordinator_metrics_group_lag_max{job="streamkeeper", group!=""}
+        labels: {cluster_name: streamkeeper}
+      - record: kafka_consumergroup_group_max_lag_seconds
+        expr: streamkeeper_group_lag_seconds{job="streamkeeper"}
         labels: {cluster_name: streamkeeper}
       - record: kafka_partition_latest_offset
         expr: kafka_topic_partition_current_offset{job="streamkeeper"}

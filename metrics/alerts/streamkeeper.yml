@@ -56,10 +56,12 @@ groups:
             restart it.
 
       - alert: StreamkeeperLagGrows
-        # Lag always rises between commits, so compare the minimums of two windows.
+        # Lag always rises between commits, so compare the minimums of two windows. Rising traffic also raises the
+        # lag of a group that keeps up, but not its age.
         expr: >-
           min_over_time(kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}[5m])
-          > 1000 + min_over_time(kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}[5m] offset 5m)
+          > min_over_time(kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}[5m] offset 5m)
+          unless min_over_time(streamkeeper_group_lag_seconds[5m]) < 60
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -69,12 +71,74 @@ groups:
             and commits. If it is too slow on all partitions, more instances may help. If only one lags, look for a hot
             key.
 
+      - alert: StreamkeeperGroupAbandoned
+        # The lag must have grown, which excludes a finished job. A consumer that uses assign() commits without being a
+        # member.
+        expr: >-
+          kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}
+          > min_over_time(kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}[6h])
+          and on (job, instance, group) label_replace(
+          kafka_consumergroup_members == 0
+          unless ignoring (topic) changes(kafka_consumergroup_current_offset_sum[10m]) > 0,
+          "group", "$1", "consumergroup", "(.*)")
+          unless streamkeeper_group_lag_seconds == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has no members, and {{ $value | humanize }} records are waiting for it"
+          description: >-
+            Check that the application runs. `streamkeeper explain GROUP` shows how its members left. If the application
+            is retired, delete the group. If it runs on a schedule, silence this alert for the group.
+
+      - alert: StreamkeeperLagOld
+        expr: >-
+          streamkeeper_group_lag_seconds > 900
+          and on (job, instance, group)
+          label_replace(kafka_consumergroup_members > 0, "group", "$1", "consumergroup", "(.*)")
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The oldest unread record of {{ $labels.group }} is {{ $value | humanizeDuration }} old"
+          description: >-
+            Run `streamkeeper explain GROUP` for the cause. The age comes from the record's timestamp. Silence this alert
+            for a group that never commits, or whose producers set old timestamps.
+
+      - alert: StreamkeeperMembersOverdue
+        # A silent member is soon removed, so look for one that keeps recurring.
+        expr: count_over_time(last_over_time(streamkeeper_group_overdue_members[1m])[15m:1m]) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: "Members of {{ $labels.group }} missed heartbeats in {{ $value }} of the last 15 minutes"
+          description: >-
+            Run `streamkeeper explain GROUP` to find the members. Check them for crashes, long pauses and network
+            problems.
+
+      - alert: StreamkeeperTransactionOpen
+        expr: streamkeeper_oldest_transaction_age_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} has been open for {{ $value | humanizeDuration }}"
+          description: >-
+            Consumers with isolation.level=read_committed cannot read past it. Run `streamkeeper transactions list` to
+            find its producer.
+
+      - alert: StreamkeeperCertificateExpires
+        expr: streamkeeper_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            Clients cannot connect after that. Replace the key store file, which the broker reloads without a restart.
+            Lower the threshold if your certificates are renewed later than 14 days before they expire.
+
       - alert: StreamkeeperPartitionStuck
-        # Transaction markers can leave a small permanent lag.
+        # Transaction markers can leave a small permanent lag. StreamkeeperLagOld covers a few stuck records.
         expr: >-
           min_over_time(kafka_consumergroup_lag{job="streamkeeper"}[10m]) > 10
-          and changes(kafka_consumergroup_current_offset[10m]) == 0
           and ignoring (topic, partition) kafka_consumergroup_members > 0
+          unless changes(kafka_consumergroup_current_offset[10m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

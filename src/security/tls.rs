@@ -13,6 +13,7 @@ use rustls::{
 };
 use streamkeeper_base::config::ConfigError;
 use streamkeeper_base::types::Principal;
+use x509_parser::certificate::X509Certificate;
 
 use super::mapping::Rules;
 use super::trust::{ClientVerifier, ServerVerifier};
@@ -49,6 +50,8 @@ impl ClientAuth {
 pub struct ServerTls {
     pub config: Arc<ServerConfig>,
     pub client_auth: ClientAuth,
+    /// The Unix time from which clients reject the certificate or its issuer.
+    pub expires_at_seconds: Option<i64>,
     rules: Rules,
 }
 
@@ -56,6 +59,7 @@ impl ServerTls {
     pub fn new(settings: &Settings, client_auth: ClientAuth) -> Result<Self, ConfigError> {
         let identity = own_identity(settings)?;
         check_validity(settings, &identity)?;
+        let expires_at_seconds = needed_certificates(&identity).map(|one| one.validity().not_after.timestamp()).min();
         let builder = config_builder(settings, ServerConfig::builder_with_provider)?;
         let builder = if client_auth == ClientAuth::None {
             builder.with_no_client_auth()
@@ -75,7 +79,7 @@ impl ServerTls {
 
         let rules = settings.text(RULES).unwrap_or("DEFAULT");
         let rules = Rules::parse(rules).map_err(|reason| settings.error(RULES, reason))?;
-        Ok(Self { config: Arc::new(config), client_auth, rules })
+        Ok(Self { config: Arc::new(config), client_auth, expires_at_seconds, rules })
     }
 
     /// Maps a client certificate, which the handshake has already verified, to a principal.
@@ -122,15 +126,17 @@ fn own_identity(settings: &Settings) -> Result<CertifiedKey, ConfigError> {
     stores::identity(settings)?.ok_or_else(|| settings.error("ssl.keystore.location", reason))
 }
 
-/// Fails if clients would reject the server's certificate or its issuer at this time. Certificates further up the
-/// chain may be alternatives that clients do not need.
+/// The server's certificate and its issuer. Certificates further up the chain may be alternatives that clients do not
+/// need, and clients use their own copy of a root certificate.
+fn needed_certificates(identity: &CertifiedKey) -> impl Iterator<Item = X509Certificate<'_>> {
+    let parsed = identity.cert.iter().take(2).filter_map(|der| x509::parse(der)).enumerate();
+    parsed.filter(|(index, one)| *index == 0 || one.subject() != one.issuer()).map(|(_, certificate)| certificate)
+}
+
+/// Fails if clients would reject the server's certificate or its issuer at this time.
 fn check_validity(settings: &Settings, identity: &CertifiedKey) -> Result<(), ConfigError> {
     let now = UnixTime::now();
-    for (index, certificate) in identity.cert.iter().take(2).filter_map(|der| x509::parse(der)).enumerate() {
-        // Clients use their own copy of a root certificate.
-        if index > 0 && certificate.subject() == certificate.issuer() {
-            continue;
-        }
+    for certificate in needed_certificates(identity) {
         let Err(error) = chain::check_validity(&certificate, now) else { continue };
         if settings.is_provisional() {
             // A dynamic setting may have replaced this key store, so decide once those are applied.

@@ -91,7 +91,6 @@ impl<K: Ord + Clone> Timers<K> {
     }
 
     /// The keys that have expired by `now`.
-    #[cfg(any(test, feature = "test-support"))]
     pub(crate) fn due(&self, now: TimestampMs) -> impl Iterator<Item = &K> {
         self.by_time.iter().take_while(move |(deadline, _)| *deadline <= now).map(|(_, key)| key)
     }

@@ -75,6 +75,9 @@ pub struct Usage {
     pub open_files: Option<u64>,
     pub open_files_max: Option<u64>,
     pub threads: Option<u64>,
+    /// Bytes that were read from a storage device, not from the page cache.
+    pub disk_read_bytes: Option<u64>,
+    pub disk_write_bytes: Option<u64>,
     /// The start of the process, since the Unix epoch.
     pub start_time: Option<Duration>,
 }

@@ -23,6 +23,7 @@ mod connection;
 mod context;
 mod cost;
 mod dispatch;
+mod failed_partitions;
 mod fetch_memory;
 mod frames;
 mod handlers;

@@ -1,5 +1,5 @@
 //! Tracks the latest Fetch request of each connection for each partition, so that a test can wait until a group's
-//! members have started to read.
+//! members have started to read. Also tracks the first one, from which lag counts until a group commits.
 //!
 //! Each connection records its own fetches. A fetch that continues a session records only what has changed.
 
@@ -13,7 +13,7 @@ use streamkeeper_base::types::{Offset, TimestampMs, TopicId, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 /// The approximate memory for one entry.
-const ENTRY_BYTES: usize = 96;
+const ENTRY_BYTES: usize = 192;
 /// All entries may take the memory limit divided by this.
 const MEMORY_DIVISOR: usize = 32;
 
@@ -41,6 +41,8 @@ struct Fetches {
     current: BTreeMap<TopicPartition, Offset>,
     /// The partitions that only earlier fetches included, and when and where each was last fetched.
     earlier: BTreeMap<TopicPartition, PartitionFetch>,
+    /// The first fetch from each partition in `current` and `earlier`.
+    first: BTreeMap<TopicPartition, PartitionFetch>,
     /// The number of entries that this connection has added to [`RecentFetches::entry_count`].
     counted: usize,
 }
@@ -99,7 +101,7 @@ impl Fetcher {
     ) {
         let mut state = self.0.lock();
         let own = state.get_or_insert_with(|| Fetches::register(self, all, client.clone(), arrival));
-        own.set_partitions(fetched);
+        own.set_partitions(fetched, arrival);
         own.limit_entries();
         own.client = client;
         own.latest = arrival;
@@ -131,12 +133,13 @@ impl Fetches {
             next_in_session: None,
             current: BTreeMap::new(),
             earlier: BTreeMap::new(),
+            first: BTreeMap::new(),
             counted: 0,
         }
     }
 
     /// Stores the partitions of a new fetch. The partitions that it no longer includes move to `earlier`.
-    fn set_partitions(&mut self, fetched: Fetched) {
+    fn set_partitions(&mut self, fetched: Fetched, new_arrival: Arrival) {
         // `self.latest` is still the previous fetch, which was the last to include the partitions that move.
         let arrival = self.latest;
         let (Fetched::All(updated) | Fetched::Changes { updated, .. }) = &fetched;
@@ -163,6 +166,11 @@ impl Fetches {
                 self.current.extend(updated);
             }
         }
+        if self.first.len() < self.current.len() + self.earlier.len() {
+            for (&partition, &offset) in &self.current {
+                self.first.entry(partition).or_insert(PartitionFetch { offset, arrival: new_arrival });
+            }
+        }
     }
 
     /// Drops this connection's earlier fetches if all connections together exceed the limit. If that is not enough,
@@ -172,10 +180,12 @@ impl Fetches {
             return;
         }
         self.earlier.clear();
+        self.first.retain(|partition, _| self.current.contains_key(partition));
         if self.count_entries() <= entries_max() {
             return;
         }
         self.current.clear();
+        self.first.clear();
         self.count_entries();
     }
 
@@ -216,6 +226,17 @@ impl RecentFetches {
             found.push((fetches.client.clone(), fetch));
         }
         found
+    }
+
+    /// Visits the first fetch from each partition on each open connection.
+    pub(crate) fn for_each_first(&self, mut visit: impl FnMut(&FetchClient, TopicPartition, PartitionFetch)) {
+        for fetcher in self.open_fetchers() {
+            let state = fetcher.0.lock();
+            let Some(fetches) = &*state else { continue };
+            for (partition, fetch) in &fetches.first {
+                visit(&fetches.client, *partition, *fetch);
+            }
+        }
     }
 
     /// The topics of the open connections that have fetched one of these partitions.

@@ -75,13 +75,14 @@ fn push_group_list(out: &mut Lines, list: &GroupList) {
             row.state.clone(),
             row.members.to_string(),
             or_dash(row.lag),
+            or_dash(row.lag_ms.filter(|ms| *ms > 0).map(short_span)),
             or_dash(row.trend.map(|trend| format!("{trend:+.1}"))),
-            or_dash(row.rebalanced_ms_ago.map(|ms| format_span(TimestampMs(0), TimestampMs(ms)).replace(' ', ""))),
+            or_dash(row.rebalanced_ms_ago.map(short_span)),
             if row.beyond_end > 0 { format!("{}; an offset is beyond the log end", row.why) } else { row.why.clone() },
         ];
         (if row.is_troubled { Style::Warning } else { Style::Plain }, cells)
     });
-    out.push_table(["GROUP", "TYPE", "STATE", ">MEMBERS", ">LAG", ">LAG/S", ">REBALANCED", "WHY"], rows);
+    out.push_table(["GROUP", "TYPE", "STATE", ">MEMBERS", ">LAG", ">AGE", ">LAG/S", ">REBALANCED", "WHY"], rows);
     out.push_omitted_count(&list.groups);
 }
 
@@ -104,6 +105,10 @@ fn push_group(out: &mut Lines, group: &GroupView) {
         count => format!(" (excludes {} without a commit)", pluralize(count, "partition")),
     };
     out.push(Style::Plain, &format!("{members}; lag {}{excluded}", or_dash(summary.lag)));
+    if let Some(ms @ 1..) = summary.lag_ms {
+        let age = format_span(TimestampMs(0), TimestampMs(ms));
+        out.push(Style::Plain, &format!("The oldest unread record is {age} old."));
+    }
     if summary.beyond_end > 0 {
         let partitions = pluralize(summary.beyond_end, "partition");
         out.push(Style::Warning, &format!("The committed offset is beyond the log end in {partitions}."));
@@ -195,6 +200,11 @@ impl Lines {
             self.push(Style::Plain, &format!("and {more} more"));
         }
     }
+}
+
+/// Formats a duration as one word, such as `55s`.
+fn short_span(ms: i64) -> String {
+    format_span(TimestampMs(0), TimestampMs(ms)).replace(' ', "")
 }
 
 fn or_dash(value: Option<impl ToString>) -> String {

@@ -33,6 +33,7 @@ impl Appender {
     pub(crate) fn new(writer: LogWriter, options: &Options) -> Self {
         let Options { config, clock, durability, .. } = options.clone();
         let recovered = if durability == Durability::Synced { BTreeSet::new() } else { writer.partitions() };
+        writer.forget_traffic();
         Self { writer, config, clock, durability, recovered }
     }
 

@@ -127,7 +127,13 @@ impl Engine {
                 self.share_partitions.hard.progress(&self.share_partitions.soft, env, group, log_offsets)
             })
         });
-        let Some(page) = page else { return };
+        let Some(mut page) = page else { return };
+        if matches!(query, coordinator::stats::StatsQuery::After(None)) {
+            for started in self.transactions.hard.open_transaction_starts(&self.transactions.soft) {
+                page.open_transaction_count += 1;
+                page.oldest_transaction_start = Some(page.oldest_transaction_start.unwrap_or(started).min(started));
+            }
+        }
         let replies = vec![(to, Box::new(page))];
         self.finish(Vec::new(), self.last_lsn(), replies, Reply::GroupStats, step);
     }

@@ -1,6 +1,6 @@
 //! Metrics for SASL authentication and TLS handshakes.
 
-use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry};
+use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry};
 
 use super::instruments::{counter, gauge, register};
 
@@ -10,6 +10,7 @@ pub struct AuthenticationMetrics {
     attempts: IntCounterVec,
     pub dropped: IntCounter,
     pub blocked_listeners: IntGauge,
+    certificate_expiry: IntGaugeVec,
 }
 
 impl AuthenticationMetrics {
@@ -28,7 +29,16 @@ impl AuthenticationMetrics {
         let dropped = counter(registry, "streamkeeper_logins_dropped_total", help)?;
         let help = "Listeners that reject all clients because their dynamic TLS or SASL settings are unusable";
         let blocked_listeners = gauge(registry, "streamkeeper_listeners_blocked", help)?;
-        Ok(Self { attempts, dropped, blocked_listeners })
+        let options = Opts::new(
+            "streamkeeper_certificate_expiry_timestamp_seconds",
+            "Unix time at which a TLS listener's certificate or its intermediate CA expires",
+        );
+        let certificate_expiry = register(registry, IntGaugeVec::new(options, &["listener"])?)?;
+        Ok(Self { attempts, dropped, blocked_listeners, certificate_expiry })
+    }
+
+    pub fn set_certificate_expiry(&self, listener: &str, unix_seconds: i64) {
+        self.certificate_expiry.with_label_values(&[listener]).set(unix_seconds);
     }
 
     pub fn record(&self, mechanism: &'static str, result: &'static str) {

@@ -204,6 +204,7 @@ impl Metrics {
     pub fn text(&self) -> Result<String, prometheus::Error> {
         self.process.refresh();
         self.memory.refresh();
+        self.requests.refresh();
         let text = TextEncoder::new().encode_to_string(&self.registry.gather())?;
         // Kafka's names end in `_count`, a suffix that Prometheus reserves for histograms. Export these metrics as
         // untyped, as Kafka's exporter does.

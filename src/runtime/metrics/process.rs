@@ -14,6 +14,8 @@ pub(super) struct ProcessMetrics {
     open_fds: IntGauge,
     max_fds: IntGauge,
     threads: IntGauge,
+    disk_read_bytes: IntGauge,
+    disk_write_bytes: IntGauge,
     start_time_seconds: Gauge,
     dropped_log_lines: IntCounter,
     /// Serializes refreshes. Two concurrent scrapes would otherwise add the same CPU time twice.
@@ -33,6 +35,16 @@ impl ProcessMetrics {
             open_fds: gauge(registry, "process_open_fds", "Number of open file descriptors")?,
             max_fds: gauge(registry, "process_max_fds", "Maximum number of open file descriptors")?,
             threads: gauge(registry, "process_threads", "Number of OS threads in the process")?,
+            disk_read_bytes: gauge(
+                registry,
+                "kafka_server_kafkaserver_linux_disk_read_bytes",
+                "Bytes read from storage devices since startup; 0 except on Linux",
+            )?,
+            disk_write_bytes: gauge(
+                registry,
+                "kafka_server_kafkaserver_linux_disk_write_bytes",
+                "Bytes written to storage devices since startup; 0 except on Linux",
+            )?,
             start_time_seconds: float_gauge(
                 registry,
                 "process_start_time_seconds",
@@ -58,6 +70,8 @@ impl ProcessMetrics {
         set(&self.resident_bytes, usage.resident_bytes);
         set(&self.virtual_bytes, usage.virtual_bytes);
         set(&self.threads, usage.threads);
+        set(&self.disk_read_bytes, usage.disk_read_bytes);
+        set(&self.disk_write_bytes, usage.disk_write_bytes);
         self.dropped_log_lines.inc_by(STDERR.dropped_count() - self.dropped_log_lines.get());
         if let Some(time) = usage.cpu_time {
             // A counter cannot be set, so add the difference.

@@ -3,8 +3,12 @@
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+use prometheus::core::Collector;
+use prometheus::proto::{LabelPair, Metric};
 use prometheus::{
-    Counter, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry,
+    Counter, CounterVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
+    Opts, Registry,
 };
 
 use super::instruments::{LATENCY_BUCKETS_SECONDS, counter, float_counter, gauge, register, set_saturating};
@@ -29,8 +33,10 @@ pub struct RequestMetrics {
     /// The series of `seconds` by API number, so that a request needs no lookup by label.
     seconds_by_api: Vec<OnceLock<Histogram>>,
     errors: IntCounterVec,
+    kafka_names: Mutex<KafkaNames>,
     malformed: IntCounter,
     connections: IntGauge,
+    connections_by_listener: IntGaugeVec,
     connections_max: IntGauge,
     connections_blocked_seconds: Counter,
     connections_total: IntCounter,
@@ -38,6 +44,26 @@ pub struct RequestMetrics {
     received_bytes: IntCounter,
     sent_bytes: IntCounter,
     throttled_seconds: Counter,
+}
+
+/// The counts of requests and errors under Kafka's names. A scrape copies them, so that a request counts only once.
+struct KafkaNames {
+    requests: CounterVec,
+    errors: CounterVec,
+}
+
+impl KafkaNames {
+    fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
+        let requests = Opts::new("kafka_network_requestmetrics_requests_total", "Completed requests, by API");
+        let errors = Opts::new(
+            "kafka_network_requestmetrics_errors_total",
+            "The same counts as streamkeeper_request_errors_total",
+        );
+        Ok(Self {
+            requests: register(registry, CounterVec::new(requests, &["request"])?)?,
+            errors: register(registry, CounterVec::new(errors, &["request", "error"])?)?,
+        })
+    }
 }
 
 impl RequestMetrics {
@@ -58,7 +84,12 @@ impl RequestMetrics {
             errors.with_label_values(&[api, error]);
         }
 
+        let by_listener =
+            Opts::new("kafka_server_socket_server_metrics_connection_count", "Open connections, by listener");
+
         Ok(Self {
+            kafka_names: Mutex::new(KafkaNames::register(registry)?),
+            connections_by_listener: register(registry, IntGaugeVec::new(by_listener, &["listener"])?)?,
             throttled_seconds: float_counter(
                 registry,
                 "streamkeeper_throttled_seconds_total",
@@ -100,14 +131,30 @@ impl RequestMetrics {
         RequestTimer { api, number, started: Instant::now() }
     }
 
-    /// Records a request's latency and the names of the error codes in its response.
-    pub fn record_response(&self, timer: &RequestTimer, errors: impl IntoIterator<Item = &'static str>) {
+    /// Records a request's latency and the names of the error codes in its response. Returns whether there are any.
+    pub fn record_response(&self, timer: &RequestTimer, errors: impl IntoIterator<Item = &'static str>) -> bool {
         let cached = self.seconds_by_api.get(timer.number).expect("there are fewer APIs than `APIS_MAX`");
         let series = cached.get_or_init(|| self.seconds.with_label_values(&[timer.api]));
         series.observe(timer.started.elapsed().as_secs_f64());
+        let mut has_errors = false;
         for error in errors {
             self.errors.with_label_values(&[timer.api, error]).inc();
+            has_errors = true;
         }
+        has_errors
+    }
+
+    /// Updates the counts that have Kafka's names.
+    #[allow(clippy::cast_precision_loss, reason = "Prometheus stores every value as a float")]
+    pub(super) fn refresh(&self) {
+        let kafka_names = self.kafka_names.lock();
+        copy_series(&self.seconds, &kafka_names.requests, |series| series.get_histogram().get_sample_count() as f64);
+        copy_series(&self.errors, &kafka_names.errors, |series| series.get_counter().get_value());
+    }
+
+    /// Changes the number of open connections of a listener.
+    pub fn add_to_listener(&self, listener: &str, change: i64) {
+        self.connections_by_listener.with_label_values(&[listener]).add(change);
     }
 
     /// Counts a request that could not be decoded.
@@ -157,6 +204,17 @@ impl RequestMetrics {
 
     pub fn record_sent(&self, bytes: usize) {
         self.sent_bytes.inc_by(u64::try_from(bytes).unwrap_or(u64::MAX));
+    }
+}
+
+/// Raises each series of `to` to the value of the series of `from` that has the same label values.
+fn copy_series(from: &dyn Collector, to: &CounterVec, value: fn(&Metric) -> f64) {
+    for family in from.collect() {
+        for series in family.get_metric() {
+            let labels: Vec<&str> = series.get_label().iter().map(LabelPair::value).collect();
+            let counter = to.with_label_values(&labels);
+            counter.inc_by((value(series) - counter.get()).max(0.0));
+        }
     }
 }
 

@@ -11,10 +11,14 @@ use streamkeeper_base::memory::process_limit;
 /// Maximum length of a label value. Series with a longer one are omitted, because a group id can be 32,767 bytes long
 /// and is repeated in each of its series.
 const LABEL_BYTES_MAX: usize = 1_024;
+/// The initial capacity for the labels of one series.
+const LABELS_BYTES_USUAL: usize = 64;
 /// The text of one family may take the process's memory limit divided by this.
 const FAMILY_DIVISOR: usize = 64;
+/// The whole text may take as much as this many families.
+const FULL_FAMILIES_MAX: usize = 16;
 
-/// A gauge family whose values come from a sample.
+/// A metric family whose values come from a sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Family {
     pub(super) name: &'static str,
@@ -37,6 +41,8 @@ families! {
         "Maximum lag of a group in any partition; the series without labels covers all groups";
     SAMPLE_AGE: "kafka_server_group_coordinator_metrics_group_lag_sample_age_ms", [],
         "Age of the sample from which lag is computed; -1 before the first sample";
+    LAG_SECONDS: "streamkeeper_group_lag_seconds", ["group", "protocol"],
+        "Age of a group's oldest unread record; 0 if it has none";
     TOPIC_LAG: "kafka_consumergroup_lag_sum", ["consumergroup", "topic"], "Lag of a group in a topic";
     PARTITION_LAG: "kafka_consumergroup_lag", ["consumergroup", "partition", "topic"], "Lag of a group in a partition";
     TOPIC_OFFSETS: "kafka_consumergroup_current_offset_sum", ["consumergroup", "topic"],
@@ -50,12 +56,47 @@ families! {
     TOPIC_SIZE: "streamkeeper_topic_size_bytes", ["topic"], "Bytes of record batches in a topic";
     UNSTABLE: "streamkeeper_group_unstable_seconds", ["group", "protocol"],
         "Time for which a group has been neither stable nor empty";
+    OVERDUE_MEMBERS: "streamkeeper_group_overdue_members", ["group", "protocol"],
+        "Members that have missed their recent heartbeats; absent if there are none";
     NOT_READY: "streamkeeper_streams_group_not_ready_seconds", ["group", "reason"],
         "Time for which a streams group has not been ready, by reason";
     STALE_MEMBERS: "streamkeeper_streams_group_stale_members", ["group"],
         "Members whose topology differs from the group's; absent if there are none";
     RESTORE_LAG: "streamkeeper_streams_task_restore_lag", ["group", "role", "task"],
         "Changelog records that a task still has to restore, as last reported; the maximum across standbys";
+    OPEN_TRANSACTIONS: "streamkeeper_transactions_open", [], "Open transactions";
+    TRANSACTION_AGE: "streamkeeper_oldest_transaction_age_seconds", [],
+        "Time for which the oldest open transaction has been open; 0 if there is none";
+    BYTES_IN: "kafka_server_brokertopicmetrics_bytesin_total", ["topic"], "Bytes of record batches appended";
+    RECORDS_IN: "kafka_server_brokertopicmetrics_messagesin_total", ["topic"],
+        "Records appended, without transaction markers";
+    BYTES_OUT: "kafka_server_brokertopicmetrics_bytesout_total", ["topic"], "Bytes of record batches fetched";
+    RECORDS_OUT: "streamkeeper_topic_fetched_records_total", ["topic"],
+        "Offsets fetched, including transaction markers and offsets that compaction has removed";
+    PRODUCES: "kafka_server_brokertopicmetrics_totalproducerequests_total", ["topic"],
+        "Batches appended or rejected";
+    FAILED_PRODUCES: "kafka_server_brokertopicmetrics_failedproducerequests_total", ["topic"],
+        "Partitions with an error in a Produce response";
+    FETCHES: "kafka_server_brokertopicmetrics_totalfetchrequests_total", ["topic"],
+        "Partitions read by fetches, including those that failed";
+    FAILED_FETCHES: "kafka_server_brokertopicmetrics_failedfetchrequests_total", ["topic"],
+        "Partitions with an error in a Fetch response";
+    LOG_SIZE: "kafka_log_log_size", ["partition", "topic"], "Bytes of record batches in a partition";
+    BROKER_INFO: "kafka_broker_info", ["id"], "Always 1; the label holds the node id";
+    PARTITION_COUNT: "kafka_server_replicamanager_partitioncount", [], "Partitions of all topics";
+    LEADER_COUNT: "kafka_server_replicamanager_leadercount", [], "Partitions that the broker leads, which is all of them";
+    UNDER_REPLICATED_COUNT: "kafka_server_replicamanager_underreplicatedpartitions", [], "Always 0";
+    ACTIVE_CONTROLLERS: "kafka_controller_kafkacontroller_activecontrollercount", [], "Always 1";
+    OFFLINE_COUNT: "kafka_controller_kafkacontroller_offlinepartitionscount", [], "Always 0";
+    UNCLEAN_ELECTIONS: "kafka_controller_controllerstats_uncleanleaderelections_total", [], "Always 0";
+    REPLICAS_COUNT: "kafka_cluster_partition_replicascount", ["topic"], "Replicas in a topic: one per partition";
+    AT_MIN_ISR: "kafka_cluster_partition_atminisr", ["topic"],
+        "Partitions that have no in-sync replica to spare, which is all of them";
+    UNDER_MIN_ISR: "kafka_cluster_partition_underminisr", ["topic"], "Always 0";
+    REPLICAS: "kafka_topic_partition_replicas", ["topic"], "Replicas in a topic: one per partition";
+    IN_SYNC_REPLICAS: "kafka_topic_partition_in_sync_replica", ["topic"], "In-sync replicas in a topic: one per partition";
+    UNDER_REPLICATED: "kafka_topic_partition_under_replicated_partition", ["topic"], "Always 0";
+    LEADER_IS_PREFERRED: "kafka_topic_partition_leader_is_preferred", ["topic"], "Always 1";
     OMITTED: "streamkeeper_metrics_omitted_series", [],
         "Series omitted from this scrape because of metrics.max.series or a label value over 1,024 bytes";
 }
@@ -64,7 +105,57 @@ impl Family {
     /// The Prometheus metric type. A name that ends in `_sum` is exported as untyped, because Prometheus reserves that
     /// suffix for histograms.
     pub(super) fn kind(self) -> &'static str {
-        if self.name.ends_with("_sum") { "untyped" } else { "gauge" }
+        match self.name.rsplit_once('_') {
+            Some((_, "sum")) => "untyped",
+            Some((_, "total")) => "counter",
+            _ => "gauge",
+        }
+    }
+
+    /// Formats the labels of a series, up to its value. Returns `None` if a label value is too long.
+    fn format_labels(self, values: &[&str]) -> Option<String> {
+        assert_eq!(values.len(), self.labels.len(), "each label has a value");
+        if values.iter().any(|value| value.len() > LABEL_BYTES_MAX) {
+            return None;
+        }
+        let mut text = String::with_capacity(LABELS_BYTES_USUAL);
+        for (index, (name, value)) in self.labels.iter().zip(values).enumerate() {
+            text.push(if index == 0 { '{' } else { ',' });
+            text.push_str(name);
+            text.push_str("=\"");
+            if value.contains(['\\', '"', '\n']) {
+                text.push_str(&value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"));
+            } else {
+                text.push_str(value);
+            }
+            text.push('"');
+        }
+        text.push_str("} ");
+        Some(text)
+    }
+}
+
+/// Rows with their formatted labels. Several families can share them, which is much faster than formatting each series.
+pub struct Table<'a, R> {
+    family: Family,
+    rows: Vec<(String, &'a R)>,
+    rows_max: usize,
+    bytes_left: usize,
+    omitted: usize,
+}
+
+impl<'a, R> Table<'a, R> {
+    /// Adds a row, or omits it if the table is full or a label value is too long.
+    pub fn push(&mut self, values: &[&str], row: &'a R) {
+        if self.rows.len() < self.rows_max
+            && self.bytes_left > 0
+            && let Some(labels) = self.family.format_labels(values)
+        {
+            self.bytes_left = self.bytes_left.saturating_sub(labels.len());
+            self.rows.push((labels, row));
+        } else {
+            self.omitted += 1;
+        }
     }
 }
 
@@ -81,8 +172,8 @@ pub struct Series<'a> {
     exposition: &'a mut Exposition,
     family: Family,
     count: usize,
-    /// The length of the text before the family's first series.
-    start: usize,
+    /// The length of the text at which the family is full.
+    end_max: usize,
 }
 
 impl Exposition {
@@ -96,7 +187,31 @@ impl Exposition {
     pub fn family(&mut self, family: Family) -> Series<'_> {
         let Family { name, help, .. } = family;
         let _ = writeln!(self.text, "# HELP {name} {help}\n# TYPE {name} {}", family.kind());
-        Series { start: self.text.len(), exposition: self, family, count: 0 }
+        let text_bytes_max = self.family_bytes_max.saturating_mul(FULL_FAMILIES_MAX);
+        let end_max = self.text.len().saturating_add(self.family_bytes_max).min(text_bytes_max);
+        Series { end_max, exposition: self, family, count: 0 }
+    }
+
+    /// Creates a table for the families that have the same labels as `family`.
+    pub fn table<'a, R>(&self, family: Family) -> Table<'a, R> {
+        Table { family, rows: Vec::new(), rows_max: self.series_max, bytes_left: self.family_bytes_max, omitted: 0 }
+    }
+
+    /// Writes a family with a series for each row that has a value.
+    pub fn add_table<R, T: Display>(&mut self, family: Family, table: &Table<'_, R>, value: impl Fn(&R) -> Option<T>) {
+        assert_eq!(family.labels, table.family.labels, "the table has the family's labels");
+        self.omit(table.omitted);
+        let mut series = self.family(family);
+        for (labels, row) in &table.rows {
+            if let Some(value) = value(row) {
+                series.add_formatted(labels, value);
+            }
+        }
+    }
+
+    /// Counts omitted series.
+    pub fn omit(&mut self, count: usize) {
+        self.omitted += count;
     }
 
     /// Appends the number of omitted series and returns the text.
@@ -114,35 +229,26 @@ impl Series<'_> {
     }
 
     /// Writes a series, or omits it if the family is full or a label value is too long.
-    pub fn add(&mut self, labels: &[&str], value: impl Display) {
-        assert_eq!(labels.len(), self.family.labels.len(), "each label has a value");
-        let bytes = self.exposition.text.len() - self.start;
-        let is_full = self.count >= self.exposition.series_max || bytes >= self.exposition.family_bytes_max;
-        if is_full || labels.iter().any(|label| label.len() > LABEL_BYTES_MAX) {
-            self.omit(1);
-            return;
+    pub fn add(&mut self, values: &[&str], value: impl Display) {
+        if !self.is_full()
+            && let Some(labels) = self.family.format_labels(values)
+        {
+            self.add_formatted(&labels, value);
+        } else {
+            self.exposition.omit(1);
         }
-        self.count += 1;
-
-        let text = &mut self.exposition.text;
-        text.push_str(self.family.name);
-        for (index, (name, label)) in self.family.labels.iter().zip(labels).enumerate() {
-            text.push(if index == 0 { '{' } else { ',' });
-            text.push_str(name);
-            text.push_str("=\"");
-            if label.contains(['\\', '"', '\n']) {
-                text.push_str(&label.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"));
-            } else {
-                text.push_str(label);
-            }
-            text.push('"');
-        }
-        let _ = writeln!(text, "}} {value}");
     }
 
-    /// Counts omitted series.
-    pub fn omit(&mut self, count: usize) {
-        self.exposition.omitted += count;
+    fn add_formatted(&mut self, labels: &str, value: impl Display) {
+        if self.is_full() {
+            return self.exposition.omit(1);
+        }
+        self.count += 1;
+        let _ = writeln!(self.exposition.text, "{}{labels}{value}", self.family.name);
+    }
+
+    fn is_full(&self) -> bool {
+        self.count >= self.exposition.series_max || self.exposition.text.len() >= self.end_max
     }
 }
 

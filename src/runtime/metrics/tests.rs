@@ -9,6 +9,9 @@ fn populated_metrics() -> Metrics {
     let metrics = Metrics::new().unwrap();
     metrics.requests.record_response(&RequestMetrics::start("Fetch", 1), Some("UNKNOWN_SERVER_ERROR"));
     metrics.schema_registry.record_response(Some(409));
+    metrics.requests.add_to_listener("SSL", 1);
+    metrics.authentication.set_certificate_expiry("SSL", 1);
+    metrics.requests.refresh();
     metrics
 }
 
@@ -17,7 +20,7 @@ fn unit(name: &str) -> &'static str {
     let name = name.trim_end_matches("_total");
     if name.ends_with("_seconds") {
         "seconds"
-    } else if name.ends_with("_bytes") {
+    } else if name.contains("_bytes") || name.ends_with("_log_size") {
         "bytes"
     } else if name.ends_with("_ms") {
         "ms"

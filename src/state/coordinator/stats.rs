@@ -5,16 +5,22 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use streamkeeper_base::types::{GroupId, MetadataImage, ShareProgress, TopicImage};
+use streamkeeper_base::config::OffsetReset;
+use streamkeeper_base::types::{
+    CollectMap, GroupId, MemberId, MetadataImage, ShareProgress, TimestampMs, TopicImage, TopicPartition,
+};
 
+use super::members::config::group_config;
 use super::members::findings::Findings;
-use super::members::membership::Membership;
+use super::members::membership::{Assignee, Membership};
 use super::streams::stats::{Health, StreamsDetails};
 use super::{Coordinator, Group, GroupExplanation, GroupKind, GroupLabel, Soft, classic, consumer, share, streams};
 use crate::Env;
 
 /// The target weight of a page. A page ends as soon as the total `GroupStats::weight` of its groups reaches it.
 const PAGE_WEIGHT: usize = 2_000;
+/// The weight of a partition without a position, whose start the caller has to look up.
+const UNCOMMITTED_WEIGHT: usize = 3;
 
 /// Looks up a share group's progress, which the share partition state machine owns.
 type ShareProgressFn<'a> = &'a dyn Fn(&str) -> Vec<ShareProgress>;
@@ -38,6 +44,10 @@ pub struct StatsPage {
     /// Whether more groups follow this page.
     pub has_more: bool,
     pub details: Option<GroupDetails>,
+    /// The number of open transactions. The runtime sets it on the first page.
+    pub open_transaction_count: usize,
+    /// The wall-clock time at which the oldest of them started.
+    pub oldest_transaction_start: Option<TimestampMs>,
 }
 
 /// Information that is only returned when a single group is queried.
@@ -60,6 +70,27 @@ pub struct GroupStats {
     pub findings: Findings,
     /// The group's positions in the topics that exist.
     pub positions: Positions,
+    /// The partitions that the group reads, but in which it has no position.
+    pub uncommitted: Vec<Uncommitted>,
+    /// The number of assigned partitions that were checked for a position.
+    checked_count: usize,
+}
+
+/// Existing partitions that have no committed offset, or no start offset in a share group.
+#[derive(Debug)]
+pub struct Uncommitted {
+    /// The member that chooses where to start. `None` in a share group that will start at the log start offset.
+    pub owner: Option<Arc<Owner>>,
+    pub partitions: Vec<TopicPartition>,
+}
+
+/// The member to which partitions are assigned.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Owner {
+    pub member_id: MemberId,
+    pub client_id: String,
+    /// The address in Kafka's format: `/127.0.0.1`.
+    pub client_host: String,
 }
 
 /// A group's position in one partition.
@@ -79,7 +110,8 @@ impl GroupStats {
         let cheap_items =
             self.findings.assigned_count + self.findings.missing_topics.count + self.health.offset_count();
         let offset_count: usize = self.positions.iter().map(|(_, positions)| positions.len()).sum();
-        10 * costly_items + cheap_items + offset_count
+        let uncommitted_count: usize = self.uncommitted.iter().map(|owned| owned.partitions.len()).sum();
+        10 * costly_items + cheap_items + offset_count + self.checked_count + UNCOMMITTED_WEIGHT * uncommitted_count
     }
 }
 
@@ -129,8 +161,8 @@ impl Coordinator {
         }
         StatsPage {
             groups: vec![group_stats(id, group, soft, env, share_progress)],
-            has_more: false,
             details: Some(GroupDetails { explained, streams }),
+            ..StatsPage::default()
         }
     }
 }
@@ -155,9 +187,20 @@ fn group_stats(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progre
         None => Health::default(),
     };
 
-    let mut positions = match group.kind {
-        GroupKind::Share(_) => share_positions(&share_progress(id), &env.image),
-        _ => committed_positions(group, &env.image),
+    let assignees = match &group.kind {
+        GroupKind::Simple | GroupKind::Share(_) => Vec::new(),
+        GroupKind::Classic(_) => classic::explain::assignees(id, soft, &env.image),
+        GroupKind::Consumer(group) => consumer::explain::assignees(group),
+        GroupKind::Streams(group) => streams::stats::assignees(group, &env.image),
+    };
+    let checked_count = assignees.iter().map(|assignee| assignee.partitions.len()).sum();
+    let (mut positions, uncommitted) = if let GroupKind::Share(_) = group.kind {
+        let progress = share_progress(id);
+        (share_positions(&progress, &env.image), without_start_offset(id, &progress, env))
+    } else {
+        let mut positions = committed_positions(group, &env.image);
+        let uncommitted = without_commit(assignees, &mut positions, &env.image);
+        (positions, uncommitted)
     };
     positions.retain(|(_, topic_positions)| !topic_positions.is_empty());
 
@@ -169,7 +212,45 @@ fn group_stats(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progre
         health,
         findings,
         positions,
+        uncommitted,
+        checked_count,
     }
+}
+
+/// Finds the assigned partitions that have no position. Sorts the positions of each topic in order to search them.
+fn without_commit(assignees: Vec<Assignee<'_>>, positions: &mut Positions, image: &MetadataImage) -> Vec<Uncommitted> {
+    if assignees.is_empty() {
+        return Vec::new();
+    }
+    for (_, topic_positions) in &mut *positions {
+        topic_positions.sort_unstable_by_key(|position| position.partition);
+    }
+    let by_topic = positions.iter().map(|(topic, topic_positions)| (topic.id, topic_positions)).collect_map();
+    let has_position = |partition: &TopicPartition| {
+        let topic_positions = by_topic.get(&partition.topic_id);
+        topic_positions.is_some_and(|all| all.binary_search_by_key(&partition.partition, |one| one.partition).is_ok())
+    };
+
+    let mut uncommitted = Vec::new();
+    for Assignee { member_id, client_id, client_host, mut partitions } in assignees {
+        partitions.retain(|partition| !has_position(partition) && image.has_partition(*partition));
+        if !partitions.is_empty() {
+            let owner =
+                Owner { member_id: member_id.clone(), client_id: client_id.into(), client_host: client_host.into() };
+            uncommitted.push(Uncommitted { owner: Some(Arc::new(owner)), partitions });
+        }
+    }
+    uncommitted
+}
+
+/// Finds the share partitions whose first fetch will start at the log start offset.
+fn without_start_offset(id: &GroupId, progress: &[ShareProgress], env: &Env) -> Vec<Uncommitted> {
+    let unread = progress.iter().filter(|entry| entry.start_offset.is_none());
+    let partitions: Vec<TopicPartition> = unread.map(|entry| entry.partition).collect();
+    if partitions.is_empty() || group_config(env, id).share_auto_offset_reset.value() != OffsetReset::Earliest {
+        return Vec::new();
+    }
+    vec![Uncommitted { owner: None, partitions }]
 }
 
 fn committed_positions(group: &Group, image: &MetadataImage) -> Positions {

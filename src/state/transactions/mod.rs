@@ -127,6 +127,14 @@ impl TransactionCoordinator {
         env.state_share(StateKind::Transactions, self.memory_bytes)
     }
 
+    /// The wall-clock start time of each open transaction. This visits only their timers, not every transactional id.
+    pub fn open_transaction_starts<'a>(&'a self, soft: &'a Soft) -> impl Iterator<Item = TimestampMs> + 'a {
+        soft.timers.due(TimestampMs(i64::MAX)).filter_map(|key| {
+            let TimerKey::TransactionTimeout(id) = key else { return None };
+            self.transactions.get(id).filter(|txn| txn.state == State::Ongoing).map(|txn| txn.started)
+        })
+    }
+
     /// The transactional ids that have an open transaction.
     pub fn open_transactions(&self) -> Vec<TransactionalId> {
         let open = self.transactions.iter().filter(|(_, txn)| txn.state == State::Ongoing);

@@ -197,6 +197,11 @@ impl HeaderWalk {
         crc_in_file_is_valid(&*self.file, position, bytes).map_err(WalkError::Io)
     }
 
+    /// The whole header of the batch at `position`, which [`HeaderWalk::next`] has just returned.
+    pub(super) fn header(&self, position: u64) -> BatchHeader {
+        BatchHeader::parse(self.buffered_from(position)).expect("the walk has just parsed this header")
+    }
+
     /// Returns the buffered bytes starting at `position`, refilling the buffer if it does not hold a complete header.
     fn header_at(&mut self, position: u64, remaining: u64) -> Result<&[u8], WalkError> {
         if self.buffered_from(position).len() < HEADER_BYTES {

@@ -20,6 +20,7 @@ use super::read_limit::ReadBatches;
 use super::segment::{Segment, SegmentLocation};
 use super::segment_info::SegmentInfo;
 use super::tail::Tail;
+use super::traffic::Traffic;
 use super::watcher::Watches;
 
 /// A partition's log. The writer appends to it, compaction rewrites its closed segments, and any thread may read it.
@@ -29,6 +30,7 @@ pub struct PartitionLog {
     dir: PathBuf,
     bounds: watch::Sender<Bounds>,
     pub(super) watches: Watches,
+    pub traffic: Traffic<AtomicU64>,
     /// Sorted by offset. The last segment may be active. The writer adds and removes segments, and compaction replaces
     /// closed ones.
     segments: RwLock<Vec<Arc<Segment>>>,
@@ -97,6 +99,7 @@ impl PartitionLog {
             dir,
             bounds: watch::Sender::new(bounds),
             watches: Watches::default(),
+            traffic: Traffic::default(),
             segments: RwLock::new(segments),
             tail: Mutex::default(),
             aborted: RwLock::default(),

@@ -24,6 +24,18 @@ pub struct TimestampOffset {
     pub timestamp: TimestampMs,
 }
 
+/// The result of [`PartitionLog::next_records`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NextRecords {
+    /// There are no records to consume between the start of the search and this offset.
+    pub offset: Offset,
+    /// The largest timestamp of the batch at `offset`, or `None` if the search ended without a batch.
+    pub timestamp: Option<TimestampMs>,
+}
+
+/// The maximum number of batches that one call of [`PartitionLog::next_records`] skips.
+const SKIPPED_BATCHES_MAX: usize = 256;
+
 /// The offsets that a lookup may return: `start` inclusive, `end` exclusive.
 #[derive(Clone, Copy)]
 struct OffsetRange {
@@ -76,6 +88,31 @@ impl PartitionLog {
                 }
             }
             Ok(best)
+        })
+    }
+
+    /// Finds the first batch from `from` on that has records to consume, skipping markers and aborted transactions.
+    /// Reads only a bounded number of headers in one segment, so the caller may have to continue the search.
+    pub fn next_records(&self, from: Offset) -> Result<NextRecords, ReadError> {
+        let bounds = self.bounds();
+        self.search_readable(bounds.high_watermark, |range| {
+            let mut offset = from.max(range.start);
+            let Some(segment) = self.segment_of(offset).filter(|_| offset < range.end) else {
+                return Ok(NextRecords { offset, timestamp: None });
+            };
+            let entry = segment.floor_of_offset(self.location(), offset)?;
+            let mut scan = self.scan(&segment, segment.position_of(entry), OffsetRange { start: offset, ..range })?;
+            for _ in 0..SKIPPED_BATCHES_MAX {
+                let Some((position, batch)) = scan.next()? else { break };
+                let header = scan.walk.header(position);
+                let is_aborted = batch.next_offset <= bounds.last_stable_offset
+                    && self.aborted_txns(batch.base_offset, batch.next_offset).iter().any(|txn| txn.contains(&header));
+                if header.record_count > 0 && !header.attributes.is_control() && !is_aborted {
+                    return Ok(NextRecords { offset, timestamp: Some(batch.max_timestamp) });
+                }
+                offset = batch.next_offset;
+            }
+            Ok(NextRecords { offset, timestamp: None })
         })
     }
 

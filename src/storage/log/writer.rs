@@ -9,6 +9,7 @@ use std::sync::mpsc::SyncSender;
 
 use bytes::Bytes;
 use streamkeeper_base::types::{Lsn, Offset, TimestampMs, TopicId, TopicPartition};
+use streamkeeper_protocol::batch::BatchHeader;
 
 use super::batch::BatchSpan;
 use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
@@ -131,6 +132,13 @@ impl LogWriter {
         Ok(())
     }
 
+    /// Removes the appends so far from the logs' traffic, because recovery has only repeated them.
+    pub fn forget_traffic(&self) {
+        for entry in self.partitions.values() {
+            entry.log.traffic.forget_appends();
+        }
+    }
+
     /// Appends a batch to a partition's log. The batch is not yet durable or visible to readers, and may stay in
     /// the segment's write buffer.
     pub fn append(
@@ -177,6 +185,11 @@ impl LogWriter {
         let entry = self.partitions.get_mut(&partition).expect("a partition with a segment has an entry");
         self.tail.push(&entry.log, &span, batch);
         entry.next_offset = span.next_offset;
+        if let Ok(header) = BatchHeader::parse(batch)
+            && !header.attributes.is_control()
+        {
+            entry.log.traffic.count_append(span.bytes, header.record_count);
+        }
         self.buffered.insert(partition);
         if span.max_timestamp.0 < 0 {
             // Write now, because retention dates a batch without a timestamp by its file's modification time.

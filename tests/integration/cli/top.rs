@@ -36,10 +36,15 @@ async fn piped_top_prints_everything_once_as_plain_text() {
         ["202 groups, 0 needing attention; 0 members; lag 37", "Highest lag: 30 on orders-1 in group audit"]
     );
     assert!(lines[4].split_whitespace().take(5).eq(["audit", "classic", "Empty", "0", "36"]), "{list}");
+    assert!(lines[4].split_whitespace().nth(5).is_some_and(|age| age.ends_with('s')), "{list}");
     assert!(lines.len() == 4 + 202 && !list.contains('\x1b'), "{list}");
 
     Member::join(server.bootstrap(), "audit", "m", "orders").await;
-    expect![[r#"
+    let details = top(server.http(), &["audit"]).expect("top succeeds");
+    let (age, rest): (Vec<_>, Vec<_>) =
+        details.split_inclusive('\n').partition(|line| line.starts_with("The oldest unread record is "));
+    assert_eq!(age.len(), 1, "{details}");
+    expect![[r"
         audit (streams) is Stable. Its only member has all tasks.
         Lag in orders-1 (committed offset 20, end offset 50) and others. The consumer has not fetched past these records on an open connection.
         1 member; lag 36
@@ -54,10 +59,10 @@ async fn piped_top_prints_everything_once_as_plain_text() {
         orders          1      20   50   30  streamkeeper@127.0.0.1
         orders          0       4   10    6  streamkeeper@127.0.0.1
         orders          2      99    0    0  streamkeeper@127.0.0.1
-    "#]]
-    .assert_eq(&top(server.http(), &["audit"]).expect("top succeeds"));
+    "]]
+    .assert_eq(&rest.concat());
 
-    // Partition 2 has no commit either, but it is empty.
+    // The member has not fetched partition 1 yet. Partition 2 has no commit either, but it is empty.
     commit_offsets(&mut client, "partial", "orders", &[4]).await;
     Member::join(server.bootstrap(), "partial", "m", "orders").await;
     let partial = top(server.http(), &["partial"]).expect("top succeeds");

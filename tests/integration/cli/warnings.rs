@@ -370,6 +370,17 @@ async fn topic_view_lists_groups_of_every_type_before_their_first_commit() {
 }
 
 #[tokio::test]
+async fn classic_and_consumer_groups_have_lag_before_their_first_commit() {
+    let (_dir, server, mut client) = start().await;
+    produce(&mut client, "orders", 0, 7).await;
+    join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;
+    join_consumer(&mut client, "modern", "m1", &["orders"], None).await;
+    crate::cli::lag::fetch(&mut client, 0, 0).await;
+    let readers = ["classic", "modern"].map(|id| json!({ "id": id, "state": "Stable", "lag": 7, "beyond_end": 0 }));
+    http::get_until(server.http(), "/api/topic?name=orders", &json!(readers).to_string()).await;
+}
+
+#[tokio::test]
 async fn offset_beyond_the_log_end_is_counted_in_every_view() {
     let (_dir, server, mut client) = start().await;
     produce(&mut client, "orders", 0, 3).await;

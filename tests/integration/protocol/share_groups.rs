@@ -174,10 +174,12 @@ async fn lag_excludes_records_acknowledged_after_the_start_offset() {
     let queue = Queue::new(&broker, "seen", &[EARLIEST]).await;
     queue.produce_to_each_partition(10).await;
     let mut member = queue.join("member").await;
+    get_until(&http, "/metrics", "group_lag_sum{group=\"seen-1\",protocol=\"share\"} 10\n").await;
     assert_eq!(member.fetch().await, [(0, 9, 1)]);
     assert_eq!((member.acknowledge(0, 1, &[1]).await, member.acknowledge(5, 7, &[1]).await), (0, 0));
     let metrics = get_until(&http, "/metrics", "group_lag_sum{group=\"seen-1\",protocol=\"share\"} 5\n").await;
     assert!(metrics.contains("kafka_consumergroup_members{consumergroup=\"seen-1\"} 1\n"));
+    assert!(metrics.contains("streamkeeper_topic_fetched_records_total{topic=\"seen-1\"} 10\n"));
     let view = get_until(&http, "/api/group?id=seen-1", r#""offset":2,"end":10,"lag":5,"#).await;
     assert!(view.contains("a backlog of 5 records with 5 in flight"), "{view}");
 }

@@ -119,6 +119,15 @@ fn issue(secrets: &SecretsDir, name: &str, from: &str, to: &str) {
 }
 
 #[test]
+fn expiry_metric_follows_the_certificate() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("");
+    issue(&secrets, "server", "-1 day", "@4000000000");
+    let series = "streamkeeper_certificate_expiry_timestamp_seconds{listener=\"SSL\"} 4000000000\n";
+    wait_until(|| crate::support::http::get(server.http(), "/metrics").is_ok_and(|(_, text)| text.contains(series)));
+}
+
+#[test]
 fn certificate_outside_its_validity_does_not_replace_a_valid_one() {
     let secrets = SecretsDir::new();
     let server = secrets.start("http.ssl.enable=true");

@@ -186,3 +186,70 @@ tests:
         eval_time: 60m
         exp_samples:
           - {labels: '{alertname="StreamkeeperDiskFillsUp", instance="steady"}', value: 1}
+
+  # Lag at low rates of records.
+  - interval: 1m
+    input_series:
+      # The members leave, and then a single record arrives.
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="dead", protocol="consumer"}', values: "0x10 1x49"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="dead", protocol="consumer"}', values: "0x10 0+60x49"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="dead"}', values: "1x5 0x54"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="dead", topic="t"}', values: "7x60"}
+      # A member fails on a single record.
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="poisoned", protocol="consumer"}', values: "0x10 1x49"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="poisoned", protocol="consumer"}', values: "0x10 0+60x49"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="poisoned"}', values: "1x60"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="poisoned", topic="t"}', values: "7x60"}
+      # Two records arrive per minute, and one is processed.
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="slow", protocol="consumer"}', values: "0+1x60"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="slow", protocol="consumer"}', values: "0+30x60"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="slow"}', values: "1x60"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="slow", topic="t"}', values: "0+1x60"}
+      # Traffic rises, and the group keeps up.
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="busy", protocol="consumer"}', values: "0+5000x60"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="busy", protocol="consumer"}', values: "3x60"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="busy"}', values: "1x60"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="busy", topic="t"}', values: "0+90000x60"}
+      # Only a transaction marker follows the last commit.
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="marker", protocol="consumer"}', values: "0x10 1x49"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="marker", protocol="consumer"}', values: "0x60"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="marker"}', values: "1x5 0x54"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="marker", topic="t"}', values: "7x60"}
+      # A consumer that uses assign().
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="manual", protocol="consumer"}', values: "0 9x59"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="manual", protocol="consumer"}', values: "3x60"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="manual"}', values: "0x60"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="manual", topic="t"}', values: "0+100x60"}
+      # A job has ended, and its topic is idle.
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="i", group="ended", protocol="consumer"}', values: "500x60"}
+      - {series: 'streamkeeper_group_lag_seconds{job="streamkeeper", instance="i", group="ended", protocol="consumer"}', values: "9000+60x60"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="i", consumergroup="ended"}', values: "0x60"}
+      - {series: 'kafka_consumergroup_current_offset_sum{job="streamkeeper", instance="i", consumergroup="ended", topic="t"}', values: "7x60"}
+    promql_expr_test:
+      - expr: count by (alertname, group) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 59m
+        exp_samples:
+          - {labels: '{alertname="StreamkeeperGroupAbandoned", group="dead"}', value: 1}
+          - {labels: '{alertname="StreamkeeperLagOld", group="poisoned"}', value: 1}
+          - {labels: '{alertname="StreamkeeperLagOld", group="slow"}', value: 1}
+          - {labels: '{alertname="StreamkeeperLagGrows", group="slow"}', value: 1}
+
+  # "bad" is stuck before its first commit, and its members keep dying. "well" loses one member.
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_lag{job="streamkeeper", instance="bad", consumergroup="g", topic="t", partition="0"}', values: "1000x30"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="bad", consumergroup="g"}', values: "1x30"}
+      - {series: 'streamkeeper_group_overdue_members{instance="bad", group="g"}', values: "1 stale 1 stale 1 stale 1 stale 1 stale 1 stale"}
+      - {series: 'streamkeeper_group_overdue_members{instance="well", group="g"}', values: "_ 1 stale"}
+      - {series: 'streamkeeper_oldest_transaction_age_seconds{instance="bad"}', values: "0+60x30"}
+      - {series: 'streamkeeper_oldest_transaction_age_seconds{instance="well"}', values: "59x30"}
+      - {series: 'streamkeeper_certificate_expiry_timestamp_seconds{instance="bad", listener="SSL"}', values: "1000000x30"}
+      - {series: 'streamkeeper_certificate_expiry_timestamp_seconds{instance="well", listener="SSL"}', values: "2000000x30"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{alertname="StreamkeeperPartitionStuck", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperMembersOverdue", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperTransactionOpen", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperCertificateExpires", instance="bad"}', value: 1}

@@ -164,6 +164,8 @@ pub fn usage() -> Usage {
         open_files: fs::read_dir("/proc/self/fd").ok().map(|entries| (entries.count() as u64).saturating_sub(1)),
         open_files_max: number_after("/proc/self/limits", "Max open files"),
         threads: status("Threads:"),
+        disk_read_bytes: number_after("/proc/self/io", "read_bytes:"),
+        disk_write_bytes: number_after("/proc/self/io", "write_bytes:"),
         start_time: boot_time.zip(time(START_TIME_FIELD)).map(|(boot, start)| boot.saturating_add(start)),
     }
 }

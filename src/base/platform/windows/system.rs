@@ -41,6 +41,7 @@ pub fn usage() -> Usage {
         open_files_max: Some(open_file_limit()),
         threads: own_entry(|entry| entry.cntThreads).map(u64::from),
         start_time: times.and_then(|(created, ..)| duration(created).checked_sub(UNIX_EPOCH)),
+        ..Usage::default()
     }
 }
 

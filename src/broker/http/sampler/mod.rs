@@ -4,17 +4,19 @@
 //! A single task takes the samples, however many readers there are. A scrape therefore never waits for the runtime,
 //! even if the disk hangs.
 
+mod ages;
 mod exposition;
 mod history;
 mod sample;
+mod starts;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use streamkeeper_base::memory::in_place;
-use streamkeeper_base::types::GroupId;
+use streamkeeper_base::types::{GroupId, TopicName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -73,6 +75,14 @@ impl Sampler {
         latest.clone()
     }
 
+    /// Adds to a group's current lag what only the samples know: its age, and the partitions without a commit.
+    pub(super) fn complete(&self, group: &mut GroupSample, topics: &BTreeMap<TopicName, TopicSample>) {
+        let Some(sample) = self.latest() else { return };
+        let Some(sampled) = sample.group(&group.stats.id) else { return };
+        group.add_uncommitted(&sampled.starts, topics);
+        group.lag_ms = if group.lag() == Some(0) { Some(0) } else { sampled.lag_ms };
+    }
+
     /// Locks and returns the recent history.
     pub(super) fn history(&self) -> MutexGuard<'_, SampleHistory> {
         self.history.lock()
@@ -90,6 +100,7 @@ impl Sampler {
     async fn sample_loop(&self, running: Option<Running>, connections: &ConnectionRegistry) {
         let Some(running) = running else { return std::future::pending().await };
         let started = Instant::now();
+        let mut ages = ages::Ages::default();
         loop {
             let recently_viewed = Vec::from(self.recently_viewed.lock().clone());
             let mut pause = PAUSE_MIN;
@@ -100,7 +111,8 @@ impl Sampler {
                 &image,
                 self.latest().as_deref(),
                 &recently_viewed,
-                &connections.lookups.all(),
+                connections,
+                &mut ages,
             )
             .await;
             if let Ok(sample) = result {

@@ -48,7 +48,8 @@ pub struct GroupView {
     pub explanation: Explanation,
     pub streams: Option<StreamsView>,
     pub(crate) lag_by_topic: BTreeMap<TopicName, i64>,
-    /// The number of assigned partitions that the lag leaves out: they have records, but no committed offset.
+    /// The number of assigned partitions that the lag leaves out: they have records, but neither a committed offset nor
+    /// a known start.
     #[serde(default)]
     pub uncommitted_partitions: usize,
     pub partitions: Listing<PartitionRow>,
@@ -92,7 +93,8 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
     let existing = names.into_iter().filter_map(|name| image.topic(name));
     let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect_map();
-    let group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
+    let mut group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
+    ui.sampler.complete(&mut group, &topics);
 
     let mut rows = partition_rows(&group, owners, &topics, !is_gateway(handle));
     let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();
@@ -119,7 +121,7 @@ fn is_missing_from_lag(row: &PartitionRow, topics: &BTreeMap<TopicName, TopicSam
     let Some(topic) = topics.get(&row.topic) else { return false };
     let Ok(index) = usize::try_from(row.partition) else { return false };
     let has_records = topic.partitions.get(index).is_some_and(|log| log.start < log.end);
-    has_records && row.offset.is_none()
+    has_records && row.lag.is_none()
 }
 
 fn partition_owners(explained: &GroupExplanation, explanation: &Explanation) -> PartitionOwners {
@@ -166,7 +168,7 @@ fn partition_rows(
         let (topic, partition) = key;
         let Some(end) = topics.get(&topic).and_then(|logs| logs.end(partition)) else { continue };
         let end = has_logs.then_some(end);
-        let offset = position.map(|position| position.offset);
+        let offset = position.filter(|position| position.is_committed).map(|position| position.offset);
         let lag = position.map(|position| position.lag);
         rows.push(PartitionRow { topic, partition, offset, end, lag, members, trail: Vec::new() });
     }

@@ -81,6 +81,9 @@ pub struct GroupRow {
     pub is_troubled: bool,
     pub members: usize,
     pub lag: Option<i64>,
+    /// The age of the oldest unread record, or 0 if there is none.
+    #[serde(default)]
+    pub lag_ms: Option<i64>,
     /// The number of partitions whose committed offset is beyond the log end. They add nothing to `lag`.
     #[serde(default)]
     pub beyond_end: usize,
@@ -194,6 +197,7 @@ impl GroupRow {
             is_troubled: needs_attention(group, history),
             members: stats.membership.member_count,
             lag: group.lag(),
+            lag_ms: group.lag_ms,
             beyond_end: group.topics.iter().map(|topic| topic.beyond_end_count).sum(),
             trend: trend(&trail),
             trail,

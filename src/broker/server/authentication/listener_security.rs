@@ -21,6 +21,8 @@ pub(crate) const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// A listener's TLS and SASL configuration. The default is plaintext without authentication.
 #[derive(Default)]
 pub(crate) struct ListenerSecurity {
+    /// `None` for a listener that has no name.
+    name: Option<String>,
     pub(super) tls: Option<Reloadable<ServerTls>>,
     pub(super) sasl: Option<Arc<Reloadable<SaslMechanisms>>>,
     pub(super) auth_timeout: Duration,
@@ -34,7 +36,7 @@ impl ListenerSecurity {
         let settings = Settings::for_listener(config, name).provisional();
         settings.reject_custom_class("principal.builder.class")?;
         if protocol.is_plaintext() {
-            return Ok(Self::default());
+            return Ok(Self { name: Some(name.to_owned()), ..Self::default() });
         }
 
         let mut tls = None;
@@ -52,11 +54,17 @@ impl ListenerSecurity {
             sasl = Some(Reloadable::new(format!("SASL of listener {name}"), settings.clone(), load));
         }
         Ok(Self {
+            name: Some(name.to_owned()),
             tls: tls.transpose()?,
             sasl: sasl.transpose()?.map(Arc::new),
             auth_timeout: Duration::from_millis(settings.number("connections.max.login.ms")?),
             unauthenticated_max: settings.number("max.connections.before.login")?,
         })
+    }
+
+    /// The listener's name in the metrics.
+    pub(in crate::server) fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or("PLAINTEXT")
     }
 
     /// Whether the listener has neither TLS nor SASL.
@@ -189,6 +197,11 @@ pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], hand
         };
         // A panic has already been reported, and the previous configuration stays in effect.
         let _ = run_blocking(refresh).await;
+    }
+    for security in listeners {
+        if let Some(expires_at) = security.tls.as_ref().and_then(|tls| tls.get().expires_at_seconds) {
+            metrics.authentication.set_certificate_expiry(security.name(), expires_at);
+        }
     }
     let blocked = listeners.iter().map(|security| i64::from(security.is_blocked())).sum();
     metrics.authentication.blocked_listeners.set(blocked);

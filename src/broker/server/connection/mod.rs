@@ -703,7 +703,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     fn record_metrics(&self, request: &InFlight, response: Option<&Response>) {
         let errors = response.into_iter().flat_map(error_names);
-        self.context.shared.metrics.requests.record_response(&request.timer, errors);
+        let has_errors = self.context.shared.metrics.requests.record_response(&request.timer, errors);
+        if has_errors && let Some(response) = response {
+            super::failed_partitions::count(self.context.handle(), response);
+        }
     }
 
     /// Closes the connection after the responses that are already encoded. Later requests get no response.

@@ -47,6 +47,9 @@ pub(crate) struct KafkaListener {
 pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, stop: CancellationToken) {
     let mut overrides = IpOverrides::default();
     let mut connections = JoinSet::new();
+    for listener in listeners.iter() {
+        shared.metrics.requests.add_to_listener(listener.security.name(), 0);
+    }
 
     let secured = &shared.auth.secured_listeners;
     let mut reload = pin!(async {
@@ -250,7 +253,7 @@ async fn serve_connection(
     // Disable Nagle's algorithm, which could make each response wait for the TCP acknowledgement of the previous one.
     // An error is ignored, because it only costs latency.
     let _ = client.stream.set_nodelay(true);
-    let gauge = ConnectionGauge::new(Arc::clone(&shared));
+    let gauge = ConnectionGauge::new(Arc::clone(&shared), Arc::clone(&security));
 
     let mut context = Context { caller, ..Context::new(Arc::clone(&shared), endpoint, host(ip), stop) };
     let authenticating = shared.auth.offload.run(async move {
@@ -279,18 +282,20 @@ async fn serve_connection(
 }
 
 /// Counts an open connection in the metrics until dropped, even if its task panics or is aborted.
-struct ConnectionGauge(Arc<Shared>);
+struct ConnectionGauge(Arc<Shared>, Arc<ListenerSecurity>);
 
 impl ConnectionGauge {
-    fn new(shared: Arc<Shared>) -> Self {
+    fn new(shared: Arc<Shared>, listener: Arc<ListenerSecurity>) -> Self {
         shared.metrics.requests.connected();
-        Self(shared)
+        shared.metrics.requests.add_to_listener(listener.name(), 1);
+        Self(shared, listener)
     }
 }
 
 impl Drop for ConnectionGauge {
     fn drop(&mut self) {
         self.0.metrics.requests.disconnected();
+        self.0.metrics.requests.add_to_listener(self.1.name(), -1);
     }
 }
 

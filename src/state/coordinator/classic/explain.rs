@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicPartition};
 use streamkeeper_protocol::consumer::{assigned_partitions, subscription};
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
@@ -15,7 +15,7 @@ use crate::coordinator::changes::MemberClient;
 use crate::coordinator::members::classic_requests::CONSUMER;
 use crate::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
 use crate::coordinator::members::history::History;
-use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::membership::{Assignee, Membership};
 use crate::coordinator::members::timers;
 use crate::coordinator::{Soft, TimerKey};
 
@@ -65,6 +65,27 @@ pub enum ClassicWait {
     Sync { member: MemberId, until: TimestampMs },
     /// A member's heartbeat is overdue. Its session expires at `until`.
     MissedHeartbeats { member: MemberId, last_heartbeat_at: TimestampMs, until: TimestampMs },
+}
+
+/// Lists each member's partitions, if the group uses the consumer protocol.
+pub(in crate::coordinator) fn assignees<'a>(
+    group_id: &GroupId,
+    soft: &'a Soft,
+    image: &MetadataImage,
+) -> Vec<Assignee<'a>> {
+    let Some(live) = soft.classic.get(group_id) else { return Vec::new() };
+    if live.subscription == Subscription::Nothing {
+        return Vec::new();
+    }
+    let assignees = live.members().iter().map(|(member_id, Member { metadata, .. })| {
+        let mut partitions = Vec::new();
+        for (name, indexes) in assigned_partitions(&Bytes::copy_from_slice(&metadata.assignment)).unwrap_or_default() {
+            let Some(topic) = image.topic(&name) else { continue };
+            partitions.extend(indexes.into_iter().map(|partition| TopicPartition { topic_id: topic.id, partition }));
+        }
+        Assignee { member_id, client_id: &metadata.client_id, client_host: &metadata.client_host, partitions }
+    });
+    assignees.collect()
 }
 
 /// Returns the group's member count and the time of its last assignment.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{GroupId, MemberId, TimestampMs, TopicId, TopicName};
+use streamkeeper_base::types::{GroupId, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 
 use super::reconcile::MemberState;
@@ -15,7 +15,7 @@ use crate::coordinator::Soft;
 use crate::coordinator::members::config::group_config;
 use crate::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
 use crate::coordinator::members::history::History;
-use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::membership::{Assignee, Membership};
 use crate::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::members::timers;
@@ -76,6 +76,16 @@ pub enum MemberWait {
     LeftTemporarily { fenced_at: TimestampMs },
     /// The member has missed its recent heartbeats. It will be fenced at `fenced_at`.
     MissedHeartbeats { last_heartbeat_at: TimestampMs, fenced_at: TimestampMs },
+}
+
+/// Lists each member's partitions.
+pub(in crate::coordinator) fn assignees(group: &ConsumerGroup) -> Vec<Assignee<'_>> {
+    let assignees = group.members.iter().filter_map(|(member_id, metadata)| {
+        let assigned = group.current.get(member_id)?.assigned_partitions.iter();
+        let partitions = assigned.map(|(&topic_id, partition, _)| TopicPartition { topic_id, partition }).collect();
+        Some(Assignee { member_id, client_id: &metadata.client_id, client_host: &metadata.client_host, partitions })
+    });
+    assignees.collect()
 }
 
 /// The group's member count and last assignment time.

@@ -1,6 +1,6 @@
 //! The statistics about members that groups of all types have.
 
-use streamkeeper_base::types::TimestampMs;
+use streamkeeper_base::types::{MemberId, TimestampMs, TopicPartition};
 
 /// The membership statistics that every group type provides.
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,4 +16,12 @@ impl Membership {
         let was_assigned = assigned_at.0 > 0;
         Self { member_count, assigned_at: was_assigned.then_some(assigned_at) }
     }
+}
+
+/// A member and the partitions that are assigned to it. Some of the partitions may not exist.
+pub(in crate::coordinator) struct Assignee<'a> {
+    pub(in crate::coordinator) member_id: &'a MemberId,
+    pub(in crate::coordinator) client_id: &'a str,
+    pub(in crate::coordinator) client_host: &'a str,
+    pub(in crate::coordinator) partitions: Vec<TopicPartition>,
 }

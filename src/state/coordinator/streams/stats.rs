@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use streamkeeper_base::types::{CollectMap, GroupId, MemberId, ProcessId, TopicName};
+use streamkeeper_base::types::{
+    CollectMap, GroupId, MemberId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition,
+};
 
 use super::reconcile::pending_revocation;
 use super::records::{
@@ -17,7 +19,7 @@ use super::{StreamsGroup, StreamsGroupState, assignor, config};
 use crate::Env;
 use crate::coordinator::Soft;
 use crate::coordinator::members::findings::{Findings, NameSample};
-use crate::coordinator::members::membership::Membership;
+use crate::coordinator::members::membership::{Assignee, Membership};
 use crate::coordinator::members::timers;
 
 /// How long a rejected join counts as recent, in milliseconds.
@@ -83,6 +85,24 @@ pub struct StreamsMemberDetails {
     /// The tasks pending revocation.
     pub revoking: Tasks,
     pub target: Tasks,
+}
+
+/// Lists the input partitions of each member's active tasks.
+pub(in crate::coordinator) fn assignees<'a>(group: &'a StreamsGroup, image: &MetadataImage) -> Vec<Assignee<'a>> {
+    let input_ids = |subtopology: &Subtopology| -> Vec<TopicId> {
+        subtopology.inputs().filter_map(|name| Some(image.topic(name)?.id)).collect()
+    };
+    let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
+    let inputs = subtopologies.map(|subtopology| (&subtopology.subtopology_id, input_ids(subtopology))).collect_map();
+    let assignees = group.members.iter().filter_map(|(member_id, metadata)| {
+        let mut partitions = Vec::new();
+        for (subtopology, partition, _) in group.current.get(member_id)?.assigned.active.iter() {
+            let topic_ids = inputs.get(subtopology).into_iter().flatten();
+            partitions.extend(topic_ids.map(|&topic_id| TopicPartition { topic_id, partition }));
+        }
+        Some(Assignee { member_id, client_id: &metadata.client_id, client_host: &metadata.client_host, partitions })
+    });
+    assignees.collect()
 }
 
 pub(in crate::coordinator) fn membership(group: &StreamsGroup) -> Membership {

@@ -302,6 +302,9 @@ impl FetchParams {
             // Every fetch from `__consumer_offsets` must renew its subscription, so its partitions are never idle.
             let idle = self.idle_log(partition, &result, snapshot);
             let idle = idle.filter(|log| Some(log.partition().topic_id) != offsets_topic);
+            if let (Ok(log), PartitionResult::Records(_, bytes, _, offset_count)) = (&partition.log, &result) {
+                log.traffic.count_fetch(bytes.len(), *offset_count);
+            }
             let data = result.into_data(partition.key.partition, self.is_read_committed);
             statuses.push(PartitionStatus::of(&data, idle.map(|log| (Arc::clone(log), snapshot))));
             results.push((partition.key.clone(), data));

@@ -35,8 +35,9 @@ pub(super) enum PartitionResult {
     Failed(ErrorCode),
     /// The client's log has diverged from this one. Holds the last common epoch and its end offset in this log.
     Diverging(Bounds, i32, Offset),
-    /// Zero or more batches and, for `read_committed`, the aborted transactions among them.
-    Records(Bounds, Bytes, Vec<AbortedTxn>),
+    /// Zero or more batches, the aborted transactions among them (for `read_committed`), and the number of offsets by
+    /// which they advance the client.
+    Records(Bounds, Bytes, Vec<AbortedTxn>, i64),
 }
 
 /// The result of one read of all partitions.
@@ -178,7 +179,7 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, Bounds) {
     // There is nothing to read, but an empty read checks that the offset is in range and that the topic still exists.
     let empty_read = ReadLimit { max_bytes: 0, at_least_one: false, allow_partial: false };
     done(match log.read(params.fetch_offset, empty_read, end) {
-        Ok(_) => PartitionResult::Records(bounds, Bytes::new(), Vec::new()),
+        Ok(_) => PartitionResult::Records(bounds, Bytes::new(), Vec::new(), 0),
         Err(error) => error_result(partition, &error),
     })
 }
@@ -188,7 +189,7 @@ impl Precheck {
     fn without_records(self) -> PartitionResult {
         match self {
             Self::Done(result) => result,
-            Self::Readable(bounds, _) => PartitionResult::Records(bounds, Bytes::new(), Vec::new()),
+            Self::Readable(bounds, _) => PartitionResult::Records(bounds, Bytes::new(), Vec::new(), 0),
         }
     }
 }
@@ -248,7 +249,8 @@ fn read_all(
         if limits.is_read_committed && log.bounds().log_start > partition.params.fetch_offset {
             results.push(PartitionResult::Failed(ErrorCode::OffsetOutOfRange));
         } else {
-            results.push(PartitionResult::Records(*bounds, bytes, aborted));
+            let offset_count = next_offset.0 - partition.params.fetch_offset.0;
+            results.push(PartitionResult::Records(*bounds, bytes, aborted, offset_count));
         }
     }
     Ok(Read { results, has_more })
@@ -291,7 +293,7 @@ impl PartitionResult {
 
     fn bytes(&self) -> usize {
         match self {
-            Self::Records(_, bytes, _) => bytes.len(),
+            Self::Records(_, bytes, ..) => bytes.len(),
             Self::Unknown(_) | Self::Failed(_) | Self::Diverging(..) => 0,
         }
     }
@@ -304,11 +306,12 @@ impl PartitionResult {
             Self::Unknown(error) => error_data(partition, error, Some(Vec::new())),
             Self::Failed(error) => error_data(partition, error, None),
             Self::Diverging(bounds, epoch, end) => {
-                let mut data = Self::Records(bounds, Bytes::new(), Vec::new()).into_data(partition, is_read_committed);
+                let mut data =
+                    Self::Records(bounds, Bytes::new(), Vec::new(), 0).into_data(partition, is_read_committed);
                 data.diverging_epoch = message!(EpochEndOffset { epoch: epoch, end_offset: end.0 });
                 data
             }
-            Self::Records(bounds, records, aborted) => {
+            Self::Records(bounds, records, aborted, _) => {
                 // For `read_uncommitted`, the list of aborted transactions is null, not empty.
                 let aborted = is_read_committed.then(|| aborted.iter().map(aborted_transaction).collect());
                 message!(PartitionData {

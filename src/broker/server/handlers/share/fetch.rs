@@ -201,9 +201,14 @@ impl ShareFetch {
         let Reply::Acquired(Some(acquired)) = reply else { return Ok(Attempt::Done) };
 
         offload::prepare(cost::of_bytes(read.bytes)).await;
+        let mut remaining_logs = logs.iter();
         for ((partition, batches), acquired) in read.batches.into_iter().zip(acquired) {
             if !acquired.is_empty() {
                 let records = records_of(batches, &acquired);
+                if let Some((_, log)) = remaining_logs.find(|(key, _)| *key == partition) {
+                    let offset_count = acquired.iter().map(|range| range.offsets.end - range.offsets.start).sum();
+                    log.traffic.count_fetch(records.len(), offset_count);
+                }
                 fetched.records.push(FetchedRecords { partition, records, acquired });
             }
         }
