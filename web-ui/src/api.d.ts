@@ -44,6 +44,8 @@ export interface Group {
   explanation: {
     why: string;
     warnings?: string[];
+    lag?: string[];
+    changes?: string[];
     diagnoses?: Diagnosis[];
     waits: string[];
     members: { id: string; client_id: string; host: string; epoch: number }[];

@@ -72,3 +72,22 @@ test('a replica that is being revoked is marked, and not counted in its role', a
   await expectText(page, '.task[title*="standby on second, being revoked"]', /^0_\d/);
   await checkAppearance(page, 'revoked');
 });
+
+test('a group shows why it lags, and who has moved its offsets', async () => {
+  /** @type {(line: string, input?: string) => unknown} */
+  const run = (line, input) => execFileSync(BINARY, [...line.split(' '), '-b', bootstrap], { input, stdio: 'pipe' });
+  run('produce refunds --partition 2', 'a\nb\n');
+  run('groups consumer --reset-offsets --group idle --topic refunds:2 --to-earliest --execute');
+  await page.goto(`${url}#/group?id=idle`);
+  await expectText(
+    page,
+    '.notice li',
+    /^Lag in refunds-2 \(committed offset 0, end offset 2\)\. The group has no members\.$/,
+  );
+  await expectText(
+    page,
+    '.changes li',
+    /partition 2 from none to 0.* \(by client kafka-consumer-groups on 127\.0\.0\.1\)$/,
+  );
+  await checkAppearance(page, 'lag-causes');
+});

@@ -38,7 +38,7 @@ export function Group({ parameters, features }) {
       <div>
         ${app && instances(app)}
         ${hasLagChart(data.summary) && html`<${Plot} label="Lag" values=${data.summary.trail} />`}
-        ${timeline(data, tracker)}
+        ${timeline(data, tracker)} ${changes(data)}
       </div>
     </div>
   `;
@@ -51,7 +51,7 @@ const hasOffsets = (group) => group.summary.type !== 'share' && Object.keys(grou
 const hasLagChart = ({ trail, lag, beyond_end }) => trail.length > 0 && !(beyond_end && !lag);
 
 /** Renders the same explanation as `streamkeeper explain`. @type {(group: api.Group, tracker: Tracker) => unknown} */
-function explanationNotice({ summary, explanation: { why, warnings = [], waits, refused_join } }, tracker) {
+function explanationNotice({ summary, explanation: { why, warnings = [], waits, lag = [], refused_join } }, tracker) {
   const hasFindings = warnings.length > 0 || waits.length > 0 || summary.beyond_end > 0 || refused_join;
   const tone = summary.state === 'NotReady' ? 'bad' : summary.is_troubled || hasFindings ? 'warn' : 'neutral';
   const lines = [
@@ -60,6 +60,7 @@ function explanationNotice({ summary, explanation: { why, warnings = [], waits, 
       `The committed offset is beyond the log end in ${count(summary.beyond_end, 'partition')}. Consumers can skip records unless it is reset.`,
     ...waits.slice(0, WAITS_MAX).map((wait) => `Waiting for ${wait}`),
     waits.length > WAITS_MAX && `and ${waits.length - WAITS_MAX} more (run streamkeeper explain to list all)`,
+    ...lag.map((cause) => `Lag in ${cause}`),
     refused_join,
   ].flatMap((line) => (line ? html`<li>${tracker.withNames(line)}</li>` : []));
   const problem = summary.is_troubled && summary.state === 'Stable' && `${summary.why}.`;
@@ -180,5 +181,19 @@ function timeline({ summary, explanation: { decisions } }, tracker) {
           ${items}
         </ol>`
       : html`<p class="placeholder">No decisions since the server started.</p>`,
+  );
+}
+
+/** @type {(group: api.Group) => unknown} */
+function changes({ explanation }) {
+  const items = explanation.changes?.map((change) => html`<li>${change}</li>`);
+  return (
+    items &&
+    card(
+      'Recent changes',
+      html`<ol class="changes">
+        ${items}
+      </ol>`,
+    )
   );
 }
