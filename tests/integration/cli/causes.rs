@@ -1,6 +1,7 @@
 //! Each cause of lag is staged with a client, and comes first in `explain`, `top`, the web UI's API and the waits.
 
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use streamkeeper::client::Client;
@@ -95,19 +96,26 @@ impl Stage {
     }
 
     async fn assert_first_cause(&self, expected: &str) {
-        // The web UI's views are cached for a moment.
-        http::get_until(self.server.http(), "/api/group?id=billing", expected).await;
         let first = |explanation: &Value| {
             let cause = explanation.pointer("/warnings/0").or_else(|| explanation.pointer("/lag/0"));
             cause.and_then(Value::as_str).unwrap_or_default().to_owned()
         };
         let as_json: Value = self.output(&["explain", "billing", "--output", "json"]).parse().expect("JSON");
-        let (_, in_web_ui) = http::json(self.server.http(), "GET", "/api/group?id=billing", "");
+        // The web UI's views are cached for a moment.
+        let mut in_web_ui = String::new();
+        for _ in 0..300 {
+            let (_, view) = http::json(self.server.http(), "GET", "/api/group?id=billing", "");
+            in_web_ui = first(view.get("explanation").expect("an explanation"));
+            if in_web_ui.contains(expected) {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
         let line = |text: String, number: usize| text.lines().nth(number).unwrap_or_default().to_owned();
         let mut wait = self.command(&["explain", "billing", "--wait", "caught-up", "--timeout", "0"]);
         for (view, text) in [
             ("JSON", first(&as_json)),
-            ("web UI", first(in_web_ui.get("explanation").expect("an explanation"))),
+            ("web UI", in_web_ui),
             ("explain", line(self.output(&["explain", "billing"]), 3)),
             ("top", line(self.output(&["top", "billing", "--once"]), 1)),
             ("wait", expect_failure(&mut wait)),

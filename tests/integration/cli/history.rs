@@ -55,7 +55,15 @@ fn administrative_changes_keep_their_user_across_a_crash() {
     let log = std::fs::read_to_string(dir.path().join("log")).expect("the log is text");
     assert_eq!(log.matches("the previous run did not stop cleanly").count(), 1, "{log}");
 
-    expect![[r#""#]].assert_eq(&history(&launcher.start(), "--topic orders"));
+    expect![[r#"
+        server started
+        topic created partitions=1 topic=orders (by User:roberta, client ops on 127.0.0.1)
+        offsets set by a non-member changes="partition 0 from none to 0" group_id=billing topic=orders (by User:roberta, client ops on 127.0.0.1)
+        topic deleted topic=orders (by User:roberta, client ops on 127.0.0.1)
+        server started; its previous run did not stop cleanly
+        server stopped
+        server started
+    "#]].assert_eq(&history(&launcher.start(), "--topic orders"));
 }
 
 #[tokio::test]
