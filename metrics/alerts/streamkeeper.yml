@@ -87,8 +87,8 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has no members, and {{ $value | humanize }} records are waiting for it"
           description: >-
-            Check that the application runs. `streamkeeper explain GROUP` shows how its members left. If the application
-            is retired, delete the group. If it runs on a schedule, silence this alert for the group.
+            Check that the application runs. `streamkeeper history --group GROUP` shows how its members left. If the
+            application is retired, delete the group. If it runs on a schedule, silence this alert for the group.
 
       - alert: StreamkeeperLagOld
         expr: >-

@@ -111,7 +111,7 @@ pub(super) struct HeaderWalk {
     window: Vec<u8>,
     window_start: u64,
     /// The number of bytes to read at a time.
-    window_bytes: usize,
+    pub(super) window_bytes: usize,
 }
 
 /// An error that ends a header walk.

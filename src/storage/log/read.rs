@@ -17,7 +17,7 @@ use super::segment::Segment;
 use crate::disk::DiskFile;
 
 /// The typical distance from an index entry to the target batch.
-const SKIP_WINDOW_BYTES: usize = 4096 + HEADER_BYTES;
+pub(super) const SKIP_WINDOW_BYTES: usize = 4096 + HEADER_BYTES;
 
 impl PartitionLog {
     /// Reads batches, starting with the one that contains `offset`. Only batches that lie entirely below both `upper`

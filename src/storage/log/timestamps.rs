@@ -14,6 +14,7 @@ use streamkeeper_protocol::batch::{BatchError, BatchHeader, RecordStream};
 use super::batch::{BatchPosition, BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
 use super::error::{LogError, ReadError};
 use super::partition::PartitionLog;
+use super::read::SKIP_WINDOW_BYTES;
 use super::segment::Segment;
 use super::segment_info::LargestTimestamp;
 
@@ -102,6 +103,8 @@ impl PartitionLog {
             };
             let entry = segment.floor_of_offset(self.location(), offset)?;
             let mut scan = self.scan(&segment, segment.position_of(entry), OffsetRange { start: offset, ..range })?;
+            // Usually the first batch in the range is the result.
+            scan.walk.window_bytes = SKIP_WINDOW_BYTES;
             for _ in 0..SKIPPED_BATCHES_MAX {
                 let Some((position, batch)) = scan.next()? else { break };
                 let header = scan.walk.header(position);

@@ -46,7 +46,6 @@ pub(in crate::http) struct Sample {
 pub(in crate::http) struct GroupSample {
     /// The coordinator's data on the group. The committed offsets have been moved to `topics`.
     pub(in crate::http) stats: GroupStats,
-    /// Sorted by name.
     pub(in crate::http) topics: Vec<TopicLag>,
     /// The age of the oldest unread record, or 0 if there is none. `None` if it is unknown.
     pub(in crate::http) lag_ms: Option<i64>,
