@@ -160,8 +160,7 @@ function consumers({ readers }) {
       key: (row) => row.id,
     },
   );
-  const note = readers.total > 0 && html`<footer><span>Lag excludes partitions without a commit.</span></footer>`;
-  return card('Consumer groups', [rows, omittedRows(readers), note]);
+  return card('Consumer groups', [rows, omittedRows(readers)]);
 }
 
 /** @param {api.Topic} topic */

@@ -12,6 +12,7 @@ use streamkeeper_base::types::{MetadataImage, TimestampMs, TopicName, TopicParti
 use streamkeeper_state::coordinator::stats::{GroupStats, Owner, Uncommitted};
 
 use super::sample::Sample;
+use crate::http::waits::changelogs::is_changelog_name;
 use crate::server::recent_fetches::{FetchClient, PartitionFetch, RecentFetches};
 
 /// How long a member may take to send its first fetch. Until then, the lag of the partition is unknown.
@@ -82,7 +83,8 @@ impl FirstFetches {
         for Uncommitted { owner, partitions } in &group.uncommitted {
             for partition in partitions.iter().take(self.starts_left) {
                 let Some(topic) = image.topic_name(partition.topic_id) else { continue };
-                if is_own_changelog(&group.id, topic) {
+                // Faust and Quix Streams assign their changelogs to themselves, but only write to them.
+                if is_changelog_name(&group.id, topic) {
                     continue;
                 }
                 let known = previous.and_then(|starts| starts.get(partition)).filter(|start| start.owner == *owner);
@@ -118,11 +120,4 @@ impl Start {
             self.offset = own().map(|fetch| fetch.offset.0).max().or(self.offset).or(Some(0));
         }
     }
-}
-
-/// Faust and Quix Streams assign their changelogs to themselves, but only write to them and never commit.
-fn is_own_changelog(group: &str, topic: &str) -> bool {
-    let after_group = |prefix| topic.strip_prefix(prefix).and_then(|rest: &str| rest.strip_prefix(group));
-    after_group("changelog__").is_some_and(|rest| rest.starts_with("--"))
-        || after_group("").is_some_and(|rest| rest.starts_with('-') && rest.ends_with("-changelog"))
 }

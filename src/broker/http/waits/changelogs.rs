@@ -28,12 +28,22 @@ pub(super) fn may_be_own_changelog(group: &str, explained: &GroupExplanation, to
     is_quix_name(group, topic) || is_faust_changelog(group, explained, topic)
 }
 
+/// Whether Faust or Quix Streams would give this name to one of the group's changelogs.
+pub(in crate::http) fn is_changelog_name(group: &str, topic: &str) -> bool {
+    is_quix_name(group, topic) || is_faust_name(group, topic)
+}
+
 fn is_quix_name(group: &str, topic: &str) -> bool {
-    topic.starts_with(&format!("changelog__{group}--"))
+    let after_group = topic.strip_prefix("changelog__").and_then(|rest| rest.strip_prefix(group));
+    after_group.is_some_and(|rest| rest.starts_with("--"))
+}
+
+fn is_faust_name(group: &str, topic: &str) -> bool {
+    topic.strip_prefix(group).is_some_and(|rest| rest.starts_with('-') && rest.ends_with("-changelog"))
 }
 
 fn is_faust_changelog(group: &str, explained: &GroupExplanation, topic: &str) -> bool {
-    topic.starts_with(&format!("{group}-")) && topic.ends_with("-changelog") && is_faust(explained)
+    is_faust_name(group, topic) && is_faust(explained)
 }
 
 fn is_faust(explained: &GroupExplanation) -> bool {

@@ -4,7 +4,7 @@
 //! fetching its assignment, but they follow soon after a durable one. To catch those, the waiter also polls with
 //! exponential backoff.
 
-mod changelogs;
+pub(super) mod changelogs;
 pub(super) mod committed;
 mod condition;
 mod consuming;
