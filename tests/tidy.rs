@@ -270,7 +270,8 @@ fn differences_between_systems_stay_in_the_platform_module() {
 fn durable_files_are_accessed_through_the_disk_trait() {
     let is_checked = |source: &&Source| {
         // These do not write the files of a running broker's state.
-        let exempt = ["runtime::recovery::read_only", "runtime::offline", "runtime::backup::access"];
+        let exempt =
+            ["runtime::recovery::read_only", "runtime::offline", "runtime::backup::access", "runtime::history"];
         let is_exempt = source.is_test() || exempt.iter().any(|module| is_within(&source.module, module));
         !is_exempt
             && ["storage::journal", "storage::log", "runtime"].iter().any(|module| is_within(&source.module, module))
