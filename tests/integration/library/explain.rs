@@ -122,7 +122,7 @@ async fn explanation_lists_task_owners_and_decisions_with_reasons() {
     create_topic(&mut connect(bootstrap).await, "orders", 2).await;
     let mut stays = Member::join(bootstrap, "counting", "stays", "orders").await;
     Member::join(bootstrap, "counting", "leaves", "orders").await.leave().await;
-    Member::join(bootstrap, "counting", "sleeps", "orders").await;
+    let _sleeps = Member::join(bootstrap, "counting", "sleeps", "orders").await;
     server.clock().advance(Duration::from_secs(40));
     stays.heartbeat().await;
     server.clock().advance(Duration::from_secs(5));
