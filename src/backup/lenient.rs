@@ -1,6 +1,7 @@
 //! Reads what is left of a segment on a failing disk. Any other error, such as a missing permission, is not a loss.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use streamkeeper_base::platform::fs::is_unreadable;
@@ -15,7 +16,11 @@ const SECTOR_BYTES: u64 = 4096;
 impl BackupDir {
     /// Opens a file that may have unreadable sectors. Returns `None` if the whole file is missing or unreadable.
     pub(super) fn open_leniently(&self, name: &str) -> io::Result<Option<Arc<dyn DiskFile>>> {
-        match self.disk.open(&self.path().join(name), OpenMode::Read) {
+        self.open_path_leniently(&self.path().join(name))
+    }
+
+    pub(super) fn open_path_leniently(&self, path: &Path) -> io::Result<Option<Arc<dyn DiskFile>>> {
+        match self.disk.open(path, OpenMode::Read) {
             Ok(file) => Ok(Some(Arc::new(LenientFile(file)))),
             Err(error) if error.kind() == io::ErrorKind::NotFound || is_unreadable(&error) => Ok(None),
             Err(error) => Err(error),

@@ -4,14 +4,14 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
+use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup, repair};
 use streamkeeper_base::config::Config;
 use streamkeeper_base::platform::fs::stdout_file;
 use streamkeeper_base::platform::permissions::restrict_stdout;
 use streamkeeper_base::progress;
 use streamkeeper_base::stdout::{self, print};
 use streamkeeper_runtime::offline::{
-    InspectOptions, OfflineError, OwnerKeeper, compact, dump, give_up, inspect, repair, restore, verify,
+    InspectOptions, OfflineError, OwnerKeeper, compact, dump, give_up, inspect, restore, verify,
 };
 
 use crate::backup::{self, UndoArguments};
@@ -89,18 +89,17 @@ pub(crate) enum OfflineCommand {
         #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
     },
-    /// Rebuild a corrupt KV store from the newest dump and the journal, or discard the unreadable records of a
-    /// partition.
+    /// Find the corrupt and missing files of a data directory, and repair them from its backups. Prints the plan first,
+    /// keeps the damaged files, and verifies the result.
     Repair {
         /// The data directory.
         #[arg(default_value = "./data", value_parser = path_operand())]
         dir: PathBuf,
-        /// Use this dump instead of the newest one. It must come from the same data directory, after its last restore
-        /// or rollback. The command cannot always detect an earlier one.
-        #[arg(long, value_name = "FILE")]
+        /// The backup directory. Without it, the command only names the unreadable records.
+        #[arg(long, value_name = "BACKUPS")]
         from: Option<PathBuf>,
-        /// Discard the unreadable records of this partition so that it can be used again. Does not rebuild the KV
-        /// store. The name of the partition's directory in `logs` works too.
+        /// Discard the unreadable records of this partition so that it can be used again. The name of the partition's
+        /// directory in `logs` works too.
         #[arg(long, value_name = "TOPIC-PARTITION", conflicts_with = "from")]
         give_up: Option<String>,
     },
@@ -182,20 +181,20 @@ fn broker_config(file: Option<&Path>, overrides: &[(String, String)]) -> Result<
     Ok(config)
 }
 
+fn verify_data(dir: &Path) -> Result<(), OfflineError> {
+    // The report is collected first, so that a closed pipe cannot end the check before it finds corruption.
+    let mut report = Vec::new();
+    let verified = verify(dir, &mut report);
+    stdout::write(&report)?;
+    if verified? > 0 {
+        return Err(OfflineError::Rejected(format!("{} is corrupt", dir.display())));
+    }
+    Ok(())
+}
+
 fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
     match command {
-        OfflineCommand::Verify { .. } => {
-            // The report is collected first, so that a closed pipe cannot end the check before it finds corruption.
-            let mut report = Vec::new();
-            let timer = progress::timer("verifying");
-            let verified = verify(dir, &mut report);
-            drop(timer);
-            stdout::write(&report)?;
-            let corruption_count = verified?;
-            if corruption_count > 0 {
-                return Err(OfflineError::Rejected(format!("{} is corrupt", dir.display())));
-            }
-        }
+        OfflineCommand::Verify { .. } => verify_data(dir)?,
         OfflineCommand::Inspect { group, topic, output, .. } => {
             let is_json = matches!(output, Output::Json);
             let options = InspectOptions { group: group.clone(), topic: topic.clone(), is_json };
@@ -227,21 +226,8 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         OfflineCommand::Compact { .. } => print(compact(dir)? + "\n")?,
         OfflineCommand::Repair { give_up: Some(partition), .. } => print(give_up(dir, partition, warn)? + "\n")?,
         OfflineCommand::Repair { from, give_up: None, .. } => {
-            let timer = progress::timer("repairing");
-            let (dump_path, lsn) = repair(dir, from.as_deref())?;
-            drop(timer);
-            print(format_args!(
-                "rebuilt the KV store of {} from {} (LSN {lsn}); the next startup replays later changes from the \
-                 journal. Any previous store is kept next to the new one. `streamkeeper verify` checks the rest\n",
-                dir.display(),
-                dump_path.display()
-            ))?;
-            if from.is_some() {
-                tracing::warn!(
-                    "repair cannot always detect a dump from before the last restore or rollback; if this is one, \
-                     restore a backup instead of starting the broker, which could lose data"
-                );
-            }
+            repair(dir, from.as_deref())?;
+            verify_data(dir)?;
         }
     }
     Ok(())

@@ -41,7 +41,7 @@ async fn offline_commands_keep_the_owner() {
         "rm data/LOCK; sk verify data",
         "rm data/LOCK; sk inspect data",
         "rm data/LOCK; sk dump data",
-        "sk repair data --from all.dump",
+        "rm -r data/logs/*-0 data/FORMAT; sk repair data --from backups",
         "sk compact data",
         "for log in data/logs/*/*.log; do echo corrupt >$log; done; sk repair data --give-up orders-0",
         "rm -r data/*; sk restore all.dump data",

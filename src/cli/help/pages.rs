@@ -228,8 +228,10 @@ const MAINTENANCE: &[Page] = &[
         .examples(&[("Show the state of one group", "data --group billing")]),
     page("dump", "Write a data directory as text").examples(&[("Save everything to a file", "data > data.dump")]),
     page("compact", "Shrink a data directory").examples(&[("Shrink ./data", "data")]),
-    page("repair", "Recover a corrupt data directory")
-        .examples(&[("Rebuild a KV store that `verify` reports as corrupt", "data")]),
+    page("repair", "Recover a corrupt data directory").examples(&[
+        ("Repair ./data from its backups", "data --from /mnt/backups"),
+        ("Discard what no backup has", "data --give-up orders-0"),
+    ]),
 ];
 
 const FAULTS: &[Page] = &[

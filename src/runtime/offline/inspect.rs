@@ -23,7 +23,7 @@ pub struct InspectOptions {
 
 /// Prints the current value of each record in key order: topics, transactions, partitions, groups.
 pub fn inspect(dir: &Path, options: &InspectOptions, out: &mut dyn Write) -> Result<(), OfflineError> {
-    let data = ReadOnlyDataDir::open(dir)?;
+    let mut data = ReadOnlyDataDir::open(dir)?;
     let topic_id = options.topic.as_ref().and_then(|topic| data.topic(topic)).map(|topic| topic.id.to_string());
     let mut current_group = None;
     let mut is_empty = true;

@@ -21,7 +21,7 @@ pub use compact::compact;
 pub use give_up::give_up;
 pub use inspect::{InspectOptions, inspect};
 pub use owner::OwnerKeeper;
-pub use repair::repair;
+pub use repair::{Repair, RepairSource};
 pub use restore::restore;
 pub use verify::verify;
 

@@ -40,8 +40,7 @@ pub fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTrailer, 
     if !header.has_batches {
         let file = shell_path(file);
         return Err(OfflineError::Rejected(format!(
-            "{file} is a state-only dump without record batches, so it cannot be restored. To rebuild the \
-             corrupt KV store of the data directory it came from, run `streamkeeper repair DIR --from {file}`"
+            "{file} is a state-only dump without record batches, so it cannot be restored; use a full dump or a backup"
         )));
     }
     let dir = Arc::new(DataDir::begin(path, header.cluster_id.clone())?);

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use streamkeeper_base::platform::fs::is_unreadable;
+use streamkeeper_base::progress;
 use streamkeeper_base::types::Lsn;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_storage::disk::{Finding, RealDisk};
@@ -38,6 +39,7 @@ pub fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineError> {
         findings.report(&Finding::corruption(path, None, description, "put them back, or restore a backup"));
         return findings.finish(path, "a broker would start without data");
     }
+    let timer = progress::timer("verifying");
     match check_store(&dir, &mut |finding| findings.report(&finding)) {
         Ok(checkpoint) => {
             let count_before = findings.corruption_count;
@@ -62,6 +64,7 @@ pub fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineError> {
         }
     }
     if findings.corruption_count > 0 {
+        drop(timer);
         check_logs_alone(&dir, &mut |finding| findings.report(&finding))?;
         return findings.finish(
             path,
@@ -77,6 +80,7 @@ pub fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineError> {
         findings.report(&Finding::corruption(path, None, description, advice));
         return findings.finish(path, "a broker would start without data");
     }
+    drop(timer);
     data.check_logs(&mut |finding| findings.report(&finding))?;
     if data.lsn() == Lsn(0) {
         return findings.finish(path, "it holds no changes, so a broker would start without data");

@@ -1,5 +1,5 @@
 //! Read-only access to a data directory for the offline commands. It yields the state that a startup would recover.
-//! Only [`ReadOnlyDataDir::salvage`] modifies the directory.
+//! Only [`ReadOnlyDataDir::recover_journal`] and [`ReadOnlyDataDir::salvage`] modify the directory.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use streamkeeper_base::clock::Clock;
-use streamkeeper_base::config::Config;
+use streamkeeper_base::config::{Config, TopicConfig};
 use streamkeeper_base::types::{
     CollectMap, Lsn, Offset, ProducerEpoch, ProducerId, Rng, TimestampMs, TopicId, TopicImage, TopicPartition,
 };
@@ -20,7 +20,8 @@ use streamkeeper_state::partitions::TxnMarker;
 use streamkeeper_storage::disk::{Disk, Finding, RealDisk, shell_path};
 use streamkeeper_storage::journal::{Journal, JournalError};
 use streamkeeper_storage::log::{
-    Announce, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, check_logs, read_logs, salvage,
+    Announce, DamagedLog, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, check_logs,
+    read_logs, salvage,
 };
 use streamkeeper_storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
 
@@ -135,7 +136,7 @@ impl ReadOnlyDataDir {
     }
 
     /// Visits every KV store entry as of the last change, in key order.
-    pub(crate) fn visit_records(mut self, visit: Visit<'_>) -> Result<(), OpenError> {
+    pub(crate) fn visit_records(&mut self, visit: Visit<'_>) -> Result<(), OpenError> {
         self.replay_batches(&mut |_, _| Ok(()))?;
         Ok(self.suffix.dirty.overlay(&mut self.store, visit)?)
     }
@@ -212,8 +213,30 @@ impl ReadOnlyDataDir {
         Ok(check_logs(&self.disk, &self.dir.logs_dir(), Some(expected), report)?)
     }
 
-    /// Repairs a partition's log by discarding its unreadable records. This is the only method that modifies the
-    /// directory.
+    /// Reads all partition logs, and returns those that are damaged. `advance` gets the bytes that have been read.
+    pub(crate) fn damaged_logs(&self, advance: &dyn Fn(u64)) -> Result<Vec<DamagedLog>, OpenError> {
+        let mut damaged = Vec::new();
+        for offsets in self.bounds.iter().filter(|offsets| self.topic_by_id(offsets.partition.topic_id).is_some()) {
+            damaged.extend(DamagedLog::find(&self.disk, &self.dir.logs_dir(), *offsets, advance)?);
+        }
+        Ok(damaged)
+    }
+
+    /// Whether the topic's config or the dynamic default enables compaction.
+    pub(crate) fn is_compacted(&self, topic: &TopicImage) -> bool {
+        TopicConfig::from_metadata(&Config::default(), self.engine.image(), topic).is_compact()
+    }
+
+    /// Must precede a repair, which moves batches within their segment. Otherwise the next startup would not find the
+    /// batches where the journal refers to them, and would discard the later entries.
+    pub(crate) fn recover_journal(&self) -> Result<(), OpenError> {
+        if self.suffix.has_unsynced_references {
+            Journal::open(&journal_options(&self.dir, &self.disk), self.checkpoint, &mut |_| Ok(()))?;
+        }
+        Ok(())
+    }
+
+    /// Repairs a partition's log by discarding its unreadable records.
     pub(crate) fn salvage(
         &self,
         partition: TopicPartition,
@@ -222,12 +245,7 @@ impl ReadOnlyDataDir {
         let Some(offsets) = self.bounds.iter().find(|bounds| bounds.partition == partition) else {
             return Ok(SalvageSummary::default());
         };
-        if self.suffix.has_unsynced_references {
-            // Recover the journal first, because the repair moves batches within their segment. Otherwise the next
-            // startup would not find the batches where the journal refers to them, and would discard the later entries.
-            Journal::open(&journal_options(&self.dir, &self.disk), self.checkpoint, &mut |_| Ok(()))?;
-        }
-
+        self.recover_journal()?;
         let aborted = self.engine.partitions().aborted().filter(|(aborted_in, ..)| *aborted_in == partition);
         let markers = aborted.filter_map(|(_, offset, value)| abort_marker(value.producer_id, offset));
         Ok(salvage(&self.disk, &self.dir.logs_dir(), *offsets, &markers.collect_map(), announce)?)

@@ -3,6 +3,13 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use super::shell_path;
+
+/// The command that repairs a data directory from its backups, quoted for a message.
+pub fn repair_command(data_dir: &Path) -> String {
+    format!("`streamkeeper repair {} --from BACKUPS`", shell_path(data_dir))
+}
+
 /// A problem in one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {

@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use descriptors::DescriptorBudget;
-pub use finding::Finding;
+pub use finding::{Finding, repair_command};
 pub use lock::FileLock;
 pub use real::RealDisk;
 pub use retrying::{RetryPolicy, RetryingDisk};

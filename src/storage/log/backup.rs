@@ -21,7 +21,7 @@ use crate::disk::{Disk, DiskFile, OpenMode};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SegmentFile {
     partition: TopicPartition,
-    name: SegmentName,
+    pub(super) name: SegmentName,
 }
 
 impl SegmentFile {

@@ -7,7 +7,8 @@ use streamkeeper_base::types::{ErrorCode, Offset, TopicPartition};
 use streamkeeper_protocol::batch::BatchError;
 
 use super::bounds::Bounds;
-use crate::disk::hint;
+use super::names::parse_dir_name;
+use crate::disk::{hint, repair_command};
 
 /// A failure to open, read or write a log.
 #[derive(Debug, thiserror::Error)]
@@ -18,8 +19,9 @@ pub enum LogError {
     /// Durable data is missing or has been altered.
     #[error(
         "partition log {} is corrupt at offset {offset} (byte {position}): {reason}. No data has been changed. \
-         To recover from a backup without losing newer records, follow \"Restoring a segment\" in docs/operations.md",
-        path.display()
+         To recover from a backup without losing newer records, stop the broker and run {}",
+        path.display(),
+        repair_command(data_dir_of(path))
     )]
     Corrupt { path: PathBuf, offset: Offset, position: u64, reason: &'static str },
     /// An allocation failed or would exceed the memory limit. The data may well be intact.
@@ -73,6 +75,13 @@ impl LogError {
         let path = path.to_path_buf();
         move |source| Self::Io { action, path, source }
     }
+}
+
+/// The data directory that contains a partition's directory or file.
+fn data_dir_of(path: &Path) -> &Path {
+    let is_partition = |dir: &&Path| dir.file_name().and_then(|name| parse_dir_name(name.to_str()?)).is_some();
+    let data_dir = path.ancestors().find(is_partition).and_then(|dir| dir.ancestors().nth(2));
+    data_dir.unwrap_or(Path::new("DIR"))
 }
 
 /// Allocates a zeroed buffer for reading `len` bytes of the file at `path`. A failed allocation returns an error

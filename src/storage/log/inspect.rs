@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::progress;
 use streamkeeper_base::types::{Lsn, Offset, TopicPartition};
 
 use super::batch::{HeaderWalk, WALK_WINDOW_BYTES, WalkError};
@@ -13,8 +14,7 @@ use super::index;
 use super::manifest::{Manifest, Slot};
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::recovery::{CheckedLogs, DirStatus, RecoveredOffsets, SegmentFiles};
-use crate::disk::shell_path;
-use crate::disk::{Disk, Finding, OpenMode};
+use crate::disk::{Disk, Finding, OpenMode, bytes_under, repair_command, shell_path};
 
 /// A callback that receives each batch of a partition, followed by `None` at the end of the partition.
 pub(crate) type VisitBatch<'a, E> = &'a mut dyn FnMut(TopicPartition, Option<&[u8]>) -> Result<(), E>;
@@ -62,7 +62,10 @@ pub fn check_logs(
 ) -> Result<(), LogError> {
     let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
     let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
-    let mut checker = LogChecker { disk, data_dir: dir.parent().unwrap_or(dir), report, truncations: Vec::new() };
+    let bar = progress::bytes("verifying", bytes_under(dir).ok());
+    let advance = &|bytes| bar.inc(bytes);
+    let data_dir = dir.parent().unwrap_or(dir);
+    let mut checker = LogChecker { disk, data_dir, report, advance, truncations: Vec::new() };
     // Each partition is removed from `unchecked` when its directory is found.
     let mut unchecked = expected;
     for entry in entries {
@@ -114,6 +117,8 @@ struct LogChecker<'a> {
     disk: &'a Arc<dyn Disk>,
     data_dir: &'a Path,
     report: &'a mut dyn FnMut(Finding),
+    /// Gets the size of each batch that has been read.
+    advance: &'a dyn Fn(u64),
     /// The current partition's surplus bytes. They are harmless only if the segments after them are intact.
     truncations: Vec<Finding>,
 }
@@ -121,9 +126,9 @@ struct LogChecker<'a> {
 impl LogChecker<'_> {
     fn report_corruption(&mut self, path: &Path, position: Option<u64>, message: impl Into<String>) {
         let advice = format!(
-            "to recover from a backup without losing newer records, follow \"Restoring a segment\" in \
-             docs/operations.md; if there is no backup, run `streamkeeper repair {} --give-up TOPIC-PARTITION` to \
-             discard the unreadable records",
+            "run {} to recover from a backup without losing newer records; if there is no backup, run `streamkeeper \
+             repair {} --give-up TOPIC-PARTITION` to discard the unreadable records",
+            repair_command(self.data_dir),
             shell_path(self.data_dir)
         );
         (self.report)(Finding::corruption(path, position, message, &advice));
@@ -179,6 +184,7 @@ impl LogChecker<'_> {
             let message = match walk.next() {
                 Ok(Some((position, span))) => {
                     is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
+                    (self.advance)(u64::from(span.bytes));
                     if !is_valid {
                         let last = span.next_offset.0 - 1;
                         let details = format!("the checksum of the batch with offsets {offset} to {last} is wrong");

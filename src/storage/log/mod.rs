@@ -70,7 +70,8 @@ pub use backup::{SegmentFile, partition_dir};
 pub use bounds::Bounds;
 pub use checkpoint::Checkpoint;
 pub use compact::{
-    Announce, CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, Progress, SalvageSummary, salvage,
+    Announce, BackupLog, BackupSegment, CompactionError, CompactionPlan, CompactionSettings, CompactionSummary,
+    DamagedLog, OpenBackupFile, Progress, Refill, RefillStep, SalvageSummary, salvage,
 };
 pub use error::{LogError, ReadError};
 pub use inspect::{ExpectedLogs, check_logs, read_logs};

@@ -526,6 +526,11 @@ impl SegmentFiles {
         RecoveredOffsets { durable_end, ..offsets }
     }
 
+    /// The names of all segment files and indexes.
+    pub(super) fn names(&self) -> impl Iterator<Item = SegmentName> {
+        self.logs.keys().chain(&self.indexes).copied()
+    }
+
     pub(super) fn has_index(&self, name: &SegmentName) -> bool {
         self.indexes.contains(name)
     }

@@ -6,11 +6,7 @@ use std::path::{Path, PathBuf};
 
 use streamkeeper_base::stored::envelope::EnvelopeError;
 
-use crate::disk::hint;
-use crate::disk::shell_path;
-
-/// A backup has no `FORMAT` file, but restoring it writes one with the same cluster id.
-const FORMAT_ADVICE: &str = "restore a backup into a new directory and copy only its FORMAT file";
+use crate::disk::{hint, repair_command, shell_path};
 
 /// An error opening or using the data directory or the KV store. A rejected open leaves the data unchanged.
 #[derive(Debug, thiserror::Error)]
@@ -83,7 +79,7 @@ pub enum StoreError {
     )]
     OlderFormat { path: PathBuf, format: u32, supported: u32 },
     /// The `FORMAT` file cannot be parsed.
-    #[error("{} is corrupt: {reason}; {FORMAT_ADVICE}", path.display())]
+    #[error("{} is corrupt: {reason}; to write it again from a backup, run {}", path.display(), repair_command(data_dir(path)))]
     CorruptFormat { path: PathBuf, reason: &'static str },
     /// The KV store is corrupt. sled's recovery does not report a failed read, which can therefore look the same.
     #[error(
@@ -120,7 +116,8 @@ fn missing_format_advice(path: &Path) -> String {
     }
     format!(
         ". If a restore into it was interrupted, restore again into an empty directory. If a broker has run in it, \
-         {FORMAT_ADVICE}"
+         run {}",
+        repair_command(path)
     )
 }
 

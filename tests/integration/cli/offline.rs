@@ -147,12 +147,11 @@ fn missing_data_directory_is_not_created() {
     assert!(!dir.exists());
 }
 
-/// Without a copy of the KV store, `repair` cannot tell whether it would discard changes.
 #[test]
 fn unusable_temporary_directory_is_not_taken_for_corruption() {
     let parent = tempfile::tempdir().expect("a temporary directory");
     let dir = parent.path().join("data");
-    Launcher::on(&dir).set("dump.interval.ms", "1").argument("--topic=orders").start().terminate();
+    Launcher::on(&dir).argument("--topic=orders").start().terminate();
     for temp_dir in [parent.path().join("missing"), dir.join("FORMAT")] {
         for command in ["verify", "repair"] {
             let error = expect_failure(streamkeeper(&[command, path_str(&dir)]).env(TEMP_DIR_VARIABLE, &temp_dir));

@@ -3,8 +3,6 @@
 //!
 //! - every query returns its previous result, or an error that names the file and says how to recover;
 //! - `verify` reports corruption exactly when the broker would return such an error;
-//! - given a dump, `repair` fully restores the KV store;
-//! - a `repair` that is not needed loses nothing, and does not advise a restore;
 //! - after `repair --give-up`, a corrupt log serves everything except the lost records.
 //!
 //! `STREAMKEEPER_DAMAGES` sets the number of cases, and `SEED` sets the first seed. `SEED` alone reruns one case.
@@ -18,11 +16,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use streamkeeper_base::types::{CollectMap, Rng};
-use streamkeeper_storage::disk::RealDisk;
 
 use super::give_up::{lost_offsets, may_change};
 use super::*;
-use crate::dumps_in;
 use crate::tests::sample_dir::Observations;
 
 fn below(rng: &mut Rng, bound: usize) -> usize {
@@ -89,7 +85,7 @@ fn corrupt_name(files: &mut Files, path: &Path, rng: &mut Rng) -> (PathBuf, Stri
 /// Whether an error message names the affected path and says how to recover.
 fn is_actionable(error: &str, dir: &Path) -> bool {
     let names_path = error.contains(dir.to_str().unwrap());
-    names_path && ["ackup", "Bring", "Start", "use an empty"].iter().any(|advice| error.contains(advice))
+    names_path && ["ackup", "BACKUPS", "Bring", "Start", "use an empty"].iter().any(|advice| error.contains(advice))
 }
 
 /// The effect that a corruption had.
@@ -100,8 +96,6 @@ enum Outcome {
     SomeErrors,
     /// The broker failed to start.
     StartupFailed,
-    /// The broker failed to start until `repair` restored all data.
-    Repaired,
     /// Part or all of a log was unreadable until `repair --give-up` discarded the lost records.
     RecordsDiscarded,
 }
@@ -151,26 +145,7 @@ fn verify_and_recover(dir: &Path, expected: &Observations, corrupted: &Path) -> 
     if is_log && outcome != Outcome::Unaffected {
         return discard_lost_records(dir, expected);
     }
-    let is_needless = outcome == Outcome::Unaffected && corrupted.starts_with("journal");
-    if !(is_needless || startup_error.contains("streamkeeper repair"))
-        || dumps_in(&RealDisk::new(), &dir.join("dumps")).unwrap().is_empty()
-    {
-        return Ok(outcome);
-    }
-    match repair(dir, None).map_err(|error| error.to_string()) {
-        Ok(_) => {}
-        Err(error) if is_needless && error.contains(" is intact, ") => return Ok(outcome),
-        Err(error) if is_needless => return Err(format!("a needless repair advises: {error}")),
-        // A missing journal file can look like an outdated KV store, so startup suggests `repair`. The repair may then
-        // fail, because the changes in the missing file cannot be recovered.
-        Err(error) if !is_store && is_actionable(&error, dir) => return Ok(outcome),
-        Err(error) => return Err(format!("cannot be repaired: {error}")),
-    }
-    let actual = observe(dir).map_err(|error| format!("after the repair: {error}"))?;
-    if actual != *expected {
-        return Err("query results differ after the repair".to_owned());
-    }
-    Ok(if is_needless { outcome } else { Outcome::Repaired })
+    Ok(outcome)
 }
 
 /// Recovers without a backup by running `repair --give-up`, and checks that only the results for lost offsets change.

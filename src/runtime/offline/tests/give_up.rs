@@ -99,10 +99,7 @@ fn partition_is_usable_after_its_lost_records_are_discarded() {
         assert!(error.contains(&advice), "{error}");
         let (corruption_count, output) = run_verify(dir.path());
         let advice = format!("`streamkeeper repair {} --give-up TOPIC-PARTITION`", dir.path().display());
-        assert!(
-            corruption_count == 1 && output.contains(&advice) && output.contains("Restoring a segment"),
-            "{output}"
-        );
+        assert!(corruption_count == 1 && output.contains(&advice) && output.contains(" --from BACKUPS`"), "{output}");
 
         let output = give_up(dir.path(), &partition, |_| {}).unwrap();
         let lost = lost_offsets(&output);

@@ -194,121 +194,7 @@ fn corrupt_kv_store(dir: &Path) {
 }
 
 #[test]
-fn repair_rebuilds_a_corrupt_kv_store_from_a_dump_and_the_journal() {
-    for interval_ms in ["1", "350"] {
-        let dir = fill(&[("dump.interval.ms", interval_ms), ("dump.count", "2")], ShutdownMode::Crash);
-        assert!((1..=2).contains(&fs::read_dir(dir.path().join("dumps")).unwrap().count()));
-        let before = observe(dir.path()).unwrap();
-        corrupt_kv_store(dir.path());
-        let error = observe(dir.path()).unwrap_err();
-        let advice = format!("run `streamkeeper repair {}`", dir.path().display());
-        assert!(error.contains(&advice), "{error}");
-        repair(dir.path(), None).unwrap();
-        assert_eq!(observe(dir.path()).unwrap(), before, "every {interval_ms} ms");
-        assert_eq!(run_verify(dir.path()).0, 0);
-    }
-}
-
-#[test]
-fn repair_rejects_a_dump_older_than_the_journal() {
-    let dir = fill(&[], ShutdownMode::Crash);
-    let error = repair(dir.path(), None).unwrap_err().to_string();
-    assert!(error.contains("there is no dump in ") && error.contains("backup"), "{error}");
-
-    // The first dump is kept, because the journal may still reach back to any of the last few.
-    let dir = fill(&[("dump.interval.ms", "1"), ("dump.count", "1000")], ShutdownMode::Stop);
-    let dumps = crate::dumps_in(&streamkeeper_storage::disk::RealDisk::new(), &dir.path().join("dumps")).unwrap();
-    let oldest = &dumps.first().unwrap().1;
-    corrupt_kv_store(dir.path());
-    let before = files(dir.path());
-    let error = repair(dir.path(), Some(oldest)).unwrap_err().to_string();
-    assert!(error.contains("does not reach back that far") && error.contains("Use a newer dump"), "{error}");
-    assert!(files(dir.path()) == before, "nothing was changed");
-}
-
-#[test]
-fn repair_rejects_an_automatic_dump_if_the_journal_is_lost() {
-    let dir = fill(&[("dump.interval.ms", "350")], ShutdownMode::Stop);
-    corrupt_kv_store(dir.path());
-    let journal = dir.path().join("journal");
-    fs::remove_dir_all(&journal).unwrap();
-    fs::create_dir(&journal).unwrap();
-    for reason in ["does not reach back that far", "the journal has neither"] {
-        let before = files(dir.path());
-        let error = repair(dir.path(), None).unwrap_err().to_string();
-        assert!(error.contains(reason), "{error}");
-        assert!(files(dir.path()) == before, "nothing was changed");
-        fs::write(journal.join("00000000000000000001.journal"), "").unwrap();
-    }
-}
-
-#[test]
-fn repair_keeps_an_intact_kv_store_that_the_journal_does_not_reach() {
-    let dir = fill(&[("dump.interval.ms", "3600000")], ShutdownMode::Stop);
-    let journal = dir.path().join("journal");
-    let mut journal_files = files(&journal);
-    journal_files.retain(|path, _| path.extension().is_some_and(|kind| kind == "journal"));
-    let (newest, bytes) = journal_files.pop_last().unwrap();
-    assert!(!journal_files.is_empty(), "the dump retains older files");
-
-    let assert_is_rejected = || {
-        let before = files(dir.path());
-        let error = repair(dir.path(), None).unwrap_err().to_string();
-        assert!(error.contains("is intact, and has changes that"), "{error}");
-        assert!(files(dir.path()) == before, "nothing was changed");
-    };
-    fs::write(journal.join(&newest), vec![7; bytes.len()]).unwrap();
-    assert_is_rejected();
-    // Without the sync marker, the journal seems to end earlier.
-    fs::remove_file(journal.join(newest)).unwrap();
-    fs::remove_file(journal.join("synced")).unwrap();
-    assert_is_rejected();
-}
-
-#[test]
-fn dump_with_a_name_of_its_own_is_not_taken_for_a_checkpoint() {
-    let dir = fill(&[], ShutdownMode::Crash);
-    let file = dir.path().join("dumps/20270103.dump");
-    fs::create_dir(dir.path().join("dumps")).unwrap();
-    fs::write(&file, dump_text(dir.path(), false)).unwrap();
-    let error = repair(dir.path(), None).unwrap_err().to_string();
-    assert!(error.contains("there is no dump in "), "{error}");
-    observe(dir.path()).unwrap();
-    assert!(file.exists());
-}
-
-fn assert_repair_is_rejected(dir: &Path, file: &Path, reason: &str) {
-    let before = files(dir);
-    let error = repair(dir, Some(file)).unwrap_err().to_string();
-    assert!(error.contains(reason), "{error}");
-    assert!(files(dir) == before, "nothing was changed");
-}
-
-#[test]
-fn repair_accepts_a_dump_only_if_the_segments_have_its_records() {
-    let dir = fill(&[], ShutdownMode::Stop);
-    let expected = observe(dir.path()).unwrap();
-    let parent = temp_dir();
-    let file = parent.path().join("state.dump");
-    fs::write(&file, dump_text(dir.path(), false)).unwrap();
-    corrupt_kv_store(dir.path());
-
-    let mut segments = files(dir.path());
-    segments.retain(|path, _| path.extension().is_some_and(|kind| kind == "log"));
-    for path in segments.keys() {
-        fs::write(dir.path().join(path), b"").unwrap();
-    }
-    assert_repair_is_rejected(dir.path(), &file, "the segments lack records");
-
-    for (path, bytes) in &segments {
-        fs::write(dir.path().join(path), bytes).unwrap();
-    }
-    repair(dir.path(), Some(&file)).unwrap();
-    assert_eq!(observe(dir.path()).unwrap(), expected);
-}
-
-#[test]
-fn kv_store_lost_right_after_a_restore_is_detected_and_repaired() {
+fn kv_store_lost_right_after_a_restore_is_detected() {
     let dir = fill(&[], ShutdownMode::Stop);
     let parent = temp_dir();
     let [file, copy] = ["all.dump", "copy"].map(|name| parent.path().join(name));
@@ -316,8 +202,6 @@ fn kv_store_lost_right_after_a_restore_is_detected_and_repaired() {
     restore(&file, &copy, Config::default()).unwrap();
     fs::remove_dir_all(copy.join("state")).unwrap();
     assert_eq!(run_verify(&copy).0, 1);
-    repair(&copy, Some(&file)).unwrap();
-    assert_eq!(observe(&copy).unwrap(), observe(dir.path()).unwrap());
 }
 
 #[test]
@@ -336,50 +220,7 @@ fn kv_store_lost_after_a_restore_without_a_sync_marker_is_corruption() {
         fs::remove_dir_all(copy.join(name)).unwrap();
         let (corruption_count, output) = run_verify(&copy);
         assert!(corruption_count == 1 && output.contains("the KV store has been removed"), "{output}");
-        assert_repair_is_rejected(&copy, &file, "cannot confirm that");
     }
-}
-
-#[test]
-fn repair_rejects_a_dump_of_another_history() {
-    use streamkeeper_storage::disk::{Disk, RealDisk};
-    use streamkeeper_storage::journal::{Entry, Item, Journal};
-    use streamkeeper_storage::store::DataDir;
-
-    use crate::journal_options;
-
-    let dir = fill(&[], ShutdownMode::Stop);
-    let parent = temp_dir();
-    let [file, kept, discarded] = ["all.dump", "kept", "discarded"].map(|name| parent.path().join(name));
-    fs::write(&file, dump_text(dir.path(), true)).unwrap();
-    let data = ReadOnlyDataDir::open(dir.path()).unwrap();
-    let lsn = data.lsn();
-    let mut offset_keys = Vec::new();
-    let visited = data.visit_records(&mut |key, value| {
-        if crate::record_line(key, value)?.starts_with("{\"record\":\"OffsetCommit\"") {
-            offset_keys.push(bytes::Bytes::copy_from_slice(key));
-        }
-        Ok(())
-    });
-    visited.unwrap();
-
-    // Each copy deletes another offset under the same LSN.
-    let disk: std::sync::Arc<dyn Disk> = std::sync::Arc::new(RealDisk::new());
-    for copy in [&kept, &discarded] {
-        restore(&file, copy, Config::default()).unwrap();
-        // Version 0.3.0 restored a dump without a sync marker.
-        fs::remove_file(copy.join("journal/synced")).unwrap();
-        assert_repair_is_rejected(copy, &file, "neither the dump's last change nor a later one");
-        let mut options = journal_options(&DataDir::open_existing(copy).unwrap(), &disk);
-        options.file_bytes = 1 << 20;
-        let (mut journal, _) = Journal::open(&options, lsn, &mut |_| Ok(())).unwrap();
-        let items = vec![Item::Delete { key: offset_keys.pop().unwrap() }];
-        journal.write(&[Entry { lsn: lsn.next(), items }]).unwrap();
-        journal.sync().unwrap();
-    }
-    fs::write(&file, dump_text(&discarded, false)).unwrap();
-    assert_repair_is_rejected(&kept, &file, "another change at the dump's LSN");
-    repair(&discarded, Some(&file)).unwrap();
 }
 
 #[test]

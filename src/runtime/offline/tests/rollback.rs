@@ -1,6 +1,8 @@
 //! Data directories in which some parts are older than the others, or missing.
 
 use streamkeeper_base::types::seeds;
+use streamkeeper_storage::disk::RealDisk;
+use streamkeeper_storage::store::{DataDir, StoreBuilder};
 
 use super::*;
 use crate::tests::sample_dir::{fill_after_a_dump, fill_and_visit};
@@ -94,6 +96,19 @@ fn dump_reveals_that_all_data_was_removed() {
     }
 }
 
+/// Replaces the KV store with that of the newest dump.
+fn roll_back_kv_store(path: &Path) {
+    let (disk, dir) = (RealDisk::new(), DataDir::open_existing(path).unwrap());
+    let (lsn, file) = crate::dumps_in(&disk, &dir.dumps_dir()).unwrap().pop().unwrap();
+    let mut store = StoreBuilder::begin(&dir, true).unwrap();
+    let read = crate::dump::read_dump(&disk, &file, &mut |_, item| match item {
+        DumpItem::Record { key, value } => Ok(store.put(key, value)?),
+        DumpItem::Batch { .. } => Ok(()),
+    });
+    read.unwrap();
+    store.finish(lsn).unwrap();
+}
+
 /// The journal still has the original batches, but the partition state no longer marks the aborted ones.
 #[test]
 fn older_kv_store_does_not_undo_a_compaction() {
@@ -104,8 +119,7 @@ fn older_kv_store_does_not_undo_a_compaction() {
             text.lines().filter(|line| line.contains("\"batch\":")).map(str::to_owned).collect::<Vec<_>>()
         };
         let before = (dumped_batches(), observe(dir.path()).unwrap());
-        corrupt_kv_store(dir.path());
-        repair(dir.path(), None).unwrap();
+        roll_back_kv_store(dir.path());
         assert_eq!(run_verify(dir.path()).0, 0, "seed {seed}");
         let without_compacted = temp_dir();
         let mut kept = files(dir.path());

@@ -18,11 +18,13 @@
 //!
 //! Producer state is stored with the partition state, so no batch has to be retained in order to rebuild it.
 
+mod damage;
 mod filter;
 mod install;
 mod marks;
 mod offset_map;
 mod output;
+mod refill;
 mod rewrite;
 mod salvage;
 mod scan;
@@ -34,8 +36,10 @@ use std::hash::RandomState;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use damage::DamagedLog;
 use offset_map::OffsetMap;
 use output::OutputSegment;
+pub use refill::{BackupLog, BackupSegment, OpenBackupFile, Refill, RefillStep};
 use rewrite::SegmentRewriter;
 pub use salvage::{Announce, SalvageSummary, salvage};
 use streamkeeper_base::memory::{Purpose, Reservation};

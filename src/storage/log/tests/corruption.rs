@@ -42,7 +42,7 @@ fn missing_checkpointed_data_fails_recovery_and_changes_nothing() {
         let error = Fixture::open_all(disk.clone(), fixture.lsn, &[recovered(partition(0), 10, 0)]).err();
         let text = error.unwrap_or_else(|| panic!("opened: {reason}")).to_string();
         assert!(text.contains(location) && text.contains(reason), "{text}");
-        assert!(text.contains("Restoring a segment"), "{text}");
+        assert!(text.contains(" --from BACKUPS`"), "{text}");
         assert_eq!(disk.contents(), before);
     }
 }

@@ -206,6 +206,11 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), cluster_id, is_new: true, _lock: lock(path)? })
     }
 
+    /// Locks a directory whose `FORMAT` is corrupt or missing. [`DataDir::finish`] writes that file again.
+    pub fn open_without_format(path: &Path, cluster_id: ClusterId) -> Result<Self, StoreError> {
+        Ok(Self { path: path.to_owned(), cluster_id, is_new: false, _lock: lock(path)? })
+    }
+
     /// Changes the cluster id that [`DataDir::finish`] writes.
     pub fn set_cluster_id(&mut self, cluster_id: ClusterId) {
         self.cluster_id = cluster_id;

@@ -3,6 +3,7 @@
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
 
 mod generated;
+mod repair;
 mod salvage;
 mod status;
 mod transit;
