@@ -219,15 +219,24 @@ groups:
             The journal (write-ahead log) grows until the checkpoint completes, so a restart takes longer and new
             requests eventually block. Check the disk and any other processes that use it.
 
-      - alert: StreamkeeperDumpFailed
-        expr: streamkeeper_dump_failed == 1
+      - alert: StreamkeeperStateCopyFailed
+        expr: streamkeeper_state_copy_failed == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The last state dump on {{ $labels.instance }} failed or may be unusable"
+          summary: "The KV store on {{ $labels.instance }} has no second copy"
           description: >-
-            If the KV store is corrupted now, `streamkeeper repair` may be unable to rebuild it. Check the server log
-            for the cause. No dump is written while the disk is nearly full.
+            If the KV store is damaged now, only a backup can replace it. The server log names the cause, such as a full
+            disk. Each checkpoint tries again.
+
+      - alert: StreamkeeperStateRebuilt
+        expr: streamkeeper_state_rebuilt == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The KV store on {{ $labels.instance }} was damaged, and has been rebuilt"
+          description: >-
+            Nothing was lost. Check the disk, and run `streamkeeper verify` at the next stop. The damaged files are kept
+            in state/*.damaged until you delete them.
 
       - alert: StreamkeeperBackupFailed
         # The counter shows a failure that a backup to another destination has followed.
@@ -270,15 +279,14 @@ groups:
             `journalctl -u streamkeeper-backup`.
 
       - alert: StreamkeeperJournalGrows
-        expr: streamkeeper_journal_live_bytes > 2 * 512 * 1024 * 1024
+        expr: streamkeeper_journal_live_bytes > 512 * 1024 * 1024
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The journal on {{ $labels.instance }} has grown to {{ $value | humanize1024 }}B"
           description: >-
-            A large journal (write-ahead log) slows down restarts. The threshold is twice the default journal.max.bytes,
-            which is the largest size the journal normally reaches with dumps enabled. If you have raised that setting,
-            raise the threshold too.
+            A large journal (write-ahead log) slows down restarts. The threshold is the default journal.max.bytes. If you
+            have raised that setting, raise the threshold too.
 
       - alert: StreamkeeperMemoryBudgetExhausted
         # The mean number of waiting reservations.

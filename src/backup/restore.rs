@@ -211,7 +211,7 @@ impl RestoredFiles {
         let read_error = |error| BackupError::io("read", Path::new("the backup's KV store"))(error);
         let mut state = self.state.try_clone().map_err(read_error)?;
         state.rewind().map_err(read_error)?;
-        let mut store = StoreBuilder::begin(dir, false)?;
+        let mut store = StoreBuilder::begin(dir)?;
         for entry in exported_entries(BufReader::new(state)) {
             let (key, value) = entry.map_err(read_error)?;
             // A partition has a directory even if all its records have been deleted.

@@ -20,10 +20,11 @@ use parking_lot::Mutex;
 use streamkeeper_storage::disk::{Disk, Volume};
 use tokio::sync::watch;
 
+use crate::engine::Engine;
 use crate::metrics::Metrics;
 
-/// The default floor, enough for two journal files and a checkpoint. On a small volume the default is a tenth of the
-/// volume.
+/// The least default of `disk.free.min.bytes`, enough for two journal files and a checkpoint. On a small volume, that is
+/// a tenth of the volume.
 const DEFAULT_FLOOR_BYTES: u64 = 256 * MIB;
 const MIB: u64 = 1024 * 1024;
 /// Free space counts as near the floor if it exceeds the floor by less than this margin. The margin is capped at a
@@ -66,9 +67,24 @@ fn recovery_bytes(floor_bytes: u64) -> u64 {
     floor_bytes.saturating_add(floor_bytes / 8)
 }
 
-/// The default of `disk.free.min.bytes` on a volume of this size.
+/// The default of `disk.free.min.bytes` for an empty broker on a volume of this size.
 pub fn default_floor_bytes(total_bytes: u64) -> u64 {
     DEFAULT_FLOOR_BYTES.min(total_bytes / 10)
+}
+
+/// What the requests that are accepted on a nearly full disk can write to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Workload {
+    partitions: u64,
+    /// The partitions of all open transactions.
+    transaction_partitions: u64,
+}
+
+impl Workload {
+    pub(crate) fn of(engine: &Engine) -> Self {
+        let counts = engine.image().topics.values().map(|topic| u64::from(topic.partition_count.unsigned_abs()));
+        Self { partitions: counts.sum(), transaction_partitions: engine.transactions.hard.partition_count() as u64 }
+    }
 }
 
 /// The amount of disk space that must stay free.
@@ -78,6 +94,7 @@ struct Floor {
     min_bytes: Option<u64>,
     /// The size of the KV store, which the next startup copies.
     store_bytes: u64,
+    workload: Workload,
 }
 
 impl Floor {
@@ -85,8 +102,14 @@ impl Floor {
         match self.min_bytes {
             Some(0) => 0,
             Some(min_bytes) => min_bytes.saturating_add(self.store_bytes),
-            None => default_floor_bytes(volume.total_bytes).saturating_add(self.store_bytes),
+            None => default_floor_bytes(volume.total_bytes).max(self.needed_bytes()) + self.store_bytes,
         }
+    }
+
+    /// The space for deletions, the ends of transactions and config changes, which are always accepted. They can rewrite
+    /// the KV store and its second copy, start a segment in each partition, and write a marker for each transaction there.
+    fn needed_bytes(&self) -> u64 {
+        3 * self.store_bytes + (16 << 10) * self.workload.partitions + (1 << 10) * self.workload.transaction_partitions
     }
 
     /// The part of the floor that is kept for deletions and the next startup: the store, and half of the minimum.
@@ -239,8 +262,8 @@ impl DiskMonitor {
     ///
     /// This is first called after the first checkpoint. Until then the floor can omit the store, because the copy made
     /// by this startup already occupies that space.
-    pub(crate) fn set_store_size(&self, store_bytes: u64) {
-        self.update_and_poll(|floor| floor.store_bytes = store_bytes);
+    pub(crate) fn set_store_size(&self, store_bytes: u64, workload: Workload) {
+        self.update_and_poll(|floor| *floor = Floor { store_bytes, workload, ..*floor });
     }
 
     /// Records a write of `bytes`, and polls the disk if enough has been written since the last poll.
@@ -318,7 +341,7 @@ mod tests {
 
     #[test]
     fn disk_is_nearly_full_below_the_floor_and_recovers_an_eighth_above_it() {
-        let floor = Floor { min_bytes: Some(80 * MIB), store_bytes: 0 };
+        let floor = Floor { min_bytes: Some(80 * MIB), store_bytes: 0, ..Floor::default() };
         assert_eq!(floor.check(volume(1000, 80), false), None);
         let low_space = floor.check(volume(1000, 79), false).unwrap();
         assert_eq!(
@@ -332,7 +355,7 @@ mod tests {
 
     #[test]
     fn half_of_the_minimum_does_not_include_the_store_copy() {
-        let floor = Floor { min_bytes: Some(80 * MIB), store_bytes: 200 * MIB };
+        let floor = Floor { min_bytes: Some(80 * MIB), store_bytes: 200 * MIB, ..Floor::default() };
         let is_half_used = |usable_mib| floor.check(volume(1000, usable_mib), true).unwrap().is_half_used;
         assert_eq!([240, 239].map(is_half_used), [false, true]);
     }
@@ -342,15 +365,24 @@ mod tests {
         let floor = Floor::default();
         assert!(!floor.is_near(volume(200, 70)) && floor.is_near(volume(200, 69)));
         assert!(!floor.is_near(volume(500_000, 1280)) && floor.is_near(volume(500_000, 1279)));
-        assert!(!Floor { min_bytes: Some(0), store_bytes: 0 }.is_near(volume(200, 0)), "the floor is disabled");
+        assert!(!Floor { min_bytes: Some(0), store_bytes: 0, ..Floor::default() }.is_near(volume(200, 0)), "the floor is disabled");
+    }
+
+    #[test]
+    fn default_floor_grows_with_the_store_the_partitions_and_the_open_transactions() {
+        let workload = Workload { partitions: 640, transaction_partitions: 2048 };
+        let floor = Floor { min_bytes: None, store_bytes: 20 * MIB, workload };
+        assert_eq!(floor.bytes(volume(256, 0)), (60 + 10 + 2 + 20) * MIB);
+        assert_eq!(floor.bytes(volume(500_000, 0)), (256 + 20) * MIB);
+        assert_eq!(Floor { min_bytes: Some(MIB), ..floor }.bytes(volume(256, 0)), 21 * MIB);
     }
 
     #[test]
     fn floor_scales_with_the_volume_and_includes_the_store_copy() {
-        let floor = |min_bytes, copy_mib| Floor { min_bytes, store_bytes: copy_mib * MIB };
+        let floor = |min_bytes, copy_mib| Floor { min_bytes, store_bytes: copy_mib * MIB, ..Floor::default() };
         assert_eq!(floor(None, 0).bytes(volume(500_000, 0)), 256 * MIB);
         assert_eq!(floor(None, 0).bytes(volume(100, 0)), 10 * MIB);
-        assert_eq!(floor(None, 30).bytes(volume(100, 0)), 40 * MIB);
+        assert_eq!(floor(None, 3).bytes(volume(100, 0)), 13 * MIB);
         assert_eq!(floor(Some(MIB), 30).bytes(volume(100, 0)), 31 * MIB);
         assert_eq!(floor(Some(0), 30).bytes(volume(100, 0)), 0);
         assert_eq!(floor(Some(0), 30).check(volume(100, 0), true), None, "the floor is disabled");

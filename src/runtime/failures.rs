@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use streamkeeper_base::types::{ClusterId, ErrorCode, Lsn, TopicName};
+use streamkeeper_base::types::{ClusterId, ErrorCode, TopicName};
 use streamkeeper_state::registry::RegistryError;
 use streamkeeper_storage::disk::shell_path;
 use streamkeeper_storage::journal::JournalError;
@@ -144,14 +144,6 @@ pub(super) enum OpenFailure {
         logs_dir.display()
     )]
     OrphanedLogs { logs_dir: PathBuf },
-    /// The KV store and the journal have been replaced by older ones, or removed.
-    #[error(
-        "the dump {} has LSN {dumped}, but the KV store and the journal end at LSN {last}. Put the newer directories \
-         `journal` and `state` back, or restore the data directory from a backup. Alternatively, to discard all \
-         later changes and records, move that dump out of the data directory",
-        dump.display()
-    )]
-    NewerDump { dump: PathBuf, dumped: Lsn, last: Lsn },
     /// A partition log is too corrupt to open.
     #[error(
         "{cause}. If there is no backup, run `streamkeeper repair {} --give-up {topic}-{partition}` to discard \

@@ -92,7 +92,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 pub use backup::{BackupContents, BackupView, StoredGroup, StoredPartition, StoredTopic, ViewError, finish_restore};
 pub use busy::BusyTime;
 pub use calls::{AppendReply, Call};
-pub(crate) use checkpoint::dumps::dumps_in;
 pub use disk_space::{DiskMonitor, default_floor_bytes};
 pub use engine::inputs::{Expiry, Input, Reply};
 pub(crate) use failures::Failure;
@@ -103,11 +102,10 @@ pub use handle::{Handle, Pending, Slot};
 pub use options::{Durability, Loaded, Options, PredecessorState};
 pub(crate) use persist::dump;
 pub(crate) use persist::text::to_line as record_line;
-pub(crate) use recovery::dump_check::dump_mismatch;
 use recovery::loader::OpenedDataDir;
 pub(crate) use recovery::loader::journal_options;
 pub(crate) use recovery::read_only::{
-    ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store, journal_end_after,
+    ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store,
 };
 pub(crate) use recovery::rewrite::rewrite;
 pub use slowness::Slowness;
@@ -198,7 +196,7 @@ impl LoadedRuntime {
         // The state that the threads share.
         let settings = options.config.with_dynamic(&recovered.engine.image().broker_configs);
         let space = DiskMonitor::new(
-            Arc::clone(&disk),
+            disk,
             options.data_dir.clone(),
             settings.disk_free_min_bytes,
             Arc::clone(&options.metrics),
@@ -208,7 +206,7 @@ impl LoadedRuntime {
         let memory = recovered.memory;
         options.metrics.memory.observe(&memory);
         let progress = Arc::new(progress::Progress::new(recovered.engine.last_lsn()));
-        let dumps = checkpoint::dumps::PeriodicDumps::if_enabled(disk, &dir, &options, &progress, &space);
+        options.metrics.set_store_health(recovered.store.health());
         progress.journal_bytes.store(recovered.journal.consumed_bytes(), Ordering::Release);
         progress.stored_lsn.store(recovered.checkpoint_lsn.0, Ordering::Release);
 
@@ -277,7 +275,6 @@ impl LoadedRuntime {
             space_wait: Arc::clone(&recovered.space_wait),
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
-            dumps,
         };
         let to_committer = commit_queue.downgrade();
         let sequencer = sequencer::Sequencer {

@@ -1,11 +1,8 @@
-//! How far the journal has been written, checkpointed, dumped and recycled.
+//! How far the journal has been written, checkpointed and recycled.
 
 use std::sync::atomic::AtomicU64;
 
 use streamkeeper_base::types::Lsn;
-
-/// The value of [`Progress::dumped_lsn`] when no dump needs the journal. It is above every LSN.
-pub(super) const NO_DUMP: u64 = u64::MAX;
 
 /// The journal positions that the sequencer, the committer and the checkpointer share.
 #[derive(Debug)]
@@ -14,9 +11,6 @@ pub(super) struct Progress {
     pub(super) durable_lsn: AtomicU64,
     /// Everything up to this LSN is in the KV store.
     pub(super) stored_lsn: AtomicU64,
-    /// The LSN of the newest dump, or [`NO_DUMP`]. The journal is retained from this LSN unless the disk
-    /// is nearly full.
-    pub(super) dumped_lsn: AtomicU64,
     /// The journal files up to this LSN have been recycled.
     pub(super) recycled_lsn: AtomicU64,
     /// The latest value of `Journal::consumed_bytes`.
@@ -29,7 +23,6 @@ impl Progress {
         Self {
             durable_lsn: AtomicU64::new(last_lsn.0),
             stored_lsn: AtomicU64::new(0),
-            dumped_lsn: AtomicU64::new(NO_DUMP),
             recycled_lsn: AtomicU64::new(0),
             journal_bytes: AtomicU64::new(0),
         }

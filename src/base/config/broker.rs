@@ -34,11 +34,11 @@ config_table! {
         journal_bypass_min_bytes: i64 = "journal.bypass.min.bytes", "196608", Bounds::AtLeast(1), fixed;
         /// Maximum time from a change to the next checkpoint, in milliseconds. A shorter interval leaves less to replay
         /// at startup. Unless this is set, a checkpoint waits up to five minutes while the only changes are a few
-        /// committed offsets and records of uncompacted topics. Relaxed durability and dumps disable this longer wait.
+        /// committed offsets and records of uncompacted topics. Relaxed durability disables this longer wait.
         checkpoint_interval_ms: i64 = "checkpoint.interval.ms", "30000", Bounds::AtLeast(1), fixed;
         /// Minimum free disk space, in bytes, in addition to the space for one copy of the KV store. With less, the
         /// broker rejects records, offset commits and new topics until space is freed. Defaults to 256 MiB or a tenth
-        /// of the disk, whichever is less. 0 disables the limit.
+        /// of the disk, whichever is less, but at least what deletions and the ends of transactions can need. 0 disables the limit.
         disk_free_min_bytes: Option<i64> = "disk.free.min.bytes", unset, Bounds::AtLeast(0), dynamic;
         /// Memory for requests, responses, decompression, compaction and log caches, in bytes. Clients wait while it is
         /// exhausted. Defaults to a quarter of the cgroup limit or of the host's memory, up to 512 MiB.
@@ -47,11 +47,6 @@ config_table! {
         /// more fail with `POLICY_VIOLATION`. Defaults to two thirds of what the cgroup limit or the host's memory has
         /// beyond 64 MiB, but at least a quarter of that memory.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
-        /// Interval between text dumps of the state, in milliseconds. `streamkeeper repair` rebuilds a corrupt KV store
-        /// from the latest dump and the journal, so the journal written since that dump is retained. 0 disables dumps.
-        dump_interval_ms: i64 = "dump.interval.ms", "0", Bounds::AtLeast(0), fixed;
-        /// Number of dumps to retain.
-        dump_count: i32 = "dump.count", "3", Bounds::AtLeast(1), fixed;
         /// Address of the HTTP server for the web UI, metrics and health checks, as `host:port`. An empty value
         /// disables it.
         http_listen: String = "http.listen", "127.0.0.1:9464", Bounds::Any, fixed;

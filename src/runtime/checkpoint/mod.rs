@@ -8,7 +8,6 @@
 
 mod bare_values;
 pub(super) mod dirty;
-pub(super) mod dumps;
 pub(super) mod policy;
 mod prefixes;
 pub(super) mod view;
@@ -23,13 +22,12 @@ use streamkeeper_storage::log;
 use streamkeeper_storage::store::{Change, KvStore, StoreError};
 use tokio::sync::{mpsc, watch};
 
-use super::disk_space::DiskMonitor;
+use super::disk_space::{DiskMonitor, Workload};
 use super::progress::Progress;
 use super::space_wait::SpaceWait;
 use super::{Failure, Status};
 use crate::metrics::Metrics;
 use dirty::DirtyState;
-use dumps::PeriodicDumps;
 
 /// A checkpoint reserves disk space before it writes only if the free space is at most this much.
 const RESERVE_BELOW_BYTES: u64 = 4 << 30;
@@ -38,8 +36,7 @@ const RESERVE_BELOW_BYTES: u64 = 4 << 30;
 pub(super) struct CheckpointBatch {
     pub(super) lsn: Lsn,
     pub(super) dirty: DirtyState,
-    /// The value of [`Progress::journal_bytes`] when the batch was taken.
-    pub(super) journal_bytes: u64,
+    pub(super) workload: Workload,
 }
 
 /// A checkpoint for the checkpointer to write, sent by the committer.
@@ -74,7 +71,6 @@ pub(super) struct Checkpointer {
     pub(super) space: Arc<DiskMonitor>,
     pub(super) space_wait: Arc<SpaceWait>,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) dumps: Option<PeriodicDumps>,
 }
 
 impl Checkpointer {
@@ -121,12 +117,9 @@ impl Checkpointer {
         drop(changes);
         segments.complete();
 
-        if let Some(dumps) = &mut self.dumps {
-            dumps.write_if_due(self.store.as_mut(), &batch);
-        }
+        self.metrics.set_store_health(self.store.health());
         // The sequencer must know the new free space before it admits more changes.
-        self.space.set_store_size(self.store.disk_bytes());
-        // Published after the dump attempt, because the dump decides how much of the journal must be kept.
+        self.space.set_store_size(self.store.disk_bytes(), batch.workload);
         self.progress.stored_lsn.store(batch.lsn.0, Ordering::Release);
         self.done.send_replace(batch.lsn);
         Ok(())

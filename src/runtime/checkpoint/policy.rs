@@ -62,17 +62,15 @@ impl CheckpointPolicy {
         let interval_ms = config.checkpoint_interval_ms;
         let is_default_interval = config.explicit_text("checkpoint.interval.ms").is_none()
             && interval_ms == Config::default().checkpoint_interval_ms;
-        // Two features need punctual checkpoints. With relaxed durability, the interval bounds the loss of data.
-        // Periodic dumps are written only after a checkpoint.
-        let may_postpone =
-            is_default_interval && Durability::configured(config) == Durability::Synced && config.dump_interval_ms == 0;
+        // With relaxed durability, the interval bounds the loss of data.
+        let may_postpone = is_default_interval && Durability::configured(config) == Durability::Synced;
         Self {
             dirty_bytes: (config.memory_budget().pool(Purpose::LogCache).capacity() / 2).clamp(MIB, 8 * MIB),
             // Recycling files early makes syncs cheaper, because writing to a recycled file does not change its length.
             journal_bytes: max_bytes / 4,
             journal_bytes_max: max_bytes - MARGIN_FILES * file_bytes,
             file_bytes,
-            disk_bytes_max: if config.dump_interval_ms > 0 { max_bytes.saturating_mul(2) } else { max_bytes },
+            disk_bytes_max: max_bytes,
             batch_bytes: usize::try_from(file_bytes / 4).unwrap_or(usize::MAX).clamp(1, BATCH_BYTES_MAX),
             interval_ms,
             postponable_ms: if may_postpone { QUIET_INTERVAL_MS - interval_ms } else { 0 },
@@ -103,10 +101,9 @@ impl JournalUsage {
         self.queued.push_back((last_lsn, journal::frame_bytes(payload_bytes)));
     }
 
-    /// Records the start of a checkpoint, and returns the file space consumed so far.
-    pub(crate) fn start_checkpoint(&mut self) -> u64 {
+    /// Records the start of a checkpoint.
+    pub(crate) fn start_checkpoint(&mut self) {
         self.bytes_at_latest_start = self.written_bytes();
-        self.bytes_at_latest_start
     }
 
     /// Records that the latest checkpoint has completed.

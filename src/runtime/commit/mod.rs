@@ -35,7 +35,7 @@ use super::checkpoint::{self, CheckpointBatch, Work};
 use super::disk_space::DiskMonitor;
 use super::engine::LogUpdate;
 use super::engine::inputs::{Outcome, Pause};
-use super::progress::{NO_DUMP, Progress};
+use super::progress::Progress;
 use super::{Durability, Failure, Status, Unavailable};
 use crate::history::{self, History};
 use crate::metrics::Metrics;
@@ -298,16 +298,8 @@ impl Committer {
         let stored = self.progress.stored_lsn.load(Ordering::Acquire);
         self.journal.confirm_references(Lsn(stored))?;
 
-        // When the disk is nearly full, stop retaining the journal for the newest dump, to free space for clients.
-        let dumped = self.progress.dumped_lsn.load(Ordering::Acquire);
-        let obsolete = if self.space.is_below_floor() { stored } else { stored.min(dumped) };
-        let already_recycled = self.progress.recycled_lsn.fetch_max(obsolete, Ordering::AcqRel);
-        if (already_recycled..obsolete).contains(&dumped) {
-            tracing::warn!("the disk is nearly full, so the journal is no longer retained for the newest dump");
-            self.metrics.set_dump_failed(true);
-        }
-        if obsolete > already_recycled {
-            self.journal.recycle(Lsn(obsolete))?;
+        if stored > self.progress.recycled_lsn.fetch_max(stored, Ordering::AcqRel) {
+            self.journal.recycle(Lsn(stored))?;
             self.metrics.set_journal_live_bytes(self.journal.live_bytes());
         }
 
@@ -433,10 +425,7 @@ impl Committer {
         assert_eq!(checkpoint_batch.lsn, durable_lsn, "a checkpoint covers exactly the journaled changes");
         assert!(self.staged.is_empty(), "the logs have no batches beyond the checkpoint");
 
-        let has_dump = self.progress.dumped_lsn.load(Ordering::Acquire) != NO_DUMP;
-        // Sync if the checkpoint deletes files. Also sync if there is a dump: compaction may delete segments after the
-        // checkpoint, and recovery from the older dump would look for those segments.
-        if self.appender.writer.has_pending_deletes() || has_dump {
+        if self.appender.writer.has_pending_deletes() {
             self.sync_everything()?;
         }
         if self.durability == Durability::Relaxed {

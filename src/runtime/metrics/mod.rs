@@ -25,6 +25,7 @@ mod tests;
 use std::time::{Duration, Instant};
 
 use prometheus::{Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry, TextEncoder};
+use streamkeeper_storage::store::StoreHealth;
 
 use backup::BackupMetrics;
 use compaction::CompactionMetrics;
@@ -54,7 +55,8 @@ pub struct Metrics {
     journal_bytes: IntCounter,
     journal_live_bytes: IntGauge,
     checkpoints: TimedOperation,
-    has_dump_failed: IntGauge,
+    was_store_rebuilt: IntGauge,
+    lacks_second_copy: IntGauge,
     pub(crate) backup: BackupMetrics,
     pub(crate) compaction: CompactionMetrics,
     pub schema_registry: SchemaRegistryMetrics,
@@ -129,10 +131,15 @@ impl Metrics {
                     "1 while a checkpoint is in progress, otherwise 0",
                 )?,
             },
-            has_dump_failed: gauge(
+            was_store_rebuilt: gauge(
                 storage_registry,
-                "streamkeeper_dump_failed",
-                "1 if the last state dump since startup failed or was abandoned for lack of disk space, otherwise 0",
+                "streamkeeper_state_rebuilt",
+                "1 if the last startup found the KV store damaged and rebuilt it from its second copy, otherwise 0",
+            )?,
+            lacks_second_copy: gauge(
+                storage_registry,
+                "streamkeeper_state_copy_failed",
+                "1 while the second copy of the KV store cannot be written, otherwise 0",
             )?,
             backup: BackupMetrics::register(storage_registry)?,
             compaction: CompactionMetrics::register(storage_registry)?,
@@ -169,8 +176,9 @@ impl Metrics {
         Timing::start(&self.checkpoints)
     }
 
-    pub(crate) fn set_dump_failed(&self, has_failed: bool) {
-        self.has_dump_failed.set(i64::from(has_failed));
+    pub(crate) fn set_store_health(&self, health: StoreHealth) {
+        self.was_store_rebuilt.set(i64::from(health.was_rebuilt));
+        self.lacks_second_copy.set(i64::from(health.lacks_second_copy));
     }
 
     pub(crate) fn record_group_commit(&self, entries: usize, bytes: u64) {

@@ -12,7 +12,7 @@ use streamkeeper_storage::disk::shell_path;
 /// may be a volume that belongs to someone else.
 const FORMAT: &str = "FORMAT";
 /// The entries in which a command can create files. Others, such as `lost+found`, keep their owner.
-const WRITTEN: [&str; 5] = [FORMAT, "LOCK", "journal", "state", "logs"];
+const WRITTEN: [&str; 6] = [FORMAT, "LOCK", "journal", "state", "state-copy", "logs"];
 
 /// A data directory, with the entries that it had before the command.
 pub struct OwnerKeeper<'a> {

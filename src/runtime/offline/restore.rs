@@ -57,7 +57,7 @@ fn fill(
 ) -> Result<DumpTrailer, OfflineError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let mut logs = LogRestorer::begin(&disk, dir, config)?;
-    let mut store = StoreBuilder::begin(dir, false)?;
+    let mut store = StoreBuilder::begin(dir)?;
     // Compute the trailer that a dump of the restored directory must have. The file's own trailer may have another
     // checksum, because values of an earlier version are converted.
     let mut expected = DumpWriter::begin(std::io::sink(), dir.cluster_id(), lsn, true)?;

@@ -10,12 +10,11 @@ use streamkeeper_base::platform::fs::is_unreadable;
 use streamkeeper_base::progress;
 use streamkeeper_base::types::Lsn;
 use streamkeeper_base::types::printable::printable;
-use streamkeeper_storage::disk::{Finding, RealDisk};
+use streamkeeper_storage::disk::Finding;
 use streamkeeper_storage::store::{DataDir, SledStore, StoreError, retention_hold};
 
 use super::OfflineError;
-use crate::dump::read_dump;
-use crate::{OpenError, ReadOnlyDataDir, check_journal, check_logs_alone, check_store, dumps_in};
+use crate::{OpenError, ReadOnlyDataDir, check_journal, check_logs_alone, check_store};
 
 /// Prints each finding and then a summary line. Returns the number of corruptions found.
 pub fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineError> {
@@ -56,12 +55,6 @@ pub fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineError> {
         }
         Err(error) if is_environment_error(&error, &dir.store_dir()) => return Err(error.into()),
         Err(error) => findings.report_error(&error),
-    }
-    let disk = RealDisk::new();
-    for (_, dump) in dumps_in(&disk, &dir.dumps_dir())? {
-        if let Err(error) = read_dump(&disk, &dump, &mut |_, _| Ok(())) {
-            findings.print_line(&format!("harmless: {error} (`streamkeeper repair` skips this dump)"));
-        }
     }
     if findings.corruption_count > 0 {
         drop(timer);

@@ -23,14 +23,12 @@ use streamkeeper_storage::journal::{self, Entry, Item, Journal, JournalError, MI
 use streamkeeper_storage::log::{
     CheckedLogs, DirStatus, LogError, LogOptions, LogWriter, Logs, RecoveredOffsets, UnsyncedBatches, partition_of,
 };
-use streamkeeper_storage::store::{DataDir, KvStore, LastRun, LossMarker, ScratchStore, SledStore, StoreError};
+use streamkeeper_storage::store::{DataDir, KvStore, LossMarker, ScratchStore, SledStore, StoreError};
 
 use super::replay::replay;
 use crate::checkpoint::dirty::DirtyState;
-use crate::checkpoint::dumps;
 use crate::checkpoint::policy::CheckpointPolicy;
 use crate::engine::{Engine, Identity, to_aborted_txn};
-use crate::persist::dump::read_dump;
 use crate::segment_settings::{SegmentSettingsCache, segment_settings};
 use crate::space_wait::SpaceWait;
 use crate::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
@@ -113,8 +111,7 @@ pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataD
         return Err(OpenFailure::OtherCluster { dir, stored, configured }.into());
     }
 
-    let mut store = open_store(&dir, options.durability, &*disk)?;
-    reject_newer_dump(&dir, &disk, store.checkpoint_lsn()?)?;
+    let store = open_store(&dir, options.durability, &*disk)?;
     let source = RecoverySource {
         disk,
         journal_dir: dir.journal_dir(),
@@ -124,7 +121,6 @@ pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataD
         open_files_max: DescriptorBudget::of_process().log_files,
     };
     let recovered = recover(options, source, rng)?;
-    dumps::set_aside_after(&*recovered.disk, &dir.dumps_dir(), recovered.engine.last_lsn())?;
     Ok(OpenedDataDir { dir, recovered })
 }
 
@@ -178,7 +174,7 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     let checked =
         CheckedLogs::check(&*log_options.disk, &log_options.dir, checkpoint_lsn, bounds.into_iter(), &dir_status)
             .map_err(with_hint)?;
-    store.discard_later_checkpoints()?;
+    store.confirm()?;
     let (mut log_writer, logs) = checked.open(&log_options).map_err(with_hint)?;
     for partition in suffix.referenced_ends.keys().copied() {
         logs.note_checkpointed_end(partition, engine.partitions().partition_state(partition).log_end_offset);
@@ -238,31 +234,6 @@ pub(super) fn reject_orphaned_logs(
 pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::Options {
     let batches = Arc::new(UnsyncedBatches::new(Arc::clone(disk), dir.logs_dir()));
     journal::Options { disk: Arc::clone(disk), dir: dir.journal_dir(), file_bytes: 0, batches }
-}
-
-/// Fails if a dump shows that the KV store and the journal are older than they once were, unless the loss marker
-/// explains it. Recovery would otherwise truncate the partition logs to that older state.
-pub(super) fn reject_newer_dump(dir: &DataDir, disk: &Arc<dyn Disk>, checkpoint: Lsn) -> Result<(), OpenError> {
-    let candidates = dumps::dumps_after(&**disk, &dir.dumps_dir(), checkpoint);
-    if candidates.is_empty() {
-        return Ok(());
-    }
-    let journal = journal_options(dir, disk);
-    reject_orphaned_logs(&journal, &dir.logs_dir(), checkpoint)?;
-    let last = Journal::replay_read_only(&journal, checkpoint, &mut |_| Ok(()))?.last;
-    if LossMarker::last_run(&**disk, dir.path(), last)? == LastRun::RolledBack {
-        return Ok(());
-    }
-    for (_, dump) in candidates.into_iter().rev() {
-        // A file name has no checksum, so only the contents count.
-        if let Ok((header, _)) = read_dump(&**disk, &dump, &mut |_, _| Ok(()))
-            && header.cluster_id == *dir.cluster_id()
-            && header.lsn > last
-        {
-            return Err(OpenFailure::NewerDump { dump, dumped: header.lsn, last }.into());
-        }
-    }
-    Ok(())
 }
 
 /// Replays the journal's appends into the partition state, and copies the journal's record batches to the logs.

@@ -1,7 +1,6 @@
 //! Rebuilds the state from a data directory: at startup (`loader`), and for the offline commands (`read_only`,
-//! `rewrite`, `dump_check`).
+//! `rewrite`).
 
-pub(super) mod dump_check;
 pub(super) mod loader;
 pub(super) mod read_only;
 mod replay;

@@ -17,8 +17,8 @@ use streamkeeper_base::types::{
 use streamkeeper_protocol::batch::BatchHeader;
 use streamkeeper_state::Env;
 use streamkeeper_state::partitions::TxnMarker;
-use streamkeeper_storage::disk::{Disk, Finding, RealDisk, shell_path};
-use streamkeeper_storage::journal::{Journal, JournalError};
+use streamkeeper_storage::disk::{Disk, Finding, RealDisk};
+use streamkeeper_storage::journal::Journal;
 use streamkeeper_storage::log::{
     Announce, DamagedLog, ExpectedLogs, LogError, RecoveredOffsets, SalvageSummary, SegmentSettings, check_logs,
     read_logs, salvage,
@@ -26,7 +26,7 @@ use streamkeeper_storage::log::{
 use streamkeeper_storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
 
 use super::loader::{
-    JournalSuffix, directory_status, journal_options, recovered_bounds, reject_newer_dump, reject_orphaned_logs,
+    JournalSuffix, directory_status, journal_options, recovered_bounds, reject_orphaned_logs,
     replay_appends,
 };
 use super::replay::replay;
@@ -270,10 +270,12 @@ pub(crate) fn check_logs_alone(dir: &DataDir, report: &mut dyn FnMut(Finding)) -
 /// Reads every value in the KV store and reports those that cannot be decoded. Returns the store's checkpoint LSN.
 pub(crate) fn check_store(dir: &DataDir, report: &mut dyn FnMut(Finding)) -> Result<Lsn, OpenError> {
     let mut store = SledStore::open_read_only(dir)?;
+    if let Some(finding) = store.finding() {
+        report(finding);
+    }
     let lsn = store.load(&mut |key, value| {
         if let Err(error) = persist::read(key, Some(value)) {
-            let remedy = format!("or run `streamkeeper repair {}`, if there are dumps", shell_path(dir.path()));
-            report(Finding::corruption(&dir.store_dir(), None, error.to_string(), &remedy));
+            report(Finding::corruption(&dir.store_dir(), None, error.to_string(), "restore a backup"));
         }
         Ok(())
     })?;
@@ -285,19 +287,7 @@ pub(crate) fn check_journal(dir: &DataDir, checkpoint: Lsn, report: &mut dyn FnM
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let options = journal_options(dir, &disk);
     reject_orphaned_logs(&options, &dir.logs_dir(), checkpoint)?;
-    Journal::check(&options, checkpoint, report)?;
-    reject_newer_dump(dir, &disk, checkpoint)
-}
-
-/// The LSN that replaying the journal after `lsn` reaches, or `None` if the journal does not reach back to `lsn`.
-pub(crate) fn journal_end_after(dir: &DataDir, lsn: Lsn) -> Result<Option<Lsn>, OpenError> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
-    match Journal::replay_read_only(&journal_options(dir, &disk), lsn, &mut |_| Ok(())) {
-        Err(JournalError::StaleStore { .. } | JournalError::Missing { .. }) => Ok(None),
-        Err(JournalError::Corrupt { lsn: missing, .. }) if missing == lsn.next() => Ok(None),
-        Err(error) => Err(error.into()),
-        Ok(journal) => Ok(Some(journal.last)),
-    }
+    Ok(Journal::check(&options, checkpoint, report)?)
 }
 
 /// A temporary file for the batches that are only in the journal, indexed by partition. They may not all fit in memory.

@@ -8,13 +8,13 @@ use streamkeeper_storage::disk::{Disk, RealDisk};
 use streamkeeper_storage::store::StoreBuilder;
 
 use crate::recovery::loader::{self, OpenedDataDir, Recovered};
-use crate::{OpenError, Options, dumps_in};
+use crate::{OpenError, Options};
 
 /// Writes the complete state to a new KV store, then deletes the obsolete and spare journal files.
 pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
     let options = Options::offline(data_dir)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
-    let OpenedDataDir { dir, recovered } = loader::load(&options, Arc::clone(&disk))?;
+    let OpenedDataDir { dir, recovered } = loader::load(&options, disk)?;
     let Recovered { engine, mut journal, mut store, mut log_writer, mut dirty, .. } = recovered;
     let lsn = engine.last_lsn();
     dirty.resolve_log_ends(engine.partitions());
@@ -23,19 +23,13 @@ pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
 
     // As in every checkpoint, sync the segments before writing the store.
     log_writer.begin_checkpoint(lsn).run()?;
-    let mut new_store = StoreBuilder::begin(&dir, false)?;
+    let mut new_store = StoreBuilder::begin(&dir)?;
     dirty.overlay(store.as_mut(), &mut |key, value| {
         new_store.put(Bytes::copy_from_slice(key), Bytes::copy_from_slice(value))
     })?;
     drop(store);
     drop(new_store.finish(lsn)?);
 
-    // Retain the journal that the newest dump needs, as a running broker would.
-    let dumps = dumps_in(&*disk, &dir.dumps_dir())?;
-    let obsolete_lsn = match dumps.last() {
-        Some((newest_lsn, _)) => lsn.min(*newest_lsn),
-        None => lsn,
-    };
-    journal.recycle(obsolete_lsn)?;
+    journal.recycle(lsn)?;
     Ok(journal.take_all_spares().remove()?)
 }

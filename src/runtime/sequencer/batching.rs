@@ -23,6 +23,7 @@ use crate::checkpoint::dirty::DirtyState;
 use crate::checkpoint::policy::{CheckpointPolicy, JournalUsage, QUIET_BYTES_MAX};
 use crate::checkpoint::view::ViewRequest;
 use crate::commit::CommitBatch;
+use crate::disk_space::Workload;
 use crate::disk_space::{DiskMonitor, LowDiskSpace};
 use crate::engine::admission::append_of;
 use crate::engine::inputs::Outcome;
@@ -357,7 +358,8 @@ impl Batcher {
         self.running_checkpoint = Some(lsn);
         self.checkpoint_bytes = dirty.bytes();
         dirty.resolve_log_ends(self.engine.partitions());
-        Some(CheckpointBatch { lsn, dirty, journal_bytes: self.journal_usage.start_checkpoint() })
+        self.journal_usage.start_checkpoint();
+        Some(CheckpointBatch { lsn, dirty, workload: Workload::of(&self.engine) })
     }
 
     #[cfg(test)]

@@ -163,20 +163,10 @@ async fn low_disk_space_rejects_only_requests_that_add_data() {
 /// The journal alone can fill the disk. A checkpoint then reclaims its space.
 #[tokio::test(flavor = "multi_thread")]
 async fn journal_that_fills_the_disk_is_truncated() {
-    fill_the_disk_with_journal("86400000", "0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn journal_retained_for_a_dump_is_truncated_too() {
-    fill_the_disk_with_journal("1", "86400000").await;
-}
-
-async fn fill_the_disk_with_journal(checkpoint_interval_ms: &str, dump_interval_ms: &str) {
     let settings = [
         ("disk.free.min.bytes", "1000000"),
         ("journal.max.bytes", "16000000"),
-        ("checkpoint.interval.ms", checkpoint_interval_ms),
-        ("dump.interval.ms", dump_interval_ms),
+        ("checkpoint.interval.ms", "86400000"),
     ];
     let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &settings);
     let disk = harness.disk();
@@ -200,11 +190,9 @@ async fn fill_the_disk_with_journal(checkpoint_interval_ms: &str, dump_interval_
 #[tokio::test(flavor = "multi_thread")]
 async fn journal_files_stay_within_journal_max_bytes() {
     const MAX_BYTES: u64 = 1 << 20;
-    for (dump_interval_ms, bound) in [("0", MAX_BYTES), ("86400000", 2 * MAX_BYTES)] {
         let settings = [
             ("journal.max.bytes", "1048576"),
             ("checkpoint.interval.ms", "86400000"),
-            ("dump.interval.ms", dump_interval_ms),
         ];
         let harness = Harness::new(1, Durability::Relaxed).with(Clock::system(), &settings);
         let disk = harness.disk();
@@ -216,7 +204,7 @@ async fn journal_files_stay_within_journal_max_bytes() {
         let assert_within_bound = || {
             let files = disk.list(&dir).unwrap().into_iter().filter(|file| file.name != "synced");
             let bytes: u64 = files.map(|file| file.len).sum();
-            assert!(bytes <= bound, "{bytes}");
+            assert!(bytes <= MAX_BYTES, "{bytes}");
         };
         // First write entries much smaller than a block, then a single request three times as large as
         // `journal.max.bytes`.
@@ -229,8 +217,7 @@ async fn journal_files_stay_within_journal_max_bytes() {
             pending.await.unwrap();
             assert_within_bound();
         }
-        runtime.stop().await.unwrap();
-    }
+    runtime.stop().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -305,9 +292,8 @@ async fn a_shutdown_ends_the_wait_for_disk_space_and_loses_nothing() {
 async fn idle_broker_truncates_the_journal_when_another_process_fills_the_disk() {
     let settings = [
         ("disk.free.min.bytes", "1000000"),
-        ("journal.max.bytes", "2400000"),
-        ("checkpoint.interval.ms", "1"),
-        ("dump.interval.ms", "86400000"),
+        ("journal.max.bytes", "24000000"),
+        ("checkpoint.interval.ms", "86400000"),
     ];
     let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &settings);
     let disk = harness.disk();
@@ -318,14 +304,6 @@ async fn idle_broker_truncates_the_journal_when_another_process_fills_the_disk()
     for number in 1..=1_000 {
         submit(handle, |to| commit(to, number, &[0])).await.unwrap();
     }
-    let is_checkpointing =
-        || !harness.options().metrics.text().unwrap().contains("\nstreamkeeper_checkpoint_running 0\n");
-    while is_checkpointing() {
-        tokio::task::yield_now().await;
-    }
-
-    let newest_dump = || dumps_in(&disk, &harness.options().data_dir.join("dumps")).unwrap().pop();
-    let dropped_dump = newest_dump();
     disk.set_free_bytes(500_000);
     let space_reclaimed = async {
         while disk.volume(&harness.options().data_dir).unwrap().usable_bytes < 1_125_000 {
@@ -333,9 +311,6 @@ async fn idle_broker_truncates_the_journal_when_another_process_fills_the_disk()
         }
     };
     tokio::time::timeout(Duration::from_mins(1), space_reclaimed).await.expect("the journal's space is reclaimed");
-    let is_reported = harness.options().metrics.text().unwrap().contains("\nstreamkeeper_dump_failed 1\n");
-    // On a busy host, the last commit's checkpoint can come this late and write a new dump.
-    assert!(is_reported || newest_dump() != dropped_dump);
     runtime.stop().await.unwrap();
 }
 

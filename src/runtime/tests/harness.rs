@@ -158,6 +158,8 @@ impl Harness {
     pub(super) fn lose_power(&mut self, image: &CrashImage) -> SimDisk {
         let percent = [0, 20, 50, 90][usize::try_from(self.rng.below(4)).unwrap()];
         let _ = fs::remove_dir_all(&self.shared.store_dir);
+        // The second copy is from a later time, and would hide what sled has lost.
+        let _ = fs::remove_dir_all(self.options.data_dir.join("state-copy"));
         let (synced, later) = &image.store;
         power_loss::write(
             &self.shared.store_dir,

@@ -2,7 +2,6 @@
 
 mod backpressure;
 mod disk_errors;
-mod dumps;
 mod full_disk;
 mod harness;
 mod limits;

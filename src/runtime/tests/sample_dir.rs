@@ -20,7 +20,7 @@ use streamkeeper_storage::disk::RealDisk;
 use streamkeeper_storage::log::{PartitionLog, ReadError, ReadLimit};
 use tempfile::TempDir;
 
-use super::super::{Durability, Handle, Input, Options, Reply, Runtime, dumps_in, persist};
+use super::super::{Durability, Handle, Input, Options, Reply, Runtime, persist};
 use super::transactions::{Model, create_topics, fill_logs, submit};
 use super::workload::context;
 use crate::metrics::Metrics;
@@ -147,26 +147,26 @@ async fn fill_over_three_runs(
     dir
 }
 
-/// Returns a data directory whose only dump predates a compaction that removed an aborted transaction. The seed
-/// decides whether the dump has the compacted partition, and how far its log start offset has advanced since.
-pub(crate) fn fill_after_a_dump(seed: u64) -> TempDir {
-    tokio::runtime::Runtime::new().unwrap().block_on(dump_and_compact(seed))
+/// Returns a data directory, and a second copy of its KV store that predates a compaction that removed an aborted
+/// transaction. The seed decides whether that copy has the compacted partition, and how far its log start offset has
+/// advanced since. The journal has all changes.
+pub(crate) fn fill_with_older_copy(seed: u64) -> (TempDir, Vec<u8>) {
+    tokio::runtime::Runtime::new().unwrap().block_on(copy_and_compact(seed))
 }
 
-async fn dump_and_compact(seed: u64) -> TempDir {
+async fn copy_and_compact(seed: u64) -> (TempDir, Vec<u8>) {
     let dir = temp_dir();
     let clock = Clock::manual(START);
     let mut rng = Rng::from_seed(seed);
     let mut model = Model::new(seed);
-    let settings = [("dump.interval.ms", "3600000"), ("journal.bypass.min.bytes", "100000")];
+    let settings = [("journal.max.bytes", "1000000000"), ("journal.bypass.min.bytes", "100000")];
     let runtime = Runtime::load(&options(dir.path(), clock.clone(), &settings)).unwrap().start();
     let handle = runtime.handle();
     create_topics(handle).await;
     fill_logs(&mut model, handle, &clock, 20 * usize::from(rng.below(2) == 0)).await;
     clock.advance(Duration::from_millis(100));
-    while dumps_in(&RealDisk::new(), &dir.path().join("dumps")).unwrap().is_empty() {
-        tokio::task::yield_now().await;
-    }
+    handle.shared.checkpointed.clone().wait_for(|lsn| lsn.0 > 0).await.unwrap();
+    let older_copy = std::fs::read(dir.path().join("state-copy/checkpoints")).unwrap();
 
     fill_logs(&mut model, handle, &clock, 60).await;
     let partition = TopicPartition { topic_id: handle.image().topic("table").unwrap().id, partition: 0 };
@@ -181,7 +181,7 @@ async fn dump_and_compact(seed: u64) -> TempDir {
         watched = watched.or(aborted().first().copied());
     }
     runtime.stop().await.unwrap();
-    dir
+    (dir, older_copy)
 }
 
 /// Query results by query description. An error holds the message that an operator would see.

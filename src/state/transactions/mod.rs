@@ -135,6 +135,11 @@ impl TransactionCoordinator {
         })
     }
 
+    /// The number of partitions, summed over all open transactions.
+    pub fn partition_count(&self) -> usize {
+        self.partitions.values().map(BTreeSet::len).sum()
+    }
+
     /// The transactional ids that have an open transaction.
     pub fn open_transactions(&self) -> Vec<TransactionalId> {
         let open = self.transactions.iter().filter(|(_, txn)| txn.state == State::Ongoing);

@@ -1,6 +1,6 @@
 //! A small file system interface that lets tests simulate power loss and I/O errors.
 //!
-//! The journal, the partition logs and dumps access the disk only through [`Disk`]. [`RealDisk`] implements it with the
+//! The journal and the partition logs access the disk only through [`Disk`]. [`RealDisk`] implements it with the
 //! operating system's files. Reads and writes take explicit positions and are not buffered. Changes are durable only
 //! after `sync_data` or `sync_dir`.
 //!

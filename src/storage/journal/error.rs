@@ -37,11 +37,9 @@ pub enum JournalError {
     /// checkpoint.
     #[error(
         "the journal in {} starts at LSN {first}, but the KV store ends at LSN {checkpoint}: either \
-         the KV store is corrupt or missing, or journal files are missing. No data has been changed. If the \
-         server has written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a \
-         backup",
-        dir.display(),
-        shell_path(dir.parent().unwrap_or(dir))
+         the KV store and its second copy are both corrupt or missing, or journal files are missing. No data has \
+         been changed. Put them back, or restore the data directory from a backup",
+        dir.display()
     )]
     StaleStore { dir: PathBuf, first: Lsn, checkpoint: Lsn },
     /// A frame was written by a newer version of Streamkeeper.
@@ -89,7 +87,5 @@ mod tests {
         let quote = if cfg!(windows) { '"' } else { '\'' };
         let advice = discard_advice(Path::new("my data/1.journal"), 8);
         assert!(advice.contains(&format!("`truncate -s 8 {quote}my data/1.journal{quote}`")), "{advice}");
-        let error = JournalError::StaleStore { dir: "my data/journal".into(), first: Lsn(3), checkpoint: Lsn(1) };
-        assert!(error.to_string().contains(&format!("`streamkeeper repair {quote}my data{quote}`")), "{error}");
     }
 }

@@ -10,7 +10,7 @@ use super::{StoreError, loss_marker, origin, retention_hold};
 /// The file that exists while a replacement is in progress.
 pub(super) const MARKER: &str = "REPLACING";
 /// The subdirectories that hold data.
-pub(super) const DATA_SUBDIRS: [&str; 4] = ["journal", "state", "logs", "dumps"];
+pub(super) const DATA_SUBDIRS: [&str; 4] = ["journal", "state", "state-copy", "logs"];
 
 /// Empties the directory if a replacement was interrupted.
 pub(super) fn recover(path: &Path) -> Result<(), StoreError> {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use streamkeeper_base::stored::envelope::EnvelopeError;
 
-use crate::disk::{hint, repair_command, shell_path};
+use crate::disk::{hint, repair_command};
 
 /// An error opening or using the data directory or the KV store. A rejected open leaves the data unchanged.
 #[derive(Debug, thiserror::Error)]
@@ -83,19 +83,16 @@ pub enum StoreError {
     CorruptFormat { path: PathBuf, reason: &'static str },
     /// The KV store is corrupt. sled's recovery does not report a failed read, which can therefore look the same.
     #[error(
-        "the KV store in {} is corrupt or was misread: {reason}. If this error repeats, run `streamkeeper repair {}` \
-         to rebuild the store from the newest dump and the journal. Without dumps, try the step in \"Corruption\" in \
-         docs/operations.md before you restore a backup",
-        path.display(),
-        shell_path(data_dir(path))
+        "the KV store in {} is corrupt or was misread: {reason}. A startup rebuilds it if its second copy is intact. \
+         If a startup repeats this error, restore the data directory from a backup",
+        path.display()
     )]
     Corrupt { path: PathBuf, reason: String },
     /// The directory of the store's active copy is missing.
     #[error(
-        "the KV store directory {} is missing. No data has been changed. Put it back, or, if the broker has \
-         written dumps, run `streamkeeper repair {}`; otherwise restore the data directory from a backup",
-        path.display(),
-        shell_path(path.parent().map_or(path.as_path(), data_dir))
+        "the KV store directory {} is missing, and there is no intact second copy. No data has been changed. Put it \
+         back, or restore the data directory from a backup",
+        path.display()
     )]
     MissingStore { path: PathBuf },
     /// A stored value cannot be decoded.
@@ -119,11 +116,6 @@ fn missing_format_advice(path: &Path) -> String {
          run {}",
         repair_command(path)
     )
-}
-
-/// The data directory that contains `store_dir`.
-fn data_dir(store_dir: &Path) -> &Path {
-    store_dir.parent().unwrap_or(store_dir)
 }
 
 impl StoreError {

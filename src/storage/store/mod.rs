@@ -49,6 +49,15 @@ pub enum Change {
     DeletePrefix { prefix: Bytes },
 }
 
+/// What an operator should know about a store.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoreHealth {
+    /// Whether its files were damaged when it was opened.
+    pub was_rebuilt: bool,
+    /// Whether the last attempt to write the second copy has failed.
+    pub lacks_second_copy: bool,
+}
+
 /// A callback that receives each key and value during a load.
 pub type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError>;
 
@@ -66,9 +75,9 @@ pub trait KvStore: Send {
     /// an error it is unknown whether they were applied, and the store must not be used again.
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError>;
 
-    /// Ensures that no later startup loads a newer checkpoint than this one did. Call it before the partition logs are
-    /// truncated to the checkpoint.
-    fn discard_later_checkpoints(&mut self) -> Result<(), StoreError> {
+    /// Accepts the loaded checkpoint: repairs the store's files, and ensures that no later startup loads a newer one. Call
+    /// it after the journal and the partition logs are known to continue it, and before they are changed.
+    fn confirm(&mut self) -> Result<(), StoreError> {
         Ok(())
     }
 
@@ -77,6 +86,10 @@ pub trait KvStore: Send {
     /// the end of its file, and another process can then take the space.
     fn reserve(&mut self, _changes: &[Change], _bytes_max: u64) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    fn health(&self) -> StoreHealth {
+        StoreHealth::default()
     }
 
     /// The store's size on disk, which is also the space that the next startup needs for its working copy.

@@ -48,9 +48,9 @@ impl DataDir {
     /// Copies the KV store's entries instead of its files, which sled has locked.
     fn copy_by_entry(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
         Self::copy(from, to, false)?;
-        copy_data(from, to, &["journal", "logs", "dumps"])?;
+        copy_data(from, to, &["journal", "logs"])?;
         let dir = Self::open_existing(to)?;
-        let mut copy = StoreBuilder::begin(&dir, false)?;
+        let mut copy = StoreBuilder::begin(&dir)?;
         let lsn = store.load(&mut |key, value| copy.put(Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)))?;
         copy.finish(lsn)?;
         Ok(())
@@ -147,12 +147,12 @@ mod tests {
         let from = tempfile::tempdir().unwrap();
         let to = tempfile::tempdir().unwrap();
         let data = DataDir::open(from.path(), || ClusterId::from("ours")).unwrap();
-        let mut store = StoreBuilder::begin(&data, false).unwrap();
+        let mut store = StoreBuilder::begin(&data).unwrap();
         store.put("key".into(), "value".into()).unwrap();
         fs::create_dir(data.journal_dir()).unwrap();
         DataDir::copy_by_entry(from.path(), &mut store.finish(Lsn(7)).unwrap(), to.path()).unwrap();
 
-        assert_eq!(names(to.path()), ["FORMAT", "LOCK", "journal", "state"]);
+        assert_eq!(names(to.path()), ["FORMAT", "LOCK", "journal", "state", "state-copy"]);
         let mut entries = Vec::new();
         let lsn = SledStore::open(&DataDir::open_existing(to.path()).unwrap()).unwrap().load(&mut |key, value| {
             entries.push([key, value].concat());

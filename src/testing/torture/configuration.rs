@@ -117,7 +117,6 @@ pub(super) struct Configuration {
     pub(super) has_registry: bool,
     /// Whether a backup runs until the crash.
     pub(super) has_backup: bool,
-    has_dumps: bool,
     has_small_budget: bool,
     /// Whether `disk.free.min.bytes` is [`MIN_FREE_BYTES`].
     pub(super) has_min_free: bool,
@@ -138,7 +137,6 @@ impl Default for Configuration {
             is_relaxed: false,
             has_registry: true,
             has_backup: false,
-            has_dumps: false,
             has_small_budget: false,
             has_min_free: false,
             open_files_max: None,
@@ -166,7 +164,6 @@ impl Configuration {
             // discard.
             has_registry: !rng.one_in(3) || is_first,
             has_backup: rng.one_in(5) && mode != Mode::DiskFull,
-            has_dumps: rng.one_in(2),
             has_small_budget: rng.one_in(4),
             has_min_free: rng.one_in(2) && mode == Mode::DiskFull,
             open_files_max: (rng.one_in(2) && has_ulimit).then_some(256),
@@ -186,7 +183,6 @@ impl Configuration {
     fn draw_storage_settings(&mut self, rng: &mut WorkloadRng, mode: Mode) {
         self.set("durability", if self.is_relaxed { "relaxed" } else { "synced" });
         self.set("checkpoint.interval.ms", rng.pick([1, 20, 30_000]));
-        self.set("dump.interval.ms", u8::from(self.has_dumps));
         // Keep the journal small in a disk-full round, which must write enough to make the journal grow.
         let has_large_journal = rng.one_in(4) && mode != Mode::DiskFull;
         self.set("journal.max.bytes", if has_large_journal { 16 * MIB } else { MIB });
@@ -215,7 +211,6 @@ impl Configuration {
             (self.is_relaxed, "relaxed"),
             (self.has_registry, "registry"),
             (self.has_backup, "running backup"),
-            (self.has_dumps, "dumps"),
             (self.open_files_max.is_some(), "open file limit"),
             (self.memory_bytes_max.is_some(), "memory limit"),
             (self.has_small_budget, "small budget"),

@@ -22,6 +22,7 @@ mod rng;
 mod runner;
 #[cfg_attr(not(target_os = "linux"), path = "no_shim.rs")]
 mod shim;
+mod state_damage;
 mod violation;
 mod workload;
 

@@ -10,6 +10,7 @@ use super::host::{BrokerCommand, BrokerProcess, Host};
 use super::report::Report;
 use super::rng::{WorkloadRng, random_sleep};
 use super::shim::{Shim, ShimLibrary};
+use super::state_damage::{self, Damaged};
 use super::violation::{Violation, ViolationKind};
 use super::workload::{Workload, WorkloadControl};
 use super::{ClientKind, Mode, Plan, RoundFailure, TortureError};
@@ -38,6 +39,10 @@ pub(super) struct Runner {
     pub(super) configuration: Configuration,
     /// Whether the power was lost after a broker had acknowledged writes without syncing them.
     may_have_lost_writes: bool,
+    /// The copy of the state that was damaged since the last complete startup.
+    damaged: Option<Damaged>,
+    /// The number of the last copy of the KV store that the broker has found damaged.
+    last_rebuilt: Option<u64>,
     /// The duration of the last startup, used to time crashes during the next one.
     pub(super) ready_after: Duration,
     /// A copy of the data directory as the last crash left it, for debugging.
@@ -114,6 +119,8 @@ impl Runner {
             variation,
             configuration: Configuration::default(),
             may_have_lost_writes: false,
+            damaged: None,
+            last_rebuilt: None,
             ready_after: Duration::ZERO,
             crash_copy: dir.join("before"),
             host: Host {
@@ -204,6 +211,7 @@ impl Runner {
         self.configuration = configuration;
         self.ready_after = running.ready_after;
         report.record_start(running.ready_after);
+        self.check_rebuilds(report)?;
         self.workload.set_registry(&running.registry_address);
         if self.may_have_lost_writes {
             self.may_have_lost_writes = false;
@@ -216,6 +224,24 @@ impl Runner {
         // Set a mark, because the startup has made all recovered data durable.
         self.workload.mark();
         Ok(running)
+    }
+
+    /// Fails if the broker has rebuilt a KV store that only a crash has touched, because that would hide a bug.
+    fn check_rebuilds(&mut self, report: &mut Report) -> Result<(), RoundFailure> {
+        if !self.host.command.is_own() {
+            return Ok(());
+        }
+        let data = &self.host.data;
+        let rebuilt = state_damage::remove_kept_files(data).map_err(TortureError::io("clean", data))?;
+        let damaged = self.damaged.take();
+        if rebuilt > self.last_rebuilt {
+            self.last_rebuilt = rebuilt;
+            report.record_features(&["rebuilt state"]);
+            if damaged != Some(Damaged::Store) {
+                return Err(Violation::new(ViolationKind::Start, "the KV store", "a crash has damaged it").into());
+            }
+        }
+        Ok(())
     }
 
     /// Crashes the broker at `crash_point`, and then `startup_crashes` more times during startup.
@@ -287,6 +313,15 @@ impl Runner {
             }
         }
         if self.host.command.is_own() {
+            // On a full or failing disk, the broker may already be down to one copy.
+            let has_both_copies = self.mode != Mode::DiskFull && disk == DiskState::Healthy && self.damaged.is_none();
+            if has_both_copies && self.rng.one_in(4) {
+                let target = self.rng.pick([Damaged::Store, Damaged::Store, Damaged::SecondCopy]);
+                let data = &self.host.data;
+                state_damage::damage(data, target, &mut self.rng.split()).map_err(TortureError::io("damage", data))?;
+                self.damaged = Some(target);
+                report.record_features(&["damaged state"]);
+            }
             copy_dir(&self.host.data, &self.crash_copy).map_err(TortureError::io("copy", &self.host.data))?;
         }
         Ok(has_lost_power)

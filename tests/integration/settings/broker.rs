@@ -101,19 +101,6 @@ async fn checkpoint_with_little_to_store_waits_unless_something_needs_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dumps_are_written_at_their_interval_and_only_the_latest_are_kept() {
-    let dump_count = async |broker: &mut Broker| {
-        for _ in 0..3 {
-            broker.produce(&[b"a"]).await;
-            broker.checkpoint_after_ms(30_000).await;
-        }
-        std::fs::read_dir(broker.server.data_dir().join("dumps")).map_or(0, Iterator::count)
-    };
-    assert_effect(&[SYNCED, "checkpoint.interval.ms=30000"], "dump.interval.ms=60000", dump_count, [0, 2]).await;
-    assert_effect(&[SYNCED, "dump.interval.ms=1"], "dump.count=1", dump_count, [3, 1]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn memory_for_requests_is_limited() {
     let is_small =
         async |broker: &mut Broker| broker.metric("streamkeeper_memory_limit_bytes{pool=\"produce\"}") < 1_000_000;

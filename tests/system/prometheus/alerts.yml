@@ -20,7 +20,8 @@ tests:
       - {series: 'streamkeeper_journal_sync_duration_seconds_count{instance="bad"}', values: "7x30"}
       - {series: 'streamkeeper_checkpoint_running{instance="bad"}', values: "1x30"}
       - {series: 'streamkeeper_checkpoint_duration_seconds_count{instance="bad"}', values: "7x30"}
-      - {series: 'streamkeeper_dump_failed{instance="bad"}', values: "1x30"}
+      - {series: 'streamkeeper_state_copy_failed{instance="bad"}', values: "1x30"}
+      - {series: 'streamkeeper_state_rebuilt{instance="bad"}', values: "1x30"}
       - {series: 'streamkeeper_listeners_blocked{instance="bad"}', values: "1x30"}
       - {series: 'streamkeeper_listeners_blocked{instance="well"}', values: "0x30"}
       - {series: 'streamkeeper_journal_live_bytes{instance="bad"}', values: "2000000000x30"}
@@ -68,8 +69,9 @@ tests:
       - {series: 'streamkeeper_journal_sync_duration_seconds_count{instance="well"}', values: "0+6001x30"}
       - {series: 'streamkeeper_checkpoint_running{instance="well"}', values: "0x25 1x5"}
       - {series: 'streamkeeper_checkpoint_duration_seconds_count{instance="well"}', values: "7x30"}
-      - {series: 'streamkeeper_dump_failed{instance="well"}', values: "0x30"}
-      - {series: 'streamkeeper_journal_live_bytes{instance="well"}', values: "600000000x30"}
+      - {series: 'streamkeeper_state_copy_failed{instance="well"}', values: "0x30"}
+      - {series: 'streamkeeper_state_rebuilt{instance="well"}', values: "0x30"}
+      - {series: 'streamkeeper_journal_live_bytes{instance="well"}', values: "500000000x30"}
       - {series: 'streamkeeper_memory_wait_seconds_total{instance="well", pool="produce"}', values: "0+6x30"}
       - {series: 'streamkeeper_disk_short{instance="well"}', values: "0x10 1 0x19"}
       - {series: 'streamkeeper_disk_free_bytes{instance="well"}', values: "500000000x30"}
@@ -110,7 +112,8 @@ tests:
           - {labels: '{alertname="StreamkeeperSlowFsync", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperDiskHangs", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperCheckpointHangs", instance="bad"}', value: 1}
-          - {labels: '{alertname="StreamkeeperDumpFailed", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperStateCopyFailed", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperStateRebuilt", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperJournalGrows", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperMemoryBudgetExhausted", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperDiskFull", instance="bad"}', value: 1}

@@ -146,7 +146,7 @@ impl DataDir {
     /// Checks that the subdirectories are writable. Without this check at startup, the broker would stop later, at the
     /// first write that creates a file.
     fn check_subdirs_writable(&self) -> Result<(), StoreError> {
-        for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
+        for dir in [self.journal_dir(), self.store_dir(), self.second_copy_dir(), self.logs_dir()] {
             match platform::permissions::check_writable(&dir) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     return Err(write_error("access", &dir)(error));
@@ -223,7 +223,7 @@ impl DataDir {
             let _ = platform::fs::remove_file(&self.path.join(name));
             let _ = platform::fs::remove_file(&self.path.join(name).with_extension("new"));
         }
-        for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
+        for dir in [self.journal_dir(), self.store_dir(), self.second_copy_dir(), self.logs_dir()] {
             let _ = platform::fs::remove_dir_all(&dir);
         }
         let _ = platform::fs::remove_file(&self.path.join(LOCK_FILE));
@@ -274,9 +274,9 @@ impl DataDir {
         self.path.join("state")
     }
 
-    /// The directory of the broker's periodic state dumps.
-    pub fn dumps_dir(&self) -> PathBuf {
-        self.path.join("dumps")
+    /// The directory of the KV store's second copy.
+    pub fn second_copy_dir(&self) -> PathBuf {
+        self.path.join("state-copy")
     }
 
     /// The directory of the partition logs.

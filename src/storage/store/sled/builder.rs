@@ -4,7 +4,8 @@ use bytes::Bytes;
 use streamkeeper_base::types::Lsn;
 
 use super::copies::WorkingCopy;
-use super::{Change, DataDir, KvStore, SledStore, StoreError};
+use super::redundancy::Redundancy;
+use super::{Change, DataDir, KvStore, SledStore, StoreError, batch_of};
 
 /// Entries are buffered until they reach this size.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -17,12 +18,13 @@ pub struct StoreBuilder {
 }
 
 impl StoreBuilder {
-    /// Starts a new store. The existing store stays active until `finish`, and is then deleted, or renamed if
-    /// `keeps_old` is set.
-    pub fn begin(data: &DataDir, keeps_old: bool) -> Result<Self, StoreError> {
+    /// Starts a new store. The existing store stays active until `finish`, and is then deleted.
+    pub fn begin(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
-        let copy = WorkingCopy::empty(&dir, keeps_old)?;
-        Ok(Self { store: SledStore::open_in(dir, copy)?, buffer: Vec::new(), buffered_bytes: 0 })
+        let copy = WorkingCopy::empty(&dir, false)?;
+        let mut store = SledStore::open_in(dir, copy)?;
+        store.redundancy = Some(Redundancy::unwritten(data));
+        Ok(Self { store, buffer: Vec::new(), buffered_bytes: 0 })
     }
 
     /// Adds an entry.
@@ -32,7 +34,7 @@ impl StoreBuilder {
         if self.buffered_bytes >= BUFFER_BYTES {
             // Several batches without an fsync are safe here, because this copy is never opened unless `finish`
             // completes.
-            let batch = self.store.prepare_batch(Lsn(0), &self.buffer)?;
+            let batch = batch_of(&self.store.prepare_writes(Lsn(0), &self.buffer)?);
             self.store.db.write(&self.store.dir, batch)?;
             self.buffer.clear();
             self.buffered_bytes = 0;
@@ -58,7 +60,7 @@ mod tests {
     fn large_store_is_written_in_bounded_batches() {
         let dir = tempfile::tempdir().unwrap();
         let data = DataDir::open(dir.path(), || ClusterId::from("test")).unwrap();
-        let mut store = StoreBuilder::begin(&data, false).unwrap();
+        let mut store = StoreBuilder::begin(&data).unwrap();
         let keys = ["one", "two", "three", "four"].map(Bytes::from);
         let buffered = keys.clone().map(|key| {
             store.put(key, vec![7; 400_000].into()).unwrap();

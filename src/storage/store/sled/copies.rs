@@ -25,14 +25,14 @@ const ACTIVE_SUFFIX: &str = ".whole";
 /// page cache can return data that will never reach the disk. The marker need not be durable, because a power loss also
 /// clears the page cache.
 const UNSYNCED: &str = "unsynced";
-/// The suffix given to a corrupt copy that `repair` has replaced.
+/// The suffix given to a damaged copy that has been replaced.
 const REPLACED_SUFFIX: &str = ".damaged";
 /// The extension of a partial snapshot, left by a crash while sled was opening. sled cannot open a database that
 /// contains a partial snapshot.
 const PARTIAL_SNAPSHOT: &str = "generating";
 
 /// The minimum space that the broker needs before it can delete data: a few journal writes and a checkpoint.
-const HEADROOM_BYTES: u64 = 2 << 20;
+pub(super) const HEADROOM_BYTES: u64 = 2 << 20;
 
 /// This process's copy of the database. It is removed on drop unless it has become active.
 #[derive(Debug)]
@@ -52,6 +52,8 @@ pub(super) struct WorkingCopy {
 struct Listing {
     dirs: BTreeSet<u64>,
     markers: BTreeSet<u64>,
+    /// The highest number of a replaced copy.
+    last_replaced: u64,
 }
 
 impl WorkingCopy {
@@ -62,7 +64,7 @@ impl WorkingCopy {
     pub(super) fn begin(parent: &Path) -> Result<Self, StoreError> {
         let listing = Listing::read(parent)?;
         let active = listing.active(parent)?;
-        let is_unsynced = parent.join(UNSYNCED).try_exists().map_err(StoreError::io("check for", parent))?;
+        let is_unsynced = has_unsynced_checkpoint(parent)?;
         if is_unsynced {
             sync_dir(parent)?;
         }
@@ -103,17 +105,20 @@ impl WorkingCopy {
     /// Copies the active copy to a temporary directory, and leaves `parent` unchanged.
     pub(super) fn temporary(parent: &Path) -> Result<Self, StoreError> {
         let active = Listing::read(parent)?.active(parent)?;
+        let working_copy = Self::empty_temporary()?;
+        if let Some(active) = active {
+            copy_dir(&parent.join(active.to_string()), &working_copy.path())?;
+        }
+        Ok(working_copy)
+    }
+
+    /// Creates an empty copy in a temporary directory.
+    pub(super) fn empty_temporary() -> Result<Self, StoreError> {
         let temp_root = std::env::temp_dir();
         let created = private::temp_dir(&temp_root, "streamkeeper-look-");
         let temp_dir = created.map_err(StoreError::io("create a temporary directory in", &temp_root))?;
-        let mut working_copy = Self::next_unused(temp_dir.path(), &Listing::default());
+        let mut working_copy = Self::empty(temp_dir.path(), false)?;
         working_copy.temp_dir = Some(temp_dir);
-        match active {
-            Some(active) => copy_dir(&parent.join(active.to_string()), &working_copy.path())?,
-            None => {
-                private::create_dir(&working_copy.path()).map_err(StoreError::io("create", &working_copy.path()))?;
-            }
-        }
         Ok(working_copy)
     }
 
@@ -127,7 +132,7 @@ impl WorkingCopy {
 
     /// Picks the next unused number, without creating the directory.
     fn next_unused(parent: &Path, listing: &Listing) -> Self {
-        let last = listing.dirs.last().max(listing.markers.last()).copied().unwrap_or(0);
+        let last = listing.dirs.last().max(listing.markers.last()).copied().unwrap_or(0).max(listing.last_replaced);
         let parent = parent.to_owned();
         let number = last.saturating_add(1);
         Self { parent, number, is_active: false, keeps_old: false, temp_dir: None }
@@ -154,6 +159,10 @@ impl WorkingCopy {
             return Ok(());
         }
         sync_all(&self.path())?;
+        // This comes before the marker, because a startup deletes the copies that are older than the active one.
+        if self.keeps_old {
+            Listing::read(&self.parent)?.rename_all_but(&self.parent, self.number)?;
+        }
         sync_dir(&self.parent)?;
         if let Some(data_dir) = self.parent.parent() {
             sync_dir(data_dir)?;
@@ -163,11 +172,13 @@ impl WorkingCopy {
         private::create_file(&marker).map_err(StoreError::io("create", &marker))?;
         self.is_active = true;
         sync_dir(&self.parent)?;
-        if self.keeps_old {
-            Listing::read(&self.parent)?.rename_all_but(&self.parent, self.number)?;
-        }
         Listing::read(&self.parent)?.remove_all_but(&self.parent, Some(self.number))
     }
+}
+
+/// Whether the last checkpoint in `parent` may have been written but not fsynced.
+pub(super) fn has_unsynced_checkpoint(parent: &Path) -> Result<bool, StoreError> {
+    parent.join(UNSYNCED).try_exists().map_err(StoreError::io("check for", parent))
 }
 
 /// Overwrites a file with its own contents, so that the next fsync writes every page.
@@ -204,6 +215,8 @@ impl Listing {
         for entry in fs::read_dir(parent).map_err(StoreError::io("list", parent))? {
             let name = entry.map_err(StoreError::io("list", parent))?.file_name();
             let name = name.to_string_lossy();
+            let replaced = name.strip_suffix(REPLACED_SUFFIX).and_then(|number| number.parse().ok());
+            listing.last_replaced = listing.last_replaced.max(replaced.unwrap_or(0));
             match name.strip_suffix(ACTIVE_SUFFIX) {
                 Some(number) => listing.markers.extend(number.parse::<u64>()),
                 None => listing.dirs.extend(name.parse::<u64>()),
@@ -267,7 +280,7 @@ fn check_disk_space(dir: &Path, needed_bytes: u64) -> Result<(), StoreError> {
 
 /// Copies a directory recursively, except for partial sled snapshots.
 fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
-    private::create_dir(to).map_err(StoreError::io("create", to))?;
+    private::create_dir_all(to).map_err(StoreError::io("create", to))?;
     for entry in fs::read_dir(from).map_err(StoreError::io("list", from))? {
         let entry = entry.map_err(StoreError::io("list", from))?;
         let path = entry.path();
@@ -395,7 +408,7 @@ mod tests {
         fs::remove_dir_all(parent.join("1")).unwrap();
         fs::create_dir(parent.join("7")).unwrap();
         let error = WorkingCopy::begin(&parent).unwrap_err().to_string();
-        assert!(error.replace('\\', "/").contains("state/1 is missing. No data has been changed."), "{error}");
+        assert!(error.replace('\\', "/").contains("state/1 is missing"), "{error}");
         assert_eq!(content(&parent), ["1.whole", "7"]);
     }
 

@@ -16,6 +16,7 @@
 //! - Large values and long keys are split into parts ([`overflow`]), so that no tree node outgrows its segment. sled
 //!   would move such a node to a blob file, which it does not fsync and deletes before the replacement is durable.
 //! - Each checkpoint stores a checksum of all contents ([`digest`]), because sled can silently lose a segment.
+//! - Damaged files are rebuilt from a second copy in our own format ([`redundancy`]).
 //! - The first error poisons the store. A panic in the middle of a batch aborts the process ([`no_unwind`]).
 
 mod builder;
@@ -26,6 +27,8 @@ mod no_unwind;
 mod overflow;
 mod page;
 mod pages;
+mod redundancy;
+mod second_copy;
 #[cfg(test)]
 mod tests;
 mod torn_tail;
@@ -55,7 +58,9 @@ use self::no_unwind::{install_panic_hook, panic_message};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
-use super::{Change, DataDir, KvStore, StoreError, Visit};
+use self::redundancy::Redundancy;
+use self::second_copy::Version;
+use super::{Change, DataDir, KvStore, StoreError, StoreHealth, Visit};
 
 /// A small cache is enough, because the store is scanned once at startup and only written afterwards.
 const CACHE_BYTES: u64 = 2 << 20;
@@ -87,17 +92,19 @@ pub struct SledStore {
     early_result: Option<u32>,
     /// The error after which the store must not be used.
     poison: Option<String>,
+    /// `None` while the store is being opened.
+    redundancy: Option<Redundancy>,
 }
 
 impl SledStore {
-    /// Opens the store. `data` holds the directory lock.
-    pub fn open(data: &DataDir) -> Result<Self, StoreError> {
+    /// Opens sled's files without regard to the second copy.
+    fn open_alone(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         Self::open_confirmed(|| Self::open_in(dir.clone(), WorkingCopy::begin(&dir)?))
     }
 
-    /// Opens a temporary copy of the store for reading, and leaves the data directory unchanged.
-    pub fn open_read_only(data: &DataDir) -> Result<Self, StoreError> {
+    /// Like [`Self::open_alone`], but leaves the data directory unchanged.
+    fn open_temporary(data: &DataDir) -> Result<Self, StoreError> {
         let dir = data.store_dir();
         Self::open_confirmed(|| {
             let copy = WorkingCopy::temporary(&dir)?;
@@ -147,12 +154,7 @@ impl SledStore {
         let early_result = last_read.filter(|position| end <= *position).map(|_| torn_tail::snapshot_crc(&copy.path()));
         let early_result = early_result.transpose().map_err(StoreError::io("read", &copy.path()))?;
         crate::disk::private::restrict_entries(&copy.path());
-        let pages = Pages::load(&dir, &db)?;
-        let overflow = Overflow::load(&dir, &db)?;
-        let (lsn, digest) = last_checkpoint(&dir, &db)?;
-        if digest != pages.digest().plus(overflow.digest()) {
-            return Err(corrupt(&dir, "its contents do not match the digest of the last checkpoint"));
-        }
+        let (pages, overflow, lsn) = read_index(&dir, &db)?;
 
         Ok(Self {
             dir,
@@ -164,7 +166,16 @@ impl SledStore {
             lsn,
             early_result,
             poison: None,
+            redundancy: None,
         })
+    }
+
+    fn digest(&self) -> Digest {
+        self.pages.digest().plus(self.overflow.digest())
+    }
+
+    fn version(&self) -> Version {
+        Version { lsn: self.lsn, digest: self.digest() }
     }
 
     /// Translates the changes into sled writes, including the new checkpoint entry.
@@ -199,7 +210,7 @@ impl SledStore {
             assert!(!self.overflow.keys().any(is_put_in_page), "a key that is put in a page has no overflow entry");
         }
         self.pages.edit(&self.dir, &self.db, &edits, &mut writes)?;
-        let digest = self.pages.digest().plus(self.overflow.digest());
+        let digest = self.digest();
         let value = envelope::encode(&checkpoint, Key::Checkpoint.record_type(), Digest::VERSION, lsn, &digest);
         writes.insert(Bytes::copy_from_slice(&CHECKPOINT_KEY), Some(value));
         Ok(writes)
@@ -223,26 +234,16 @@ impl SledStore {
 
     fn write_and_sync(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
         self.copy.set_unsynced(true)?;
-        let batch = self.prepare_batch(lsn, changes)?;
+        let writes = self.prepare_writes(lsn, changes)?;
+        let batch = batch_of(&writes);
         self.commit(batch.clone())?;
         // sled restructures a node when it next visits it. Otherwise, that would be in a read or a backup.
         self.commit(batch)?;
         self.copy.activate()?;
         self.db.active_file = Some(Arc::clone(&self.db_file.file));
-        self.copy.set_unsynced(false)?;
         self.lsn = lsn;
-        Ok(())
-    }
-
-    fn prepare_batch(&mut self, lsn: Lsn, changes: &[Change]) -> Result<sled::Batch, StoreError> {
-        let mut batch = sled::Batch::default();
-        for (key, value) in self.prepare_writes(lsn, changes)? {
-            match value {
-                Some(value) => batch.insert(&key[..], &value[..]),
-                None => batch.remove(&key[..]),
-            }
-        }
-        Ok(batch)
+        self.update_second_copy(Some(&writes))?;
+        self.copy.set_unsynced(false)
     }
 
     fn commit(&self, batch: sled::Batch) -> Result<(), StoreError> {
@@ -300,9 +301,14 @@ impl KvStore for SledStore {
         self.write_and_sync(lsn, changes).inspect_err(|error| self.poison(error))
     }
 
-    fn discard_later_checkpoints(&mut self) -> Result<(), StoreError> {
+    fn confirm(&mut self) -> Result<(), StoreError> {
+        self.repair()?;
         // Both recoveries may have failed to read the same segment. A checkpoint replaces the copy that has it.
         if self.early_result.is_some() { self.checkpoint(self.lsn, &[]) } else { Ok(()) }
+    }
+
+    fn health(&self) -> StoreHealth {
+        self.redundancy.as_ref().map(Redundancy::health).unwrap_or_default()
     }
 
     fn reserve(&mut self, changes: &[Change], bytes_max: u64) -> Result<(), StoreError> {
@@ -319,6 +325,28 @@ impl KvStore for SledStore {
     fn disk_bytes(&self) -> u64 {
         self.db_file.file.metadata().map_or(0, |metadata| metadata.len())
     }
+}
+
+fn batch_of(writes: &Writes) -> sled::Batch {
+    let mut batch = sled::Batch::default();
+    for (key, value) in writes {
+        match value {
+            Some(value) => batch.insert(&key[..], &value[..]),
+            None => batch.remove(&key[..]),
+        }
+    }
+    batch
+}
+
+/// Reads all of `db`, and checks it against the last checkpoint, whose LSN it returns.
+fn read_index(dir: &Path, db: &Database) -> Result<(Pages, Overflow, Lsn), StoreError> {
+    let pages = Pages::load(dir, db)?;
+    let overflow = Overflow::load(dir, db)?;
+    let (lsn, digest) = last_checkpoint(dir, db)?;
+    if digest != pages.digest().plus(overflow.digest()) {
+        return Err(corrupt(dir, "its contents do not match the digest of the last checkpoint"));
+    }
+    Ok((pages, overflow, lsn))
 }
 
 /// Reads the LSN and the digest of the last checkpoint.

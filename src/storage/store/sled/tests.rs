@@ -39,7 +39,7 @@ fn blob_count(store: &SledStore) -> usize {
 #[test]
 fn no_tree_node_becomes_a_blob_file() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     for round in 0..3u64 {
         let mut changes = Vec::new();
         for index in 0..400 {
@@ -56,7 +56,7 @@ fn no_tree_node_becomes_a_blob_file() {
         assert_eq!(blob_count(&store), 0, "round {round}");
     }
     drop(store);
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     assert_eq!(load(&mut store).unwrap().1.len(), 880);
     let keys = store.overflow.keys().map(Bytes::from).collect::<Vec<_>>();
     let deletes: Vec<_> = keys.into_iter().map(|key| Change::Delete { key }).collect();
@@ -69,7 +69,7 @@ fn no_tree_node_becomes_a_blob_file() {
 #[test]
 fn sled_stores_large_nodes_in_blob_files() {
     let (_dir, data) = data_dir();
-    let store = SledStore::open(&data).unwrap();
+    let store = SledStore::open_alone(&data).unwrap();
     let mut batch = sled::Batch::default();
     for index in 0..100 {
         batch.insert(format!("{index:05}").as_bytes(), vec![7; 60_000]);
@@ -106,7 +106,7 @@ fn pages_split_shrink_and_are_deleted() {
     for seed in 0..4 {
         let (_dir, data) = data_dir();
         let mut rng = Rng::from_seed(seed);
-        let mut store = SledStore::open(&data).unwrap();
+        let mut store = SledStore::open_alone(&data).unwrap();
         let mut expected = Content::new();
         // Insert keys in descending, ascending or random order (by seed), then mostly delete.
         for lsn in 1..=60u64 {
@@ -144,7 +144,7 @@ fn pages_split_shrink_and_are_deleted() {
 #[test]
 fn oversized_page_is_split_in_half() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     // Each entry is 1024 bytes, including its two length fields.
     let entry = |index: u32| put(&format!("{index:04}"), vec![7; 1016]);
     let entry_counts = |store: &SledStore| -> Vec<usize> {
@@ -160,12 +160,12 @@ fn oversized_page_is_split_in_half() {
 #[test]
 fn partial_sled_snapshot_does_not_prevent_opening() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     store.checkpoint(Lsn(3), &[put("a", "1")]).unwrap();
     let dir = store.copy.path();
     drop(store);
     fs::write(dir.join("snap.0000000000000C23.generating"), b"half").unwrap();
-    let (lsn, content) = load(&mut SledStore::open(&data).unwrap()).unwrap();
+    let (lsn, content) = load(&mut SledStore::open_alone(&data).unwrap()).unwrap();
     assert_eq!((lsn, content.len()), (Lsn(3), 1));
 }
 
@@ -174,7 +174,7 @@ fn partial_sled_snapshot_does_not_prevent_opening() {
 #[test]
 fn golden_digest() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     store.checkpoint(Lsn(1), &[put("a", "1"), put(&"k".repeat(300), "2")]).unwrap();
     assert_eq!(last_checkpoint(&store.dir, &store.db).unwrap(), (Lsn(1), Digest(0x0002_a0b1_1924)));
 }
@@ -184,7 +184,7 @@ fn golden_digest() {
 fn entries_lost_by_sled_are_detected_at_startup() {
     for (lost_index, description) in ["a page", "an overflow entry"].into_iter().enumerate() {
         let (_dir, data) = data_dir();
-        let mut store = SledStore::open(&data).unwrap();
+        let mut store = SledStore::open_alone(&data).unwrap();
         store.checkpoint(Lsn(1), &[put("a", "1"), put(&"k".repeat(300), "2")]).unwrap();
         let keys = store.db.iter().keys().map(Result::unwrap).filter(|key| **key != CHECKPOINT_KEY);
         let keys: Vec<_> = keys.collect();
@@ -192,7 +192,7 @@ fn entries_lost_by_sled_are_detected_at_startup() {
         store.db.remove(&keys[lost_index]).unwrap();
         store.db.flush().unwrap();
         drop(store);
-        let error = SledStore::open(&data).err().map(|error| error.to_string()).unwrap_or_default();
+        let error = SledStore::open_alone(&data).err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error.contains("do not match the digest"), "{description}: {error:?}");
     }
 }
@@ -212,8 +212,8 @@ fn cloned_error_of_sled_keeps_its_error_code() {
 fn misread_copy_is_rejected() {
     let (_dir, data) = data_dir();
     let dir = data.store_dir();
-    SledStore::open(&data).unwrap().checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
-    let mut store = SledStore::open(&data).unwrap();
+    SledStore::open_alone(&data).unwrap().checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     assert_eq!(store.early_result, None, "a complete log is opened once");
     let older = streamkeeper_base::platform::fs::read_locked(&store.copy.path().join("db")).unwrap();
     store.checkpoint(Lsn(2), &[put("a", "2")]).unwrap();
@@ -239,7 +239,7 @@ fn misread_copy_is_rejected() {
 #[test]
 fn startup_fails_early_without_disk_space_for_the_copy() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     store.checkpoint(Lsn(1), &[put("a", vec![7; 100_000])]).unwrap();
     assert!(store.disk_bytes() >= 100_000, "the reported size covers the data to be copied");
     let dir = store.copy.path();
@@ -251,7 +251,7 @@ fn startup_fails_early_without_disk_space_for_the_copy() {
     let free_bytes = crate::disk::volume(&dir).unwrap().usable_bytes;
     File::create(&large).unwrap().set_len(2 * free_bytes).unwrap();
     std::os::unix::fs::symlink("nowhere", &link).unwrap();
-    let error = SledStore::open(&data).err();
+    let error = SledStore::open_alone(&data).err();
     assert!(
         matches!(error, Some(StoreError::NoSpace { needed_bytes, .. }) if needed_bytes > 2 * free_bytes),
         "{error:?}"
@@ -259,14 +259,14 @@ fn startup_fails_early_without_disk_space_for_the_copy() {
     assert_eq!(fs::read_dir(data.store_dir()).unwrap().count(), 2, "no leftover files");
     fs::remove_file(large).unwrap();
     fs::remove_file(link).unwrap();
-    assert_eq!(load(&mut SledStore::open(&data).unwrap()).unwrap().0, Lsn(1));
+    assert_eq!(load(&mut SledStore::open_alone(&data).unwrap()).unwrap().0, Lsn(1));
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn failed_fsync_poisons_the_store() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     store.checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
     // `fsync` fails on a character device.
     store.db_file.file = File::open("/dev/null").unwrap().into();
@@ -313,11 +313,11 @@ fn open_image(image: &Files) -> Result<(Lsn, Content), StoreError> {
     let (_dir, data) = data_dir();
     power_loss::write(&data.store_dir().join("1"), image);
     fs::write(data.store_dir().join("1.whole"), []).unwrap();
-    let mut store = SledStore::open(&data)?;
+    let mut store = SledStore::open_alone(&data)?;
     let (lsn, content) = load(&mut store)?;
     store.checkpoint(lsn.next(), &[put("one more", "x")])?;
     drop(store);
-    let (next, more) = load(&mut SledStore::open(&data)?)?;
+    let (next, more) = load(&mut SledStore::open_alone(&data)?)?;
     assert_eq!((next, more.len()), (lsn.next(), content.len() + 1));
     Ok((lsn, content))
 }
@@ -329,7 +329,7 @@ fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
     for seed in 0..power_loss::image_count(60).div_ceil(42) {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
-        let mut store = SledStore::open(&data).unwrap();
+        let mut store = SledStore::open_alone(&data).unwrap();
         for lsn in 1..=30 {
             let before = (Lsn(lsn - 1), workload.content.clone());
             let changes = workload.changes();
@@ -351,7 +351,7 @@ fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
             }
             if lsn % 10 == 0 {
                 drop(store);
-                store = SledStore::open(&data).unwrap();
+                store = SledStore::open_alone(&data).unwrap();
             }
         }
     }
@@ -365,7 +365,7 @@ fn opening_does_not_modify_the_active_copy() {
     for seed in 0..3 {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
-        let mut store = SledStore::open(&data).unwrap();
+        let mut store = SledStore::open_alone(&data).unwrap();
         for lsn in 1..=8 {
             let synced = power_loss::read(&store.copy.path());
             let changes = workload.changes();
@@ -382,7 +382,7 @@ fn opening_does_not_modify_the_active_copy() {
             );
             fs::write(data.store_dir().join("1.whole"), []).unwrap();
             let before = power_loss::read(&data.store_dir());
-            let mut store = SledStore::open(&data).unwrap();
+            let mut store = SledStore::open_alone(&data).unwrap();
             let actual = load(&mut store).unwrap();
             let half_open = power_loss::read(&store.copy.path());
             drop(store);
@@ -391,7 +391,7 @@ fn opening_does_not_modify_the_active_copy() {
                 // Simulate a power loss during the open.
                 let image = power_loss::simulate(&Files::new(), &half_open, percent, &mut workload.rng);
                 power_loss::write(&data.store_dir().join("2"), &image);
-                assert!(load(&mut SledStore::open(&data).unwrap()).unwrap() == actual, "seed {seed}, checkpoint {lsn}");
+                assert!(load(&mut SledStore::open_alone(&data).unwrap()).unwrap() == actual, "seed {seed}, checkpoint {lsn}");
             }
         }
     }
@@ -409,7 +409,7 @@ fn corruption_never_yields_a_partial_checkpoint() {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
         let mut checkpoints = vec![(Lsn(0), Content::new())];
-        let mut store = SledStore::open(&data).unwrap();
+        let mut store = SledStore::open_alone(&data).unwrap();
         for lsn in 1..=12 {
             let changes = workload.changes();
             store.checkpoint(Lsn(lsn), &changes).unwrap();
@@ -495,7 +495,7 @@ fn restructuring_changes(rng: &mut Rng) -> Vec<Change> {
 #[test]
 fn checkpoint_leaves_no_restructuring_to_a_scan() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     let mut rng = Rng::from_seed(1);
     let writing_scans = (1..=60).filter(|&lsn| {
         store.checkpoint(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
@@ -514,12 +514,12 @@ fn checkpoint_leaves_no_restructuring_to_a_scan() {
 #[test]
 fn failed_fsync_after_a_read_poisons_the_store() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     let mut rng = Rng::from_seed(1);
     store.db.active_file = Some(File::open("/dev/null").unwrap().into());
     let error = (1..=200).find_map(|lsn| {
         let active_file = store.db.active_file.take();
-        let batch = store.prepare_batch(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap();
+        let batch = batch_of(&store.prepare_writes(Lsn(lsn), &restructuring_changes(&mut rng)).unwrap());
         store.commit(batch).unwrap();
         store.db.active_file = active_file;
         load(&mut store).err()
@@ -534,7 +534,7 @@ fn failed_fsync_after_a_read_poisons_the_store() {
 #[test]
 fn read_is_fsynced_even_if_sled_has_flushed_its_writes() {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     store.checkpoint(Lsn(1), &[]).unwrap();
     store.db.active_file = Some(File::open("/dev/null").unwrap().into());
     store.db.read(&store.dir, || store.db.get("key")).unwrap();
@@ -550,7 +550,7 @@ fn failed_read_during_a_batch_leaves_the_old_checkpoint() {
 /// Returns false if the batch succeeds although the file is corrupt.
 fn fails_a_batch_and_recovers() -> bool {
     let (_dir, data) = data_dir();
-    let mut store = SledStore::open(&data).unwrap();
+    let mut store = SledStore::open_alone(&data).unwrap();
     // sled evicts nodes only if it has more than 256. Each value is incompressible, so that it takes its own page.
     let changes = |step, seed| -> Vec<Change> {
         let mut rng = Rng::from_seed(seed);
@@ -559,7 +559,7 @@ fn fails_a_batch_and_recovers() -> bool {
     };
     store.checkpoint(Lsn(1), &changes(1, 1)).unwrap();
     let before = load(&mut store).unwrap();
-    let batch = store.prepare_batch(Lsn(2), &changes(10, 2)).unwrap();
+    let batch = batch_of(&store.prepare_writes(Lsn(2), &changes(10, 2)).unwrap());
 
     let path = store.copy.path().join("db");
     let intact = fs::read(&path).unwrap();
@@ -609,13 +609,13 @@ fn batch_that_loses_its_first_segment_header_leaves_the_old_checkpoint() {
     // The length of the value shifts the log. sled's threads decide whether a later header names the lost one.
     let has_seen_the_case = (0..64).any(|value_bytes| {
         let (_dir, data) = data_dir();
-        let mut store = SledStore::open(&data).unwrap();
+        let mut store = SledStore::open_alone(&data).unwrap();
         store.checkpoint(Lsn(1), &[put("old", (0..value_bytes).collect::<Vec<u8>>())]).unwrap();
         let before = load(&mut store).unwrap();
         if !pad_to_segment_end(&store) {
             return false;
         }
-        let batch = store.prepare_batch(Lsn(2), &[put("new", vec![7; 1_500_000])]).unwrap();
+        let batch = batch_of(&store.prepare_writes(Lsn(2), &[put("new", vec![7; 1_500_000])]).unwrap());
         store.db.apply_batch(batch).and_then(|()| store.db.flush()).unwrap();
         let mut image = power_loss::read(&store.copy.path());
         assert_eq!(open_image(&image).unwrap().0, Lsn(2));
