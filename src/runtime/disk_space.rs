@@ -365,7 +365,10 @@ mod tests {
         let floor = Floor::default();
         assert!(!floor.is_near(volume(200, 70)) && floor.is_near(volume(200, 69)));
         assert!(!floor.is_near(volume(500_000, 1280)) && floor.is_near(volume(500_000, 1279)));
-        assert!(!Floor { min_bytes: Some(0), store_bytes: 0, ..Floor::default() }.is_near(volume(200, 0)), "the floor is disabled");
+        assert!(
+            !Floor { min_bytes: Some(0), store_bytes: 0, ..Floor::default() }.is_near(volume(200, 0)),
+            "the floor is disabled"
+        );
     }
 
     #[test]

@@ -168,7 +168,6 @@ impl Loaded {
             space_wait: recovered.space_wait,
             space: Arc::clone(&disk_monitor),
             metrics: Arc::clone(metrics),
-            dumps: None,
         };
         let policy = CheckpointPolicy::of(&options.config);
         Parts {

@@ -89,8 +89,6 @@ const STREAMKEEPER_ONLY: &[&str] = &[
     "journal.bypass.min.bytes",
     "checkpoint.interval.ms",
     "disk.free.min.bytes",
-    "dump.interval.ms",
-    "dump.count",
     "memory.budget.bytes",
     "memory.state.bytes",
     "max.response.bytes",

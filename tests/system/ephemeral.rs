@@ -15,7 +15,7 @@ async fn ephemeral_broker_never_syncs() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).quiet().argument("--test-control").argument("--until-stdin-ends");
     let launcher = launcher.argument("--topic").argument("table:1:cleanup.policy=compact");
-    let serve = launcher.set("checkpoint.interval.ms", "1").set("dump.interval.ms", "1").command();
+    let serve = launcher.set("checkpoint.interval.ms", "1").command();
     let trace = dir.path().join("trace");
     let mut command = Command::new("strace");
     // `flock` shows that the trace works.

@@ -26,8 +26,7 @@ use streamkeeper_storage::log::{
 use streamkeeper_storage::store::{DataDir, KvStore, SledStore, StoreError, Visit};
 
 use super::loader::{
-    JournalSuffix, directory_status, journal_options, recovered_bounds, reject_orphaned_logs,
-    replay_appends,
+    JournalSuffix, directory_status, journal_options, recovered_bounds, reject_orphaned_logs, replay_appends,
 };
 use super::replay::replay;
 use crate::engine::Engine;
@@ -287,7 +286,8 @@ pub(crate) fn check_journal(dir: &DataDir, checkpoint: Lsn, report: &mut dyn FnM
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let options = journal_options(dir, &disk);
     reject_orphaned_logs(&options, &dir.logs_dir(), checkpoint)?;
-    Ok(Journal::check(&options, checkpoint, report)?)
+    Journal::check(&options, checkpoint, report)?;
+    Ok(())
 }
 
 /// A temporary file for the batches that are only in the journal, indexed by partition. They may not all fit in memory.

@@ -163,11 +163,8 @@ async fn low_disk_space_rejects_only_requests_that_add_data() {
 /// The journal alone can fill the disk. A checkpoint then reclaims its space.
 #[tokio::test(flavor = "multi_thread")]
 async fn journal_that_fills_the_disk_is_truncated() {
-    let settings = [
-        ("disk.free.min.bytes", "1000000"),
-        ("journal.max.bytes", "16000000"),
-        ("checkpoint.interval.ms", "86400000"),
-    ];
+    let settings =
+        [("disk.free.min.bytes", "1000000"), ("journal.max.bytes", "16000000"), ("checkpoint.interval.ms", "86400000")];
     let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &settings);
     let disk = harness.disk();
     disk.set_capacity(4_000_000);
@@ -190,33 +187,30 @@ async fn journal_that_fills_the_disk_is_truncated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn journal_files_stay_within_journal_max_bytes() {
     const MAX_BYTES: u64 = 1 << 20;
-        let settings = [
-            ("journal.max.bytes", "1048576"),
-            ("checkpoint.interval.ms", "86400000"),
-        ];
-        let harness = Harness::new(1, Durability::Relaxed).with(Clock::system(), &settings);
-        let disk = harness.disk();
-        let dir = harness.options().data_dir.join("journal");
-        let runtime = harness.start_without_images(&disk).unwrap();
-        let handle = runtime.handle();
-        create_topic(handle).await;
-        let partition = partition_of(handle, 0);
-        let assert_within_bound = || {
-            let files = disk.list(&dir).unwrap().into_iter().filter(|file| file.name != "synced");
-            let bytes: u64 = files.map(|file| file.len).sum();
-            assert!(bytes <= MAX_BYTES, "{bytes}");
-        };
-        // First write entries much smaller than a block, then a single request three times as large as
-        // `journal.max.bytes`.
-        for number in 1..=600 {
-            submit(handle, |to| commit(to, number, &[0])).await.unwrap();
-            assert_within_bound();
-        }
-        let appends = (0..250).map(|_| move |to| Call::completion(append(to, 81, partition, 4)));
-        for pending in handle.reserve().await.unwrap().call_all(appends) {
-            pending.await.unwrap();
-            assert_within_bound();
-        }
+    let settings = [("journal.max.bytes", "1048576"), ("checkpoint.interval.ms", "86400000")];
+    let harness = Harness::new(1, Durability::Relaxed).with(Clock::system(), &settings);
+    let disk = harness.disk();
+    let dir = harness.options().data_dir.join("journal");
+    let runtime = harness.start_without_images(&disk).unwrap();
+    let handle = runtime.handle();
+    create_topic(handle).await;
+    let partition = partition_of(handle, 0);
+    let assert_within_bound = || {
+        let files = disk.list(&dir).unwrap().into_iter().filter(|file| file.name != "synced");
+        let bytes: u64 = files.map(|file| file.len).sum();
+        assert!(bytes <= MAX_BYTES, "{bytes}");
+    };
+    // First write entries much smaller than a block, then a single request three times as large as
+    // `journal.max.bytes`.
+    for number in 1..=600 {
+        submit(handle, |to| commit(to, number, &[0])).await.unwrap();
+        assert_within_bound();
+    }
+    let appends = (0..250).map(|_| move |to| Call::completion(append(to, 81, partition, 4)));
+    for pending in handle.reserve().await.unwrap().call_all(appends) {
+        pending.await.unwrap();
+        assert_within_bound();
+    }
     runtime.stop().await.unwrap();
 }
 
@@ -290,11 +284,8 @@ async fn a_shutdown_ends_the_wait_for_disk_space_and_loses_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_broker_truncates_the_journal_when_another_process_fills_the_disk() {
-    let settings = [
-        ("disk.free.min.bytes", "1000000"),
-        ("journal.max.bytes", "24000000"),
-        ("checkpoint.interval.ms", "86400000"),
-    ];
+    let settings =
+        [("disk.free.min.bytes", "1000000"), ("journal.max.bytes", "24000000"), ("checkpoint.interval.ms", "86400000")];
     let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &settings);
     let disk = harness.disk();
     disk.set_capacity(100_000_000);

@@ -79,7 +79,7 @@ pub enum StoreError {
     )]
     OlderFormat { path: PathBuf, format: u32, supported: u32 },
     /// The `FORMAT` file cannot be parsed.
-    #[error("{} is corrupt: {reason}; to write it again from a backup, run {}", path.display(), repair_command(data_dir(path)))]
+    #[error("{} is corrupt: {reason}; to write it again from a backup, run {}", path.display(), repair_command(path.parent().unwrap_or(path)))]
     CorruptFormat { path: PathBuf, reason: &'static str },
     /// The KV store is corrupt. sled's recovery does not report a failed read, which can therefore look the same.
     #[error(

@@ -175,20 +175,27 @@ async fn corruption_fails_startup_and_changes_no_files() {
     });
     for (name, expected) in [
         ("journal", "contains no journal file, but everything up to LSN"),
-        ("state", "but the KV store ends at LSN 0"),
         ("logs", "the partition directory is missing"),
     ] {
         check(&format!("a missing directory {name}"), expected, &mut |_| {
             fs::remove_dir_all(dir.join(name)).expect("a directory can be removed");
         });
     }
+    check("no copy of the state", "but the KV store ends at LSN 0", &mut |_| {
+        for name in ["state", "state-copy"] {
+            fs::remove_dir_all(dir.join(name)).expect("a directory can be removed");
+        }
+    });
     check("a newer format", "Start Streamkeeper", &mut |_| {
         let text = "streamkeeper data directory\nformat=9\noldest_reader=9\nwriter=9.0.0\ncluster_id=c\n";
         let text = format!("{text}crc32c={:08x}\n", crc32c::crc32c(text.as_bytes()));
         fs::write(dir.join("FORMAT"), text).expect("a file can be written");
     });
 
+    fs::remove_dir_all(dir.join("state")).expect("a directory can be removed");
     let server = launcher("30000").start();
+    let metrics = crate::support::http::get(server.http(), "/metrics").expect("metrics are served").1;
+    assert!(metrics.contains("\nstreamkeeper_state_rebuilt 1\n"), "{metrics}");
     let error = startup_error(&launcher("30000"), "another server");
     assert!(error.contains(&server.in_use_message()), "{error}");
     workload.check(server.bootstrap(), Duration::ZERO).await.expect("no acknowledged data is lost");

@@ -118,7 +118,7 @@ fn count_failed_queries(actual: &Observations, expected: &Observations, dir: &Pa
 
 /// Verifies, starts and repairs a corrupted directory as an operator would.
 fn verify_and_recover(dir: &Path, expected: &Observations, corrupted: &Path) -> Result<Outcome, String> {
-    let is_store = corrupted.starts_with("state");
+    let is_store = corrupted.starts_with("state") || corrupted.starts_with("state-copy");
     let is_log = corrupted.starts_with("logs");
     let mut output = Vec::new();
     let verify_result = verify(dir, &mut output).map_err(|error| error.to_string());
@@ -137,10 +137,8 @@ fn verify_and_recover(dir: &Path, expected: &Observations, corrupted: &Path) -> 
     if outcome == Outcome::StartupFailed && !is_actionable(&startup_error, dir) {
         return Err(format!("error without a path or advice: {startup_error}"));
     }
-    // A KV store error must suggest `repair`. An operator who discarded the journal instead would lose recoverable
-    // data.
-    if outcome == Outcome::StartupFailed && is_store && !startup_error.contains("streamkeeper repair") {
-        return Err(format!("KV store error does not suggest repair: {startup_error}"));
+    if is_store && outcome != Outcome::Unaffected {
+        return Err(format!("one copy of the state was not enough: {startup_error}"));
     }
     if is_log && outcome != Outcome::Unaffected {
         return discard_lost_records(dir, expected);
@@ -200,10 +198,8 @@ fn corruption_is_detected_and_never_served() {
     let count =
         count.unwrap_or(if first_seed.is_some() { 1 } else { streamkeeper_base::types::seeds::sample_size(100) });
     let seeds = first_seed.unwrap_or(0)..first_seed.unwrap_or(0) + count;
-    // With the long interval, the journal is retained from a dump that is older than the KV store.
-    let settings = [(ShutdownMode::Stop, "0"), (ShutdownMode::Crash, "1"), (ShutdownMode::Stop, "3600000")];
-    let baselines = settings.map(|(shutdown_mode, dump_interval_ms)| {
-        let dir = fill(&[("dump.interval.ms", dump_interval_ms)], shutdown_mode);
+    let baselines = [ShutdownMode::Stop, ShutdownMode::Crash].map(|shutdown_mode| {
+        let dir = fill(&[], shutdown_mode);
         let files = power_loss::read(dir.path());
         (files, observe(dir.path()).unwrap())
     });

@@ -6,6 +6,7 @@ mod corruption;
 mod give_up;
 mod migrations;
 mod rollback;
+mod state_damage;
 
 use std::fs;
 
@@ -194,14 +195,15 @@ fn corrupt_kv_store(dir: &Path) {
 }
 
 #[test]
-fn kv_store_lost_right_after_a_restore_is_detected() {
+fn kv_store_lost_right_after_a_restore_is_rebuilt() {
     let dir = fill(&[], ShutdownMode::Stop);
     let parent = temp_dir();
     let [file, copy] = ["all.dump", "copy"].map(|name| parent.path().join(name));
     fs::write(&file, dump_text(dir.path(), true)).unwrap();
     restore(&file, &copy, Config::default()).unwrap();
     fs::remove_dir_all(copy.join("state")).unwrap();
-    assert_eq!(run_verify(&copy).0, 1);
+    assert_eq!(run_verify(&copy).0, 0);
+    assert_eq!(observe(&copy).unwrap(), observe(dir.path()).unwrap());
 }
 
 #[test]
@@ -211,8 +213,9 @@ fn kv_store_lost_after_a_restore_without_a_sync_marker_is_corruption() {
     let [file, copy] = ["all.dump", "copy"].map(|name| parent.path().join(name));
     fs::write(&file, dump_text(dir.path(), true)).unwrap();
     restore(&file, &copy, Config::default()).unwrap();
-    // Version 0.3.0 restored a dump without a sync marker.
+    // Version 0.3.0 restored a dump without a sync marker or a second copy.
     fs::remove_file(copy.join("journal/synced")).unwrap();
+    fs::remove_dir_all(copy.join("state-copy")).unwrap();
     assert_eq!(run_verify(&copy).0, 0);
 
     // A dump without record batches leaves no partition logs.

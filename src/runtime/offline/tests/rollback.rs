@@ -1,18 +1,14 @@
 //! Data directories in which some parts are older than the others, or missing.
 
 use streamkeeper_base::types::seeds;
-use streamkeeper_storage::disk::RealDisk;
-use streamkeeper_storage::store::{DataDir, StoreBuilder};
 
 use super::*;
-use crate::tests::sample_dir::{fill_after_a_dump, fill_and_visit};
-
-const SETTINGS: &[(&str, &str)] = &[("dump.interval.ms", "1"), ("dump.count", "1")];
+use crate::tests::sample_dir::{fill_and_visit, fill_with_older_copy};
 
 /// The files of one directory after its second and its third run.
 fn older_and_newer() -> (Files, Files) {
     let mut runs = Vec::new();
-    fill_and_visit(SETTINGS, ShutdownMode::Stop, &mut |dir| runs.push(files(dir)));
+    fill_and_visit(&[], ShutdownMode::Stop, &mut |dir| runs.push(files(dir)));
     (runs.remove(1), runs.remove(1))
 }
 
@@ -30,7 +26,7 @@ fn mix(older: &Files, newer: &Files, parts: &[&str]) -> tempfile::TempDir {
 #[test]
 fn startup_discards_nothing_that_verify_reports_as_missing() {
     let (older, newer) = older_and_newer();
-    let names = ["state", "journal", "logs", "dumps"];
+    let names = ["state", "journal", "logs", "state-copy"];
     for choice in 0..1 << names.len() {
         let parts: Vec<_> = (0..names.len()).filter(|bit| choice >> bit & 1 == 1).map(|bit| names[bit]).collect();
         let dir = mix(&older, &newer, &parts);
@@ -47,79 +43,45 @@ fn startup_discards_nothing_that_verify_reports_as_missing() {
 }
 
 #[test]
-fn newer_dump_fails_the_startup_until_it_is_moved_away() {
+fn newer_second_copy_fails_the_startup_until_it_is_moved_away() {
     let (older, newer) = older_and_newer();
     let dir = mix(&older, &newer, &["state", "journal", "logs"]);
-    let error = observe(dir.path()).unwrap_err();
-    assert!(error.contains("but the KV store and the journal end at") && error.contains("move that dump"), "{error}");
+    let before = files(&dir.path().join("state"));
+    observe(dir.path()).unwrap_err();
+    assert!(files(&dir.path().join("state")) == before, "the KV store is unchanged");
 
-    fs::remove_dir_all(dir.path().join("dumps")).unwrap();
+    fs::remove_dir_all(dir.path().join("state-copy")).unwrap();
     assert_eq!(run_verify(dir.path()).0, 0);
     let expected = observe(mix(&older, &older, &[]).path()).unwrap();
     assert_eq!(observe(dir.path()).unwrap(), expected);
 }
 
 #[test]
-fn newer_dump_is_set_aside_if_the_rollback_is_marked() {
-    let (older, newer) = older_and_newer();
-    let dir = mix(&older, &newer, &["state", "journal", "logs"]);
-    fs::write(dir.path().join("LOSS_MARKER"), "").unwrap();
-    assert_eq!(run_verify(dir.path()).0, 0);
-    let expected = observe(mix(&older, &older, &[]).path()).unwrap();
-    assert_eq!(observe(dir.path()).unwrap(), expected);
-    let dumps = files(&dir.path().join("dumps"));
-    assert_eq!(dumps.keys().map(|path| path.extension().unwrap()).collect::<Vec<_>>(), ["discarded"]);
-}
-
-#[test]
-fn dump_that_is_only_named_like_a_newer_one_is_set_aside() {
-    let dir = fill(SETTINGS, ShutdownMode::Stop);
-    let dumps = dir.path().join("dumps");
-    let (name, _) = files(&dumps).pop_first().unwrap();
-    let misnamed = dumps.join(format!("{:020}.dump", u32::MAX));
-    fs::copy(dumps.join(&name), &misnamed).unwrap();
-    observe(dir.path()).unwrap();
-    assert!(dumps.join(name).exists() && misnamed.with_extension("discarded").exists());
-}
-
-#[test]
-fn dump_reveals_that_all_data_was_removed() {
-    let dir = fill(SETTINGS, ShutdownMode::Stop);
+fn second_copy_reveals_that_all_data_was_removed() {
+    let dir = fill(&[], ShutdownMode::Stop);
     for name in ["journal", "state", "logs"] {
         fs::remove_dir_all(dir.path().join(name)).unwrap();
     }
     // The first attempt must leave nothing that makes the second succeed.
     for _ in 0..2 {
         let (corruption_count, output) = run_verify(dir.path());
-        assert!(corruption_count == 1 && output.contains("end at LSN 0."), "{output}");
-        assert!(observe(dir.path()).unwrap_err().contains("end at LSN 0."));
+        assert!(corruption_count == 1 && output.contains("contains no journal file"), "{output}");
+        assert!(observe(dir.path()).unwrap_err().contains("contains no journal file"));
     }
-}
-
-/// Replaces the KV store with that of the newest dump.
-fn roll_back_kv_store(path: &Path) {
-    let (disk, dir) = (RealDisk::new(), DataDir::open_existing(path).unwrap());
-    let (lsn, file) = crate::dumps_in(&disk, &dir.dumps_dir()).unwrap().pop().unwrap();
-    let mut store = StoreBuilder::begin(&dir, true).unwrap();
-    let read = crate::dump::read_dump(&disk, &file, &mut |_, item| match item {
-        DumpItem::Record { key, value } => Ok(store.put(key, value)?),
-        DumpItem::Batch { .. } => Ok(()),
-    });
-    read.unwrap();
-    store.finish(lsn).unwrap();
 }
 
 /// The journal still has the original batches, but the partition state no longer marks the aborted ones.
 #[test]
 fn older_kv_store_does_not_undo_a_compaction() {
     for seed in 0..seeds::sample_size(40) {
-        let dir = fill_after_a_dump(seed);
+        let (dir, older_copy) = fill_with_older_copy(seed);
         let dumped_batches = || {
             let text = dump_text(dir.path(), true);
             text.lines().filter(|line| line.contains("\"batch\":")).map(str::to_owned).collect::<Vec<_>>()
         };
         let before = (dumped_batches(), observe(dir.path()).unwrap());
-        roll_back_kv_store(dir.path());
+        corrupt_kv_store(dir.path());
+        fs::write(dir.path().join("state-copy/checkpoints"), older_copy).unwrap();
         assert_eq!(run_verify(dir.path()).0, 0, "seed {seed}");
         let without_compacted = temp_dir();
         let mut kept = files(dir.path());

@@ -116,7 +116,7 @@ impl SecondCopy {
     ) -> Result<End, StoreError> {
         let new_path = self.path().with_extension("new");
         let failed = |error| StoreError::io("write", &new_path)(error);
-        let write = || {
+        let write = || -> Result<End, StoreError> {
             private::create_dir_all(&self.dir).map_err(StoreError::io("create", &self.dir))?;
             let file = private::create_file(&new_path).map_err(failed)?;
             let mut out = FrameWriter::new(file, End { version, crc: self.seed, ..End::default() });

@@ -391,7 +391,10 @@ fn opening_does_not_modify_the_active_copy() {
                 // Simulate a power loss during the open.
                 let image = power_loss::simulate(&Files::new(), &half_open, percent, &mut workload.rng);
                 power_loss::write(&data.store_dir().join("2"), &image);
-                assert!(load(&mut SledStore::open_alone(&data).unwrap()).unwrap() == actual, "seed {seed}, checkpoint {lsn}");
+                assert!(
+                    load(&mut SledStore::open_alone(&data).unwrap()).unwrap() == actual,
+                    "seed {seed}, checkpoint {lsn}"
+                );
             }
         }
     }
