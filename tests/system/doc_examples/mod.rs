@@ -140,6 +140,7 @@ impl Fixture {
         let command = command
             .replace("localhost:9092", self.server.bootstrap())
             .replace("streamkeeper explain ", &format!("streamkeeper explain --http {} ", self.server.http()))
+            .replace("streamkeeper history ", &format!("streamkeeper history --http {} ", self.server.http()))
             .replace("--rounds 100", "--rounds 1")
             .replace("127.0.0.1:9464", self.server.http())
             .replace("http://127.0.0.1:8081", &format!("http://{}", self.server.schema_registry()))
