@@ -264,8 +264,8 @@ groups:
         annotations:
           summary: "A backup of {{ $labels.instance }} has found corrupt files"
           description: >-
-            The output of `streamkeeper backup` names the files, and says whether they were repaired. Check the disk
-            that holds them.
+            The output of `streamkeeper backup` names the files. Check the disk that holds them. If they are the
+            broker's, stop it and run `streamkeeper repair DIR --from BACKUPS`.
 
       - alert: StreamkeeperBackupOld
         # Allows for daily backups.

@@ -36,37 +36,37 @@ impl BackupDir {
             progress.warn(&error.to_string());
         }
 
-        let on_broker = plan::full(listing, number, &history.file_usage())?;
-        let mut transfers = on_broker.clone();
-        // Repair the newest backup first, so that its files can be reused and an older one can be deleted for space. The
-        // other repairs must not take the new backup's space.
-        let in_newest = history.newest().map(|newest| scrub.corrupt_paths_of(newest.number)).unwrap_or_default();
-        let corrupt_files =
-            scrub.repair(self, &history, &|path| in_newest.contains(path), &on_broker, source, progress);
+        let mut transfers = plan::full(listing, number, &history.file_usage())?;
+        let mut changed_segments = BTreeSet::new();
         if let Some(previous) = history.newest().filter(|_| !options.is_full) {
-            let is_usable = |file: &StoredFile| !corrupt_files.contains_key(&file.path) && self.is_present(file);
-            plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
+            let is_usable = |file: &StoredFile| !scrub.corrupt_files.contains_key(&file.path) && self.is_present(file);
+            changed_segments = plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
         }
-        let repaired_count = in_newest.iter().filter(|path| !corrupt_files.contains_key(**path)).count();
-        history.corrupt_files = corrupt_files;
+        history.corrupt_files.clone_from(&scrub.corrupt_files);
 
         let copied_bytes = plan::missing_bytes(&transfers);
-        // Count the KV store again, because the directory keeps a second copy of it.
-        let needed_bytes = copied_bytes.saturating_add(listing.state_bytes);
-        if let Some(now) = scrub.time_if_partial()
-            && self.keep_for_room(needed_bytes, &history, keep).is_some()
+        if let Some(now) = scrub.time_if_partial
+            && self.keep_for_room(copied_bytes, &history, keep).is_some()
         {
             // Backups will be deleted before the new one exists. Only reading the others shows which one must stay.
             let scrub = self.scrub(now, Options { verifies: true, ..options }, progress)?;
-            let summary = self.add(listing, source, options, &scrub, progress)?;
-            return Ok(Summary { corrupt_files: summary.corrupt_files + repaired_count, ..summary });
+            return self.add(listing, source, options, &scrub, progress);
         }
-        let room = self.make_room(needed_bytes, &mut history, keep, progress);
+        let room = self.make_room(copied_bytes, &mut history, keep, progress);
         let written = room.and_then(|()| {
             progress.begin("copying", Some(copied_bytes));
             let (files, changed_paths) = self.copy(transfers, source, progress)?;
             let mut manifest = manifest_of(number, listing, files, progress)?;
             manifest.keep = keep;
+            // A corrupt batch changes a segment too, but does not begin another history.
+            let has_changed = |(segment, file): (_, &StoredFile)| {
+                changed_segments.contains(&segment) && !manifest.corrupt.contains(&file.path)
+            };
+            let is_new_history = history.is_rolled_back(listing) || manifest.segments().any(has_changed);
+            manifest.last_of_history = history.last_of_histories();
+            if is_new_history {
+                manifest.last_of_history.extend(history.end_history(progress));
+            }
             if options.verifies {
                 self.read_back(&manifest, &changed_paths, progress)?;
             }
@@ -74,17 +74,11 @@ impl BackupDir {
             Ok(manifest)
         });
         if let Err(error) = &written {
-            scrub.report(&|path| !in_newest.contains(path), progress);
             // Free the space of a failed backup now. If the cleanup fails too, the next backup frees the space.
             let _ = clean_up_after(error, &mut history, keep, progress);
         }
         let manifest = written?;
-
-        let is_used = history.file_usage();
-        scrub.report(&|path| !is_used(path) && !in_newest.contains(path), progress);
-        scrub.repair(self, &history, &|path| is_used(path) && !in_newest.contains(path), &on_broker, source, progress);
-        scrub.record(self);
-        let corrupt_files = scrub.corrupt_file_count() + manifest.corrupt.len();
+        let corrupt_files = scrub.corrupt_files.len() + scrub.unreadable_count + manifest.corrupt.len();
         Ok(Summary { manifest, copied_bytes, corrupt_files })
     }
 
@@ -119,13 +113,6 @@ impl BackupDir {
         let shortage = self.shortage(bytes)?;
         // The new backup will be one of those that are kept.
         keep.map(|keep| keep.saturating_sub(1)).filter(|others| history.bytes_beyond(*others) >= shortage)
-    }
-
-    /// Fails unless the file at `path` can grow to `bytes` and leave the reserve free.
-    pub(super) fn check_room_for(&self, path: &str, bytes: u64) -> Result<(), BackupError> {
-        let growth = bytes.saturating_sub(self.file_len(path).unwrap_or(0));
-        let Some(shortage) = self.shortage(growth).filter(|_| growth > 0) else { return Ok(()) };
-        Err(BackupError::Rejected(format!("it needs {} MiB more free space", shortage.div_ceil(1 << 20))))
     }
 
     /// How much space is missing to write `bytes` and leave the reserve free. Returns `None` if there is enough space,

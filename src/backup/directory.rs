@@ -13,8 +13,7 @@ use streamkeeper_storage::disk::{
 use streamkeeper_storage::store::entry_names;
 
 use super::manifest::{
-    COPIES_DIR, FileKind, MANIFESTS_DIR, MARKER, MARKER_TEXT, Manifest, STATES_DIR, StoredFile, manifest_path,
-    twin_path,
+    FileKind, MANIFESTS_DIR, MARKER, MARKER_TEXT, Manifest, STATES_DIR, StoredFile, creator_of, manifest_path,
 };
 use super::{BackupError, Progress};
 
@@ -98,54 +97,45 @@ impl BackupDir {
 
     /// The numbers of the complete backups, oldest first.
     pub fn numbers(&self) -> Result<Vec<u64>, BackupError> {
-        let paths = self.list(MANIFESTS_DIR)?;
-        Ok(Vec::from_iter(manifest_numbers(paths.into_iter())))
+        Ok(Vec::from_iter(self.numbers_in(MANIFESTS_DIR)?))
     }
 
-    /// The numbers of the backups whose manifests have been removed, but whose other files are still there.
+    /// The numbers of the backups that have a KV store but no manifest.
     pub(super) fn discarded_numbers(&self) -> Result<BTreeSet<u64>, BackupError> {
-        let copies = self.list(COPIES_DIR)?;
-        let mut discarded = manifest_numbers(copies.iter().filter_map(|copy| twin_path(copy)));
-        for number in self.numbers()? {
-            discarded.remove(&number);
-        }
-        Ok(discarded)
+        Ok(&self.numbers_in(STATES_DIR)? - &self.numbers_in(MANIFESTS_DIR)?)
+    }
+
+    fn numbers_in(&self, dir: &str) -> Result<BTreeSet<u64>, BackupError> {
+        Ok(self
+            .list(dir)?
+            .iter()
+            .filter(|path| FileKind::of(path).is_some())
+            .filter_map(|path| creator_of(path))
+            .collect())
     }
 
     /// Warns about each backup without a manifest, in case the manifest was lost rather than deleted on purpose.
     pub fn warn_of_discarded(&self, progress: &mut dyn Progress) -> Result<(), BackupError> {
         for number in self.discarded_numbers()? {
-            let path = self.path.display();
             progress.warn(&format!(
-                "backup {number} has no manifest, so the next backup deletes it; to keep it, copy \
-                 {path}/{COPIES_DIR}/{number}.json to {path}/{MANIFESTS_DIR}/"
+                "backup {number} has no manifest, so it is incomplete or discarded, and the next backup deletes it"
             ));
         }
         Ok(())
     }
 
-    /// Reads a backup's manifest. Falls back to the copy if the original is unreadable.
     pub fn manifest(&self, number: u64) -> Result<Manifest, BackupError> {
         let name = manifest_path(number);
-        let mut manifest = match self.read_manifest(&name) {
-            Ok(manifest) => manifest,
-            Err(error) => self.read_manifest_copy(number).ok_or_else(|| with_advice_to_discard(error, number))?,
-        };
+        let path = self.path.join(&name);
+        let input = self.read(&name).map_err(BackupError::io("open", &path))?;
+        let mut manifest = Manifest::decode(input).map_err(|reason| {
+            let path = path.display();
+            BackupError::Rejected(format!(
+                "{path} {reason}; backup {number} cannot be restored, and deleting this file discards it"
+            ))
+        })?;
         manifest.number = number;
         Ok(manifest)
-    }
-
-    /// Returns `None` if the copy of the backup's manifest is missing or unreadable.
-    pub(super) fn read_manifest_copy(&self, number: u64) -> Option<Manifest> {
-        let copy = twin_path(&manifest_path(number))?;
-        self.read_manifest(&copy).ok()
-    }
-
-    /// Reads the manifest at the relative path `name`.
-    pub(super) fn read_manifest(&self, name: &str) -> Result<Manifest, BackupError> {
-        let path = self.path.join(name);
-        let input = self.read(name).map_err(BackupError::io("open", &path))?;
-        Manifest::decode(input).map_err(|reason| BackupError::Rejected(format!("{} {reason}", path.display())))
     }
 
     /// Returns the manifest of backup `number`, or of the newest backup if `number` is `None`. Fails if this version
@@ -174,10 +164,6 @@ impl BackupDir {
     /// Opens the file at the relative path `name`.
     pub(super) fn read(&self, name: &str) -> io::Result<impl Read + use<>> {
         self.disk.open(&self.path.join(name), OpenMode::Read).map(Stream::new)
-    }
-
-    pub(super) fn has(&self, name: &str) -> bool {
-        self.disk.exists(&self.path.join(name)).unwrap_or(false)
     }
 
     /// Whether a file exists and is long enough.
@@ -209,25 +195,6 @@ impl BackupDir {
         }
     }
 
-    /// Makes the file `to` a copy of the file `from`.
-    pub(super) fn copy_file(&self, from: &str, to: &str) -> Result<(), BackupError> {
-        let source = self.path.join(from);
-        let mut input = self.read(from).map_err(BackupError::io("open", &source))?;
-        let output = self.write(to)?;
-        let mut buffer = Vec::new();
-        let mut position = 0;
-        loop {
-            buffer.clear();
-            input.by_ref().take(WRITEBACK_BYTES).read_to_end(&mut buffer).map_err(BackupError::io("read", &source))?;
-            if buffer.is_empty() {
-                output.truncate(position)?;
-                return output.sync();
-            }
-            output.write_at(&buffer, position)?;
-            position += buffer.len() as u64;
-        }
-    }
-
     /// Writes the manifest atomically and durably, which completes the backup.
     pub(super) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
         let name = manifest_path(manifest.number);
@@ -237,12 +204,6 @@ impl BackupDir {
         file.write_at(&manifest.encode(), 0)?;
         file.sync()?;
         drop(file);
-        let state = &manifest.state().path;
-        let manifest_copy = twin_path(&name).expect("a manifest has a copy");
-        let state_copy = twin_path(state).expect("a KV store has a copy");
-        self.copy_file(&unfinished, &manifest_copy)?;
-        self.copy_file(state, &state_copy)?;
-        self.sync_parents([manifest_copy.as_str(), state_copy.as_str()])?;
 
         let from = self.path.join(&unfinished);
         let to = self.path.join(&name);
@@ -314,20 +275,6 @@ impl FileWriter {
     }
 }
 
-/// Extends the error of a corrupt manifest that has no intact copy.
-fn with_advice_to_discard(error: BackupError, number: u64) -> BackupError {
-    let BackupError::Rejected(reason) = error else { return error };
-    BackupError::Rejected(format!("{reason}; backup {number} cannot be restored, and deleting this file discards it"))
-}
-
-fn manifest_numbers(paths: impl Iterator<Item = String>) -> BTreeSet<u64> {
-    let numbers = paths.filter_map(|path| match FileKind::of(&path)? {
-        FileKind::Manifest(number) => Some(number),
-        FileKind::State | FileKind::Segment(_) => None,
-    });
-    numbers.collect()
-}
-
 /// Writes the marker's text. An intact marker is not rewritten, because the disk may be full.
 fn write_marker(file: &mut File) -> io::Result<()> {
     let mut text = [0; MARKER_TEXT.len()];
@@ -343,7 +290,7 @@ fn check_lock(result: &Result<(), TryLockError>, path: &Path) -> Result<(), Back
     if let Err(TryLockError::WouldBlock) = result {
         let path = path.display();
         return Err(BackupError::Rejected(format!(
-            "{path} is in use by another backup, restore or verify; wait until it has finished"
+            "{path} is in use by another backup, restore, verify or repair; wait until it has finished"
         )));
     }
     Ok(())

@@ -3,13 +3,14 @@
 //! A backup is deleted only because of `--keep`, and every deletion is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use streamkeeper_base::types::{TimestampMs, TopicId};
 use streamkeeper_runtime::backup::listing::Listing;
-use streamkeeper_storage::log::SegmentFile;
+use streamkeeper_storage::log::{SegmentFile, partition_of};
 
 use super::directory::BackupDir;
-use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path, twin_path};
+use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path};
 use super::verify::{check_files, longest_prefixes};
 use super::{BackupError, Progress};
 
@@ -68,10 +69,10 @@ impl<'a> History<'a> {
     /// Fails if the backups do not match the broker's data, and warns if earlier backups seem to be missing.
     pub(super) fn check_origin(&self, listing: &Listing, progress: &mut dyn Progress) -> Result<(), BackupError> {
         let path = self.dir.path().display();
-        // Without any manifest, as after an interrupted download, their copies still identify the broker.
-        let discarded = if self.manifests().next().is_none() { self.dir.discarded_numbers()? } else { BTreeSet::new() };
-        let copies: Vec<_> = discarded.into_iter().filter_map(|number| self.dir.read_manifest_copy(number)).collect();
-        if let Some(reason) = conflict(&self.manifests().chain(&copies).collect::<Vec<_>>(), listing) {
+        let manifests: Vec<_> = self.manifests().collect();
+        let reason =
+            if manifests.is_empty() { self.conflict_of_files(listing)? } else { conflict(&manifests, listing) };
+        if let Some(reason) = reason {
             return Err(BackupError::Rejected(format!(
                 "the backups in {path} do not match the broker's data: {reason}; use another directory, or restore a \
                  backup first if the broker has lost its data"
@@ -85,6 +86,40 @@ impl<'a> History<'a> {
             ));
         }
         Ok(())
+    }
+
+    /// Without any manifest, as after an interrupted download, the segments still identify the broker.
+    fn conflict_of_files(&self, listing: &Listing) -> Result<Option<String>, BackupError> {
+        let dirs = self.dir.list(LOGS_DIR)?;
+        let topics: BTreeSet<_> = dirs.iter().filter_map(|dir| Some(partition_of(Path::new(dir))?.topic_id)).collect();
+        let is_foreign = !topics.is_empty() && !topics_of(listing).any(|id| topics.contains(&id));
+        Ok(is_foreign.then(|| "they have no manifest, and the broker has none of their topic ids".to_owned()))
+    }
+
+    /// Whether the broker is behind the newest backup, or has restarted without remembering it.
+    pub(super) fn is_rolled_back(&self, listing: &Listing) -> bool {
+        let Some(Manifest { origin, .. }) = self.manifests().next_back() else { return false };
+        let has_forgotten = listing.last_backup_ms.is_some_and(|time| time < origin.time_ms);
+        listing.origin.lsn < origin.lsn || (has_forgotten && listing.origin.run != origin.run)
+    }
+
+    /// Reports that the broker does not continue these backups. Returns the newest and the newest intact one.
+    pub(super) fn end_history(&self, progress: &mut dyn Progress) -> Vec<u64> {
+        let Some(newest) = self.manifests().next_back() else { return Vec::new() };
+        progress.warn(&format!(
+            "the broker lacks data of backup {}, as after a restore, a rollback or `repair --give-up`; rotation keeps \
+             that backup",
+            newest.number
+        ));
+        self.newest_intact().into_iter().chain([newest.number]).collect()
+    }
+
+    /// The backups whose data later ones lack. Versions before 0.5.0 did not list them, but the LSNs may show them.
+    pub(super) fn last_of_histories(&self) -> BTreeSet<u64> {
+        let listed = self.manifests().flat_map(|manifest| manifest.last_of_history.iter().copied());
+        let pairs = self.manifests().zip(self.manifests().skip(1));
+        let ahead = pairs.filter(|(older, newer)| older.origin.lsn > newer.origin.lsn).map(|(older, _)| older.number);
+        listed.chain(ahead).filter(|number| self.backups.contains_key(number)).collect()
     }
 
     /// The number of backups that the directory keeps. If no manifest records the number, the default applies, with two
@@ -105,8 +140,7 @@ impl<'a> History<'a> {
     /// Deletes the files of backups that have no manifest, including the files that an interrupted backup has left.
     pub(super) fn remove_discarded(&self, progress: &mut dyn Progress) -> Result<(), BackupError> {
         for number in self.dir.discarded_numbers()? {
-            let manifest = self.dir.read_manifest_copy(number);
-            progress.deleted(number, manifest.as_ref(), "because it has no manifest");
+            progress.deleted(number, None, "because it has no manifest");
         }
         self.remove_unused_files()
     }
@@ -118,8 +152,15 @@ impl<'a> History<'a> {
             return Ok(());
         };
         self.remove_beyond(keep, &format!("to keep {keep}"), progress)?;
+        let last_of_histories = self.last_of_histories();
         for number in self.backups.keys().rev().skip(keep) {
-            progress.warn(&format!("backup {number} is kept too, because no newer backup is intact"));
+            let reason = if last_of_histories.contains(number) {
+                let path = self.dir.path().join(manifest_path(*number));
+                format!("it has data that the broker has lost since; to discard it, delete {}", path.display())
+            } else {
+                "no newer backup is intact".to_owned()
+            };
+            progress.warn(&format!("backup {number} is kept too, because {reason}"));
         }
         Ok(())
     }
@@ -129,16 +170,23 @@ impl<'a> History<'a> {
         manifest.corrupt.is_empty() && !has_corrupt_file
     }
 
-    /// The numbers of the backups to delete: those before the newest `keep`, except the newest intact one. While the broker
-    /// has corrupt batches, the later backups without them stay too, because their files may be repaired or only misread.
+    fn newest_intact(&self) -> Option<u64> {
+        self.manifests().rev().find(|manifest| self.is_intact(manifest)).map(|manifest| manifest.number)
+    }
+
+    /// The numbers of the backups to delete: those before the newest `keep`, except the newest intact one and the last of
+    /// each history. While the broker has corrupt batches, the later backups without them stay too, because `repair` can
+    /// use their readable parts.
     fn beyond(&self, keep: usize) -> BTreeSet<u64> {
-        let intact = self.manifests().rev().find(|manifest| self.is_intact(manifest)).map(|manifest| manifest.number);
+        let intact = self.newest_intact();
+        let last_of_histories = self.last_of_histories();
         let has_corrupt_batch = |manifest: &Manifest| !manifest.corrupt.is_empty();
         let is_broker_suspect = self.newest().is_none_or(has_corrupt_batch);
         let mut surplus = BTreeSet::new();
         for (&number, manifest) in self.backups.iter().rev().skip(keep.max(1)) {
             let may_be_intact = Some(number) > intact && !manifest.as_ref().is_ok_and(has_corrupt_batch);
-            let is_needed = Some(number) == intact || (is_broker_suspect && may_be_intact);
+            let is_needed =
+                Some(number) == intact || last_of_histories.contains(&number) || (is_broker_suspect && may_be_intact);
             if !is_needed {
                 surplus.insert(number);
             }
@@ -161,8 +209,7 @@ impl<'a> History<'a> {
             self.manifests().partition(|manifest| surplus.contains(&manifest.number));
         for file in removed.iter().flat_map(|manifest| &manifest.files) {
             // A file may be missing or truncated, so its size in the manifest does not count.
-            let paths = twin_path(&file.path).into_iter().chain([file.path.clone()]);
-            freed.insert(&file.path, paths.filter_map(|path| self.dir.file_len(&path)).fold(0, u64::saturating_add));
+            freed.insert(&file.path, self.dir.file_len(&file.path).unwrap_or(0));
         }
 
         for file in kept.iter().flat_map(|manifest| &manifest.files) {
@@ -208,13 +255,10 @@ impl<'a> History<'a> {
                 return true;
             }
             let creator = creator_of(path);
-            match twin_path(path) {
-                // A KV store, or the copy of a KV store or a manifest.
-                Some(twin) => {
-                    listed.contains(&*twin) || creator.is_some_and(|number| self.backups.contains_key(&number))
-                }
-                // A segment that no readable manifest lists.
-                None => has_unreadable && creator.is_none_or(|number| number < next_number),
+            if path.starts_with(LOGS_DIR) {
+                has_unreadable && creator.is_none_or(|number| number < next_number)
+            } else {
+                creator.is_some_and(|number| self.backups.contains_key(&number))
             }
         }
     }
@@ -271,10 +315,7 @@ fn conflict(manifests: &[&Manifest], listing: &Listing) -> Option<String> {
     }
 
     let topics: BTreeSet<_> = manifests.iter().copied().flat_map(Manifest::topics).collect();
-    let segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
-    let listed = listing.topic_ids.iter().filter_map(|id| TopicId::parse(id));
-    let shares_topic =
-        segments.map(|segment| segment.partition().topic_id).chain(listed).any(|id| topics.contains(&id));
+    let shares_topic = topics_of(listing).any(|id| topics.contains(&id));
     if shares_topic || last_backup.is_some() || broker.run == backup.run {
         None
     } else if listing.last_backup_ms.is_some_and(|time| time == TimestampMs(0) || !topics.is_empty()) {
@@ -286,7 +327,14 @@ fn conflict(manifests: &[&Manifest], listing: &Listing) -> Option<String> {
     }
 }
 
-/// Whether a backup writes a file or a copy at this path.
+/// The broker's topics. A topic may occur more than once.
+fn topics_of(listing: &Listing) -> impl Iterator<Item = TopicId> {
+    let segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
+    let listed = listing.topic_ids.iter().filter_map(|id| TopicId::parse(id));
+    segments.map(|segment| segment.partition().topic_id).chain(listed)
+}
+
+/// Whether a backup has written the file at this path.
 fn is_backup_file(path: &str) -> bool {
-    FileKind::of(path).is_some() || twin_path(path).is_some_and(|original| FileKind::of(&original).is_some())
+    FileKind::of(path).is_some() || (path.starts_with(COPIES_DIR) && creator_of(path).is_some())
 }

@@ -8,15 +8,14 @@
 //!
 //! - The manifest is written last. A backup without one is incomplete, and is never restored.
 //! - A manifest lists the KV store and then every segment, with the sizes that the broker has listed.
-//! - A new backup only appends to the files of earlier backups, so their manifests stay valid.
-//! - Rotation keeps the newest backup, and as many backups as were requested.
+//! - The bytes of a finished backup never change. A new backup only appends to its files, or writes new ones.
+//! - Rotation keeps as many backups as were requested, the newest intact one, and the last one of each history.
 //! - A restore discards records only with `--give-up`.
 
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 
 mod add;
 mod archive;
-mod batches;
 pub mod console;
 mod directory;
 mod history;

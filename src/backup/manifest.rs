@@ -19,7 +19,7 @@ pub(super) const MARKER_TEXT: &str =
 pub(super) const MANIFESTS_DIR: &str = "manifests";
 pub(super) const STATES_DIR: &str = "states";
 pub(super) const LOGS_DIR: &str = "logs";
-/// Holds a second copy of each manifest and KV store, because losing either would make the whole backup unusable.
+/// Versions before 0.5.0 wrote a second copy of each manifest and KV store here. They are deleted with their backup.
 pub(super) const COPIES_DIR: &str = "copies";
 
 /// The version of the backup format.
@@ -44,6 +44,9 @@ pub struct Manifest {
     /// The paths of the segments that had a corrupt batch on the broker.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub corrupt: BTreeSet<String>,
+    /// The earlier backups that have data which the broker has lost since, as in a rollback. Rotation keeps them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) last_of_history: BTreeSet<u64>,
     /// The ids of the broker's topics. Empty before version 0.4.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) topic_ids: Vec<String>,
@@ -99,19 +102,6 @@ pub(super) fn manifest_path(number: u64) -> String {
     format!("{MANIFESTS_DIR}/{number}.json")
 }
 
-/// Maps the path of a manifest or a KV store to the path of its copy, and the path of a copy to that of the original.
-pub(super) fn twin_path(path: &str) -> Option<String> {
-    let (dir, name) = path.split_once('/')?;
-    let (_, extension) = name.rsplit_once('.')?;
-    let twin_dir = match (dir, extension) {
-        (MANIFESTS_DIR | STATES_DIR, _) => COPIES_DIR,
-        (COPIES_DIR, "json") => MANIFESTS_DIR,
-        (COPIES_DIR, "lz4") => STATES_DIR,
-        _ => return None,
-    };
-    Some(format!("{twin_dir}/{name}"))
-}
-
 /// The number of the backup that created a file, if the path has one.
 pub(super) fn creator_of(path: &str) -> Option<u64> {
     let (dir, name) = path.split_once('/')?;
@@ -165,6 +155,7 @@ impl Manifest {
             files: Vec::new(),
             keep: None,
             corrupt: BTreeSet::new(),
+            last_of_history: BTreeSet::new(),
             topic_ids: listing.topic_ids.clone(),
         }
     }

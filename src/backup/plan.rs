@@ -4,6 +4,8 @@
 //! describes a prefix. But a restore or a repair can give a segment other contents under the same name. After the
 //! broker has restarted, a file is therefore reused only if its checksum still matches.
 
+use std::collections::BTreeSet;
+
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_runtime::backup::listing::Listing;
 use streamkeeper_storage::log::SegmentFile;
@@ -32,7 +34,7 @@ pub(super) fn full(
 }
 
 /// Makes the transfers continue the files of the `previous` backup wherever they can. `is_usable` tells whether a file
-/// is still there and not known to be corrupt.
+/// is still there and not known to be corrupt. Returns the segments that have lost or changed batches in a restart.
 pub(super) fn reuse(
     transfers: &mut [Transfer],
     listing: &Listing,
@@ -40,20 +42,23 @@ pub(super) fn reuse(
     is_usable: &dyn Fn(&StoredFile) -> bool,
     source: &mut dyn Source,
     progress: &mut dyn Progress,
-) -> Result<(), BackupError> {
+) -> Result<BTreeSet<SegmentFile>, BackupError> {
     let stored = previous.segments().collect_map();
+    let has_restarted = listing.origin.run != previous.origin.run;
+    let mut changed = BTreeSet::new();
     let mut candidates = Vec::new();
     for transfer in transfers {
         let Some(segment) = transfer.segment else { continue };
         let Some(&file) = stored.get(&segment) else { continue };
-        if file.bytes <= transfer.bytes && is_usable(file) {
+        if file.bytes > transfer.bytes {
+            changed.extend(has_restarted.then_some(segment));
+        } else if is_usable(file) {
             let is_corrupt = previous.corrupt.contains(&file.path);
             let continued = Transfer { stored: file.clone(), is_corrupt, ..*transfer };
             candidates.push((continued, transfer));
         }
     }
 
-    let has_restarted = listing.origin.run != previous.origin.run;
     // After a restart, compare every file with the broker's. Compare a corrupt file even without a restart: if it was
     // corrupted in transit, it differs from the broker's file and is copied again.
     let is_in_doubt = |continued: &Transfer| has_restarted || continued.is_corrupt;
@@ -63,9 +68,11 @@ pub(super) fn reuse(
         let is_reusable = !is_in_doubt(&continued) || continued.has_same_prefix(source, progress)?;
         if is_reusable {
             *transfer = continued;
+        } else if !continued.is_corrupt {
+            changed.extend(continued.segment);
         }
     }
-    Ok(())
+    Ok(changed)
 }
 
 pub(super) fn missing_bytes(transfers: &[Transfer]) -> u64 {

@@ -13,12 +13,12 @@ use streamkeeper_storage::log::{IntactBatch, IntactBatches};
 use streamkeeper_storage::store::exported_entries;
 
 use super::directory::BackupDir;
-use super::manifest::{Manifest, StoredFile, twin_path};
+use super::manifest::{Manifest, StoredFile};
 use super::verify::check_file;
 use super::{BackupError, Progress};
 
 impl BackupDir {
-    /// Verifies and opens a backup's KV store. Falls back to the copy if the original is corrupt.
+    /// Verifies and opens a backup's KV store.
     pub(super) fn read_state(
         &self,
         manifest: &Manifest,
@@ -26,22 +26,13 @@ impl BackupDir {
     ) -> Result<impl Read + use<>, BackupError> {
         let state = manifest.state();
         progress.begin("verifying", Some(state.bytes));
-        let mut check = |path: &str| check_file(self, path, &[(state, manifest.number)], progress);
-        let path = match check(&state.path) {
-            None => state.path.clone(),
-            Some(problem) => {
-                let intact_copy = twin_path(&state.path).filter(|copy| check(copy).is_none());
-                let Some(copy) = intact_copy else {
-                    return Err(BackupError::Rejected(format!(
-                        "{problem}; run `streamkeeper verify {}` to find an intact backup, and select it with --number",
-                        shell_path(self.path())
-                    )));
-                };
-                progress.warn(&format!("{problem}; its other copy is used"));
-                copy
-            }
-        };
-        let input = self.read(&path).map_err(BackupError::io("open", &self.path().join(&path)))?;
+        if let Some(problem) = check_file(self, &state.path, &[(state, manifest.number)], progress) {
+            return Err(BackupError::Rejected(format!(
+                "{problem}; run `streamkeeper verify {}` to find an intact backup, and select it with --number",
+                shell_path(self.path())
+            )));
+        }
+        let input = self.read(&state.path).map_err(BackupError::io("open", &self.path().join(&state.path)))?;
         Ok(input.take(state.bytes))
     }
 

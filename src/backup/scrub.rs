@@ -1,22 +1,24 @@
-//! Periodic verification. Each backup reads some of the files that earlier backups wrote, and repairs any corruption.
+//! Periodic verification. Each backup reads some of the files that earlier backups wrote, and does not reuse a corrupt one.
 //!
 //! Every file is due once a week, at a time that depends on its path. This spreads the reads evenly over the backups,
-//! however often backups run. The scrub runs before the broker is contacted, so it does not pause compaction.
+//! however often backups run. A file that has been found corrupt is marked, and is then due each time. The scrub runs
+//! before the broker is contacted, so it does not pause compaction.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read};
 
-use streamkeeper_base::types::{CollectMap, TimestampMs};
+use streamkeeper_base::types::TimestampMs;
 
 use super::directory::BackupDir;
 use super::history::{CorruptFiles, History};
-use super::manifest::{FileKind, Manifest, StoredFile, twin_path};
-use super::source::{Source, Transfer};
-use super::verify::{Problem, check_files, check_manifests, longest_prefixes};
+use super::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use super::verify::{Problem, check_files, longest_prefixes};
 use super::{BackupError, Options, Progress};
 
 /// Holds the time of the last scrub.
 const TIME_FILE: &str = "VERIFIED";
+/// Holds the paths of the files that have been found corrupt, one per line.
+const MARKS_FILE: &str = "CORRUPT";
 const PERIOD_MS: i64 = 7 * 24 * 3_600_000;
 /// A directory of at most this size is read completely each time.
 const SMALL_BYTES: u64 = 32 << 20;
@@ -24,13 +26,11 @@ const SMALL_BYTES: u64 = 32 << 20;
 /// The result of reading the files that were due.
 #[derive(Default)]
 pub struct Scrub {
-    /// `None` if the directory is so small that the next scrub reads everything again.
-    time: Option<TimestampMs>,
-    /// Whether some files may not have been read.
-    is_partial: bool,
-    problems: Vec<Problem>,
+    /// The time of this scrub, unless it has read every file.
+    pub(super) time_if_partial: Option<TimestampMs>,
+    pub(super) corrupt_files: CorruptFiles,
     /// The number of backups that have no readable manifest.
-    unreadable_count: usize,
+    pub(super) unreadable_count: usize,
 }
 
 impl BackupDir {
@@ -44,116 +44,52 @@ impl BackupDir {
         let manifests: Vec<&Manifest> = history.manifests().collect();
         let total_bytes = longest_prefixes(&manifests).values().fold(0, |sum, file| file.bytes.saturating_add(sum));
         let is_small = total_bytes <= SMALL_BYTES;
-        let last_backup = manifests.last().map(|manifest| manifest.origin.time_ms);
-        let previous = read_time(self).or(last_backup).unwrap_or(now);
+        let last_scrub = self.read_text(TIME_FILE).ok().and_then(|text| text.trim().parse().ok()).map(TimestampMs);
+        let previous = last_scrub.or(manifests.last().map(|manifest| manifest.origin.time_ms)).unwrap_or(now);
+        let marks = self.read_text(MARKS_FILE);
+        let marked: BTreeSet<_> = marks.iter().flat_map(|text| text.lines()).collect();
+        // For example, root has run `verify`, whose marks are private.
+        let has_unreadable_marks = marks.is_err() && self.disk.exists(&self.path().join(MARKS_FILE)).unwrap_or(true);
 
-        let is_partial = !is_small && !options.verifies;
-        let is_selected = |path: &str| !is_partial || is_due(path, previous, now);
-        let mut problems = check_manifests(self, &manifests);
-        problems.extend(check_files(self, &manifests, &is_selected, progress));
-        let time = if is_small { None } else { Some(now) };
-        let scrub = Scrub { time, is_partial, problems, unreadable_count: history.errors().count() };
-
-        // Record a clean scrub at once, so that the retry of a failed backup does not read the files again. A scrub
-        // with problems is recorded only after the backup has succeeded, so that a retry finds the problems again.
-        if scrub.problems.is_empty() {
-            scrub.record(self);
+        let is_partial = !is_small && !options.verifies && !has_unreadable_marks;
+        let is_selected = |path: &str| !is_partial || marked.contains(path) || is_due(path, previous, now);
+        let problems = check_files(self, &manifests, &is_selected, progress);
+        for problem in &problems {
+            progress.warn(&format!("{problem}, so check the disk; {}", problem.consequence()));
         }
-        Ok(scrub)
-    }
-}
 
-impl Scrub {
-    pub(super) fn corrupt_file_count(&self) -> usize {
-        self.problems.len() + self.unreadable_count
-    }
-
-    /// The time of this scrub, unless it has read every file.
-    pub(super) fn time_if_partial(&self) -> Option<TimestampMs> {
-        self.time.filter(|_| self.is_partial)
-    }
-
-    /// The files that make a backup corrupt.
-    pub(super) fn corrupt_paths_of(&self, number: u64) -> BTreeSet<&str> {
-        let problems = self.problems.iter().filter(|problem| problem.numbers.contains(&number));
-        problems.map(|problem| &*problem.path).collect()
-    }
-
-    /// Stores the time of this scrub. A failed or lost write is harmless: the next scrub reads some files again.
-    pub(super) fn record(&self, dir: &BackupDir) {
-        let Some(TimestampMs(time)) = self.time else { return };
-        let Ok(file) = dir.write(TIME_FILE) else { return };
-        let _ = file.write_at(format!("{time:020}\n").as_bytes(), 0);
-    }
-
-    /// Warns about the selected corrupt files, without repairing them.
-    pub(super) fn report(&self, is_selected: &dyn Fn(&str) -> bool, progress: &mut dyn Progress) {
-        for problem in self.problems.iter().filter(|problem| is_selected(&problem.path)) {
-            progress.warn(&format!("{problem}; {}", problem.consequence()));
+        // If a write fails, the next scrub reads the same files again.
+        if self.mark_corrupt(&problems).is_ok() && !is_small {
+            let _ = self.write(TIME_FILE).and_then(|file| file.write_at(format!("{:020}\n", now.0).as_bytes(), 0));
         }
+        Ok(Scrub {
+            time_if_partial: is_partial.then_some(now),
+            corrupt_files: problems.into_iter().map(|problem| (problem.path, problem.numbers)).collect(),
+            unreadable_count: history.errors().count(),
+        })
     }
 
-    /// Repairs the selected corrupt files from their copies, or from the broker's files in `transfers`. Returns the
-    /// corrupt files that this call has not repaired.
-    pub(super) fn repair(
-        &self,
-        dir: &BackupDir,
-        history: &History<'_>,
-        is_selected: &dyn Fn(&str) -> bool,
-        transfers: &[Transfer],
-        source: &mut dyn Source,
-        progress: &mut dyn Progress,
-    ) -> CorruptFiles {
-        let files = longest_prefixes(&history.manifests().collect::<Vec<_>>());
-        let corrupt: BTreeSet<&str> = self.problems.iter().map(|problem| &*problem.path).collect();
-        let transfers_by_segment =
-            transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect_map();
-
-        let mut unrepaired: CorruptFiles =
-            self.problems.iter().map(|problem| (problem.path.clone(), problem.numbers.clone())).collect();
-        for problem in self.problems.iter().filter(|problem| is_selected(&problem.path)) {
-            let path = &problem.path;
-            let intact_twin = twin_path(path).filter(|twin| dir.has(twin) && !corrupt.contains(&**twin));
-            let on_broker = match FileKind::of(path) {
-                Some(FileKind::Segment(segment)) => transfers_by_segment.get(&segment).zip(files.get(&**path)),
-                _ => None,
-            };
-
-            // `Ok(false)` means that no intact copy was found.
-            let mut repaired = match (intact_twin, on_broker) {
-                (Some(twin), _) => dir
-                    .check_room_for(path, dir.file_len(&twin).unwrap_or(0))
-                    .and_then(|()| dir.copy_file(&twin, path))
-                    .map(|()| true),
-                (None, Some((transfer, file))) => copy_again(dir, file, transfer, source, progress),
-                (None, None) => Ok(false),
-            };
-
-            if matches!(repaired, Ok(true))
-                && let Err(error) = dir.sync_parents([&**path])
-            {
-                repaired = Err(error);
-            }
-            if matches!(repaired, Ok(true)) {
-                progress.warn(&format!("{problem}; it has been repaired, but check the disk"));
-                unrepaired.remove(path);
-                continue;
-            }
-
-            let cause = match repaired {
-                Ok(_) => String::new(),
-                Err(error) => format!(" ({error})"),
-            };
-            progress.warn(&format!("{problem}, and cannot be repaired{cause}; {}", problem.consequence()));
+    /// Replaces the marks. The caller must have read all marked files.
+    pub(super) fn mark_corrupt(&self, problems: &[Problem]) -> Result<(), BackupError> {
+        if problems.is_empty() {
+            // A stale mark only costs a read.
+            let _ = self.remove(MARKS_FILE);
+            return Ok(());
         }
-        unrepaired
+        let text: String = problems.iter().flat_map(|problem| [&problem.path, "\n"]).collect();
+        // Marks that root has written can only be replaced.
+        let file = self
+            .write(MARKS_FILE)
+            .or_else(|error| self.remove(MARKS_FILE).or(Err(error)).and_then(|()| self.write(MARKS_FILE)))?;
+        file.write_at(text.as_bytes(), 0)?;
+        file.truncate(text.len() as u64)?;
+        file.sync()?;
+        self.sync_parents([MARKS_FILE])
     }
-}
 
-fn read_time(dir: &BackupDir) -> Option<TimestampMs> {
-    let file = dir.read(TIME_FILE).ok()?;
-    let text = io::read_to_string(file.take(32)).ok()?;
-    text.trim().parse().ok().map(TimestampMs)
+    fn read_text(&self, name: &str) -> io::Result<String> {
+        io::read_to_string(self.read(name)?.take(MANIFEST_BYTES_MAX))
+    }
 }
 
 /// Whether a file's weekly time has passed between two scrubs.
@@ -161,31 +97,4 @@ pub(super) fn is_due(path: &str, previous: TimestampMs, now: TimestampMs) -> boo
     let phase = i64::from(crc32c::crc32c(path.as_bytes())) % PERIOD_MS;
     let week = |time: TimestampMs| time.0.saturating_add(phase).div_euclid(PERIOD_MS);
     week(previous) != week(now)
-}
-
-/// Overwrites a corrupt segment with the broker's file, and returns whether it is now intact. Writes nothing unless the
-/// broker's file still starts with the bytes that were backed up.
-fn copy_again(
-    dir: &BackupDir,
-    file: &StoredFile,
-    on_broker: &Transfer,
-    source: &mut dyn Source,
-    progress: &mut dyn Progress,
-) -> Result<bool, BackupError> {
-    progress.begin("repairing", Some(file.bytes.saturating_mul(2)));
-    if on_broker.bytes < file.bytes {
-        return Ok(false);
-    }
-    let expected = Transfer { stored: file.clone(), bytes: file.bytes, ..*on_broker };
-    let has_same_prefix = expected.has_same_prefix(source, progress)?;
-    if !has_same_prefix {
-        return Ok(false);
-    }
-
-    dir.check_room_for(&file.path, file.bytes)?;
-    let output = dir.write(&file.path)?;
-    let transfer = Transfer { stored: StoredFile::empty(file.path.clone()), ..expected };
-    let written = transfer.run(source, progress, |bytes, position| output.write_at(bytes, position))?;
-    output.sync()?;
-    Ok(written.file.has_contents_of(file))
 }

@@ -3,11 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use streamkeeper_base::types::IS_CHECKED_BUILD;
+use streamkeeper_base::types::{IS_CHECKED_BUILD, Offset};
 use streamkeeper_runtime::backup::listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, pieces};
-use streamkeeper_storage::log::SegmentFile;
+use streamkeeper_storage::log::{BatchChecker, SegmentFile};
 
-use super::batches::BatchChecker;
 use super::manifest::{FileKind, Manifest, StoredFile};
 use super::{BackupError, Progress};
 
@@ -52,11 +51,7 @@ pub(super) fn manifest_of(
     let mut manifest = Manifest::new(number, listing);
     for Transferred { file, is_corrupt } in files {
         if is_corrupt && let Some(FileKind::Segment(segment)) = FileKind::of(&file.path) {
-            progress.warn(&format!(
-                "the broker's file logs/{} has a corrupt batch, so restoring this backup needs --give-up; stop the \
-                 broker and run `streamkeeper verify` on its data directory",
-                segment.relative_path()
-            ));
+            progress.warn(&format!("the broker's file logs/{} has a corrupt batch", segment.relative_path()));
             manifest.corrupt.insert(file.path.clone());
         }
         manifest.files.push(file);
@@ -87,7 +82,13 @@ impl Transfer {
         mut write: impl FnMut(&[u8], u64) -> Result<(), BackupError>,
     ) -> Result<Transferred, BackupError> {
         let Self { number, segment, mut stored, bytes, is_corrupt } = self;
-        let mut checker = segment.map(|segment| BatchChecker::new(segment, &stored));
+        let mut checker = segment.map(|segment| {
+            BatchChecker::new(if stored.bytes == 0 {
+                Some(segment.base_offset())
+            } else {
+                stored.end_offset.map(Offset)
+            })
+        });
         for range in pieces(stored.bytes..bytes, READ_BYTES_MAX) {
             let piece = source.read(number, range.clone())?;
             if piece.len() as u64 != range.end - range.start {
@@ -101,7 +102,7 @@ impl Transfer {
             progress.advance(range.end - range.start);
         }
         assert_eq!(stored.bytes, bytes, "the checksum covers the whole file");
-        stored.end_offset = checker.as_ref().and_then(|checker| checker.expected_offset);
+        stored.end_offset = checker.as_ref().and_then(|checker| checker.expected_offset).map(|offset| offset.0);
         let has_copied_corrupt_batch = checker.is_some_and(|checker| !checker.is_intact());
         Ok(Transferred { file: stored, is_corrupt: is_corrupt || has_copied_corrupt_batch })
     }

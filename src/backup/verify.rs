@@ -6,7 +6,7 @@ use std::io::{self, Read};
 
 use super::archive::read_archive;
 use super::directory::BackupDir;
-use super::manifest::{FileKind, Manifest, StoredFile, manifest_path, twin_path};
+use super::manifest::{FileKind, Manifest, StoredFile};
 use super::receiver::{FileSink, Receiver, read_file};
 use super::stored::StoredBackup;
 use super::{BackupError, Progress};
@@ -62,8 +62,10 @@ fn verify_directory(dir: &BackupDir, progress: &mut dyn Progress) -> Result<Veri
     }
 
     let manifests: Vec<_> = verified.intact.iter().collect();
-    let mut problems = check_manifests(dir, &manifests);
-    problems.extend(check_files(dir, &manifests, &|_| true, progress));
+    let problems = check_files(dir, &manifests, &|_| true, progress);
+    if let Err(error) = dir.mark_corrupt(&problems) {
+        progress.warn(&format!("{error}; pass --verify to the next backup, so that it does not use the corrupt files"));
+    }
     for problem in problems {
         if let Err(error) = dir.read(&problem.path)
             && error.kind() == io::ErrorKind::PermissionDenied
@@ -81,15 +83,12 @@ pub(super) struct Problem {
     /// The path below the backup directory.
     pub(super) path: String,
     text: String,
-    /// The backups that are affected. There are none if the file has an intact copy.
+    /// The backups that are affected.
     pub(super) numbers: Vec<u64>,
 }
 
 impl Problem {
     pub(super) fn consequence(&self) -> String {
-        if self.numbers.is_empty() {
-            return "its other copy is intact".to_owned();
-        }
         let numbers: Vec<_> = self.numbers.iter().map(u64::to_string).collect();
         format!("affected backups: {}", numbers.join(", "))
     }
@@ -99,27 +98,6 @@ impl fmt::Display for Problem {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.text)
     }
-}
-
-/// Checks the original and the copy of each manifest. The caller has decoded each manifest from one of these files, so
-/// a problem with the other file affects no backup.
-pub(super) fn check_manifests(dir: &BackupDir, manifests: &[&Manifest]) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for manifest in manifests {
-        let original = manifest_path(manifest.number);
-        let copy = existing_copy(dir, &original);
-        for path in copy.into_iter().chain([original]) {
-            if let Err(error) = dir.read_manifest(&path) {
-                problems.push(Problem { path, text: error.to_string(), numbers: Vec::new() });
-            }
-        }
-    }
-    problems
-}
-
-/// The path of a file's copy, if the directory has one.
-fn existing_copy(dir: &BackupDir, path: &str) -> Option<String> {
-    twin_path(path).filter(|copy| dir.has(copy))
 }
 
 /// The longest part of each file that a backup uses, by path.
@@ -133,7 +111,7 @@ pub(super) fn longest_prefixes<'a>(manifests: &[&'a Manifest]) -> BTreeMap<&'a s
     longest
 }
 
-/// Reads each selected file once, however many of the backups share it. Also reads the copy of a KV store.
+/// Reads each selected file once, however many of the backups share it.
 pub(super) fn check_files(
     dir: &BackupDir,
     manifests: &[&Manifest],
@@ -148,30 +126,13 @@ pub(super) fn check_files(
     }
 
     let mut total_bytes = 0_u64;
-    for (path, prefixes) in &mut uses {
+    for prefixes in uses.values_mut() {
         prefixes.sort_by_key(|(file, _)| file.bytes);
-        let copies = 1 + u64::from(twin_path(path).is_some());
-        let longest_bytes = prefixes.last().map_or(0, |(file, _)| file.bytes);
-        total_bytes = total_bytes.saturating_add(longest_bytes.saturating_mul(copies));
+        total_bytes = total_bytes.saturating_add(prefixes.last().map_or(0, |(file, _)| file.bytes));
     }
 
     progress.begin("verifying", Some(total_bytes));
-    let mut problems = Vec::new();
-    for (path, prefixes) in uses {
-        let in_original = check_file(dir, path, &prefixes, progress);
-        let Some(copy) = existing_copy(dir, path) else {
-            problems.extend(in_original);
-            continue;
-        };
-        let in_copy = check_file(dir, &copy, &prefixes, progress);
-        match (in_original, in_copy) {
-            (None, None) => {}
-            // One file is intact, so no backup is affected.
-            (Some(problem), None) | (None, Some(problem)) => problems.push(Problem { numbers: Vec::new(), ..problem }),
-            (Some(in_original), Some(in_copy)) => problems.extend([in_original, in_copy]),
-        }
-    }
-    problems
+    uses.into_iter().filter_map(|(path, prefixes)| check_file(dir, path, &prefixes, progress)).collect()
 }
 
 /// Compares one file with its manifests. `prefixes` has one entry for each backup that uses the file: the part that the

@@ -24,7 +24,8 @@ use crate::warn;
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one")]
 pub(crate) enum OfflineCommand {
-    /// Check a data directory or a backup for corruption and report how to recover. Does not modify the data.
+    /// Check a data directory or a backup for corruption and report how to recover. Does not modify the data, but
+    /// marks the corrupt files of a backup directory.
     Verify {
         /// The data directory, a backup directory, a backup archive, or - for an archive on stdin.
         #[arg(default_value = "./data", value_parser = path_operand())]

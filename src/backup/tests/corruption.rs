@@ -1,4 +1,4 @@
-//! Corruption in a backup directory or on the broker: how it is found, repaired and worked around.
+//! Corruption in a backup directory or on the broker: how it is found and worked around.
 
 use std::io::Read;
 
@@ -31,36 +31,43 @@ fn verify_names_the_backups_that_a_corrupt_byte_affects() {
 }
 
 #[test]
-fn next_backup_repairs_any_one_corrupt_file() {
-    let segment = format!("logs/{FIRST}");
-    for name in [&*segment, "manifests/1.json", "manifests/2.json", "states/2.lz4", "copies/2.json", "copies/1.lz4"] {
+fn corrupt_file_is_copied_again_and_no_finished_backup_changes() {
+    for (name, position) in [(&*format!("logs/{FIRST}"), 100), ("states/2.lz4", 2)] {
         let (disk, mut broker) = two_backups();
-        let before = stored(&disk);
-        flip(&disk, name, 2);
-        assert_eq!(problems(&disk).len(), 1, "{name}");
-        assert_eq!(broker.back_up(&disk, Options { keep: Some(3), ..OPTIONS }).unwrap(), 0);
-        assert!(matches!(&broker.messages[..], [only] if only.contains(name) && only.contains("has been repaired")));
-        assert_eq!(stored(&disk)[..2], before, "{name}");
+        flip(&disk, name, position);
+        let before = disk.contents();
+        // The broker's disk misreads a batch that the intact backup 1 has.
+        let mut misreading = broker.clone();
+        misreading.segments[0].1[64] ^= 1;
+        for broker in [&mut misreading, &mut broker] {
+            broker.back_up(&disk, Options { keep: Some(4), verifies: true, ..OPTIONS }).unwrap();
+            assert_eq!(broker.messages[0], format!("{DIR}/{name} is corrupt, so check the disk; affected backups: 2"));
+        }
+        let after = disk.contents();
+        assert!(before.iter().all(|(path, bytes)| after[path] == *bytes), "{name}");
+        let intact = verify(StoredBackup::Directory(open(&disk)), &mut Messages::default()).unwrap().intact;
+        assert_eq!((intact[0].number, intact.last().unwrap().number), (1, 4), "{name}");
     }
 }
 
 #[test]
-fn file_that_cannot_be_repaired_is_not_reused() {
-    let (disk, _) = two_backups();
+fn file_that_verify_has_marked_is_not_reused_although_it_is_not_due() {
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &[&"x".repeat(33 << 20)])]);
+    broker.back_up(&disk, OPTIONS).unwrap();
     flip(&disk, &format!("logs/{FIRST}"), 100);
-    let mut restored = Broker::with("b", &[(FIRST, &["one", "ten"])]);
-    restored.back_up(&disk, Options { keep: Some(3), ..OPTIONS }).unwrap();
-    assert!(restored.messages[0].ends_with("cannot be repaired; affected backups: 2"), "{:?}", restored.messages);
-    assert_eq!(problems(&disk), [format!("{DIR}/logs/{FIRST} is corrupt; affected backups: 2")]);
+    assert_eq!(problems(&disk).len(), 1);
+    assert_eq!(broker.back_up(&disk, OPTIONS).unwrap(), broker.segments[0].1.len());
+    assert_eq!(broker.back_up(&disk, OPTIONS).unwrap(), 0);
+    assert_eq!(stored(&disk).len(), 2);
+    assert!(!disk.exists(&Path::new(DIR).join("CORRUPT")).unwrap());
 }
 
 #[test]
 fn unreadable_backup_prevents_no_new_one_and_keeps_its_files_until_it_is_too_old() {
     for number in [1, 2] {
         let (disk, _) = two_backups();
-        for dir in ["manifests", "copies"] {
-            flip(&disk, &format!("{dir}/{number}.json"), 2);
-        }
+        flip(&disk, &format!("manifests/{number}.json"), 2);
         let mut broker = Broker::with("a", &[(FIRST, &["one"]), (SECOND, &["two"])]);
         let shared = |disk: &SimDisk| disk.contents().into_iter().find(|(path, _)| path.ends_with(FIRST));
         let before = shared(&disk);
@@ -137,7 +144,9 @@ fn large_directory_is_read_only_when_it_is_due_and_not_again_by_a_retry() {
     assert!(!finds_corruption(1, false, false));
     assert!(!finds_corruption(1, true, false), "a retry does not read the file again");
     assert!(finds_corruption(1, false, true), "--verify does, even if the new backup does not use the file");
-    assert!(finds_corruption(2, true, false), "so does the next week's backup");
+    assert!(finds_corruption(1, false, false), "the file is marked now");
+    assert!(!finds_corruption(1, true, false), "it was only misread");
+    assert!(finds_corruption(2, true, false), "the next week's backup reads it");
 }
 
 #[test]
@@ -150,7 +159,7 @@ fn last_backup_without_corrupt_batches_is_not_displaced() {
     }
     assert_eq!(open(&disk).numbers().unwrap(), [2, 5, 6]);
     assert!(broker.messages.last().unwrap().starts_with("backup 2 is kept too"), "{:?}", broker.messages);
-    Broker::with("c", &[(FIRST, &["repaired"])]).back_up(&disk, OPTIONS).unwrap();
+    Broker::with("c", &[(FIRST, &["one", "two"])]).back_up(&disk, OPTIONS).unwrap();
     assert_eq!(open(&disk).numbers().unwrap(), [6, 7]);
 }
 

@@ -171,6 +171,9 @@ fn segment_with_other_contents_gets_its_own_file() {
         assert_eq!(restored.back_up(&disk, OPTIONS).unwrap(), segment(values).len());
         assert_eq!(stored(&disk), [original.contents(), restored.contents()]);
         assert_eq!(restored.back_up(&disk, OPTIONS).unwrap(), 0);
+        assert_eq!(open(&disk).numbers().unwrap(), [1, 2, 3], "backup 1 has records that the broker has lost");
+        open(&disk).remove("manifests/1.json").unwrap();
+        restored.back_up(&disk, OPTIONS).unwrap();
         let files: Vec<_> = disk.contents().into_keys().filter(|path| path.contains(".log")).collect();
         assert!(matches!(&files[..], [only] if only.ends_with(".log.2")), "{files:?}");
     }
@@ -180,7 +183,7 @@ fn segment_with_other_contents_gets_its_own_file() {
 fn interrupted_backup_is_not_listed_and_harms_no_other() {
     let brokers = [
         Broker::with("a", &[(FIRST, &["one"]), (SECOND, &["deleted later"])]),
-        Broker::with("a", &[(FIRST, &["one", "two"])]),
+        Broker::with("a", &[(FIRST, &["one", "two"]), (SECOND, &["deleted later"])]),
         Broker::with(
             "a",
             &[(FIRST, &["one", "two", "six"]), ("Ej5FZ-ibEtOkVkJmFBdAAA-2/00000000000000000000.log", &["new"])],
@@ -210,10 +213,9 @@ fn interrupted_backup_is_not_listed_and_harms_no_other() {
 
 #[test]
 fn batches_are_checked_in_pieces_of_any_size() {
-    let file = streamkeeper_storage::log::SegmentFile::parse(FIRST).unwrap();
     let bytes = segment(&["one", "", "two"]);
     for size in 1..bytes.len() {
-        let mut checker = batches::BatchChecker::new(file, &manifest::StoredFile::empty(String::new()));
+        let mut checker = streamkeeper_storage::log::BatchChecker::new(Some(Offset(0)));
         bytes.chunks(size).for_each(|piece| checker.push(piece));
         assert!(checker.is_intact(), "pieces of {size}");
     }

@@ -178,13 +178,13 @@ fn full_disk_does_not_cost_the_last_intact_backup() {
 #[test]
 fn full_disk_gives_up_old_backups_if_none_is_intact() {
     let disk = SimDisk::new();
-    for letter in ["x", "y", "z"] {
-        let mut broker = Broker::with(letter, &[(FIRST, &[&letter.repeat(10_000)]), (SECOND, &["shared"])]);
-        broker.back_up(&disk, keep(3)).unwrap();
+    let value = "x".repeat(10_000);
+    for name in [FIRST, OTHER_TOPIC, OTHER_PARTITION] {
+        Broker::with("a", &[(name, &[&value]), (SECOND, &["shared"])]).back_up(&disk, keep(3)).unwrap();
     }
     disk.flip_bit(&Path::new(DIR).join(format!("logs/{SECOND}")), 30, 0).unwrap();
     disk.set_free_bytes(10_000);
-    Broker::with("w", &[(FIRST, &[&"w".repeat(10_000)])]).back_up(&disk, keep(3)).unwrap();
+    Broker::with("a", &[(FIRST, &[&value])]).back_up(&disk, keep(3)).unwrap();
     assert_eq!(numbers(&disk), [2, 3, 4]);
 }
 
@@ -310,44 +310,11 @@ fn backups_are_verified_before_one_is_deleted_for_space() {
     broker.segments[0].1[64] ^= 1;
     assert!(broker.back_up(&disk, options).is_err(), "{:?}", broker.messages);
     assert_eq!(numbers(&disk), [1, 2]);
-
-    broker.segments[0].1[64] ^= 1;
-    broker.back_up(&disk, options).unwrap();
-    assert!(broker.messages[0].ends_with("it has been repaired, but check the disk"), "{:?}", broker.messages);
-    assert_eq!(numbers(&disk), [2, 3]);
-}
-
-#[test]
-fn repair_of_a_missing_file_leaves_the_reserve_free() {
-    let disk = SimDisk::new();
-    disk.set_capacity(54_000);
-    let (mut broker, _) = back_up_fully(&disk, 1, 2);
-    open(&disk).remove(&format!("logs/{FIRST}")).unwrap();
-    disk.set_free_bytes(10_500);
-    let before = disk.contents();
-    let error = broker.back_up(&disk, keep(2)).unwrap_err().to_string();
-    assert!(error.starts_with("the backup needs 1 MiB more free space"), "{error}");
-    assert_eq!(disk.contents(), before);
-}
-
-#[test]
-fn repair_of_an_older_backup_does_not_take_the_space_of_the_new_one() {
-    let disk = SimDisk::new();
-    back_up_fully(&disk, 2, 3).1.unwrap();
-    open(&disk).remove(&format!("logs/{FIRST}")).unwrap();
-    disk.set_free_bytes(18_000);
-    let (broker, result) = back_up_fully(&disk, 1, 3);
-    result.unwrap();
-    assert!(
-        broker.messages[0].contains("cannot be repaired (it needs 1 MiB more free space)"),
-        "{:?}",
-        broker.messages
-    );
 }
 
 /// The disk has no room for a further full backup, so the oldest must be deleted first.
 #[test]
-fn one_damaged_file_does_not_stop_a_schedule_on_a_tight_disk() {
+fn damaged_file_on_a_tight_disk_costs_no_intact_backup_and_is_named_if_it_stops_the_schedule() {
     for seed in 0..seeds::sample_size(200) {
         let mut rng = Rng::from_seed(seed);
         let disk = SimDisk::new();
@@ -362,7 +329,8 @@ fn one_damaged_file_does_not_stop_a_schedule_on_a_tight_disk() {
             disk.flip_bit(Path::new(path), rng.below(bytes.len() as u64), 0).unwrap();
         }
         let (broker, result) = back_up_fully(&disk, count, count);
-        assert!(result.is_ok(), "seed {seed}, {path}: {result:?}, {:?}", broker.messages);
+        let is_named = broker.messages.iter().any(|message| message.contains(path.as_str()));
+        assert!(result.is_ok() || is_named, "seed {seed}, {path}: {result:?}, {:?}", broker.messages);
         assert!(has_intact_backup(&disk), "seed {seed}, {path}");
     }
 }
@@ -374,9 +342,7 @@ fn backup_with_an_unreadable_manifest_stays_until_a_newer_one_is_intact() {
     let mut broker = Broker::with("b", &[(FIRST, &["one"])]);
     broker.segments[0].1[64] ^= 1;
     broker.back_up(&disk, OPTIONS).unwrap();
-    for dir in ["manifests", "copies"] {
-        disk.flip_bit(&Path::new(DIR).join(format!("{dir}/1.json")), 2, 0).unwrap();
-    }
+    disk.flip_bit(&Path::new(DIR).join("manifests/1.json"), 2, 0).unwrap();
     broker.back_up(&disk, keep(1)).unwrap();
     assert_eq!(numbers(&disk), [1, 3]);
 }
@@ -391,4 +357,46 @@ fn bytes_that_a_discarded_backup_has_appended_are_freed_first() {
     open(&disk).remove("manifests/2.json").unwrap();
     grown.back_up(&disk, OPTIONS).unwrap();
     assert_eq!(stored(&disk).last(), Some(&grown.contents()));
+}
+
+#[test]
+fn last_backup_before_a_rollback_outlives_rotation_until_it_is_discarded() {
+    let newer = Broker { time_ms: 20, ..Broker::with("a", &[(FIRST, &["one", "two"]), (SECOND, &["six"])]) };
+    let restarted = Broker { run: "b", time_ms: 30, last_backup_ms: Some(25), ..newer.clone() };
+    let with_first = |values: &[&str]| vec![(FIRST, segment(values)), newer.segments[1].clone()];
+    for (sign, mut broker, is_kept) in [
+        ("none", restarted.clone(), false),
+        ("a lower LSN", Broker { segments: newer.segments[..1].to_vec(), ..restarted.clone() }, true),
+        ("an older last backup", Broker { last_backup_ms: Some(10), ..restarted.clone() }, true),
+        ("a shorter segment", Broker { segments: with_first(&["one"]), ..restarted.clone() }, true),
+        ("other records", Broker { segments: with_first(&["one", "ten"]), ..restarted.clone() }, true),
+    ] {
+        let disk = SimDisk::new();
+        newer.clone().back_up(&disk, keep(1)).unwrap();
+        for _ in 0..3 {
+            broker.back_up(&disk, keep(1)).unwrap();
+        }
+        assert_eq!(numbers(&disk), if is_kept { &[1, 4][..] } else { &[4] }, "{sign}");
+        if is_kept {
+            assert_eq!(stored(&disk)[0], newer.contents(), "{sign}");
+            assert!(broker.messages.last().unwrap().ends_with("delete /backups/manifests/1.json"), "{sign}");
+            open(&disk).remove("manifests/1.json").unwrap();
+            broker.back_up(&disk, keep(1)).unwrap();
+            assert_eq!(numbers(&disk), [5], "{sign}");
+        }
+    }
+}
+
+#[test]
+fn second_copies_of_older_versions_are_deleted_with_their_backup() {
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &["one"])]);
+    broker.back_up(&disk, OPTIONS).unwrap();
+    for name in ["copies/1.json", "copies/1.lz4"] {
+        open(&disk).write(name).unwrap();
+    }
+    for count in [2, 0] {
+        broker.back_up(&disk, OPTIONS).unwrap();
+        assert_eq!(open(&disk).list("copies").unwrap().len(), count);
+    }
 }

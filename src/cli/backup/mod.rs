@@ -276,7 +276,19 @@ fn to_directory(arguments: &BackupArguments, broker: Broker, progress: &mut Prog
     if let Err(error) = dir.remove_oldest(progress) {
         progress.warn(&format!("the backup is complete, but older ones could not be deleted: {error}"));
     }
-    printed
+    printed?;
+    check_restorable(&summary, &shell_path(destination))
+}
+
+/// Fails if the backup has copied a corrupt batch. `backups` is the backup directory, as the advice names it.
+fn check_restorable(summary: &Summary, backups: &str) -> Result<(), BackupError> {
+    if summary.manifest.corrupt.is_empty() {
+        return Ok(());
+    }
+    Err(rejected(&format!(
+        "the backup is kept, but it has corrupt batches of the broker, so restoring it needs --give-up; stop the broker, \
+         and run `streamkeeper repair DIR --from {backups}` on its data directory"
+    )))
 }
 
 /// Checks the destination. If it is a backup directory already, locks it and verifies the files that are due.
@@ -310,7 +322,7 @@ fn to_stdout(broker: Broker, progress: &mut ProgressBar) -> Result<(), BackupErr
     }
     complete(session, &summary, progress);
     let _ = writeln!(io::stderr(), "wrote a backup ({})", describe(&summary.manifest));
-    Ok(())
+    check_restorable(&summary, "BACKUPS")
 }
 
 fn complete(session: BackupSession, summary: &Summary, progress: &mut ProgressBar) {

@@ -51,7 +51,7 @@ pub(crate) fn note_retention_hold() {
 /// Verifies the backups at `path`, and fails if a file is corrupt.
 pub(crate) fn verify(backup: StoredBackup, path: &Path) -> Result<(), BackupError> {
     let advice = match backup {
-        StoredBackup::Directory(_) => "check its disk, and take a backup with --verify, which repairs what it can",
+        StoredBackup::Directory(_) => "check its disk, and take a new backup, which copies the corrupt files again",
         StoredBackup::Archive { .. } => "take a new backup",
     };
     let verified = backup::verify(backup, &mut ProgressBar::unlimited())?;

@@ -53,7 +53,7 @@ pub enum ViewError {
     Export(#[from] StoreError),
     #[error(
         "{0} is missing or has shrunk. Retention or compaction can cause that during a backup, so try again. If the same \
-         file is named again, stop the broker and run `streamkeeper verify` on its data directory"
+         file is named again, stop the broker and run `streamkeeper repair DIR --from BACKUPS` on its data directory"
     )]
     Gone(String),
     #[error("cannot read {file}: {source}{}", hint(source))]

@@ -18,6 +18,7 @@
 mod aborted;
 mod backup;
 mod batch;
+mod batch_checker;
 mod batch_reader;
 mod bounds;
 mod checkpoint;
@@ -67,6 +68,7 @@ use streamkeeper_base::types::{Offset, TopicPartition};
 
 pub use aborted::AbortedTxn;
 pub use backup::{SegmentFile, partition_dir};
+pub use batch_checker::BatchChecker;
 pub use bounds::Bounds;
 pub use checkpoint::Checkpoint;
 pub use compact::{

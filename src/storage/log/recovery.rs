@@ -408,7 +408,8 @@ impl PartitionPlan {
             warn!(
                 path = %path.display(),
                 "a batch is corrupt or has the highest possible timestamp, so this segment and later ones do not \
-                 expire by age; stop the broker and run `streamkeeper verify` on its data directory"
+                 expire by age; stop the broker and run `streamkeeper repair DIR --from BACKUPS` on its data \
+                 directory"
             );
         }
 

@@ -248,3 +248,65 @@ fn repair_without_enough_space_changes_nothing() {
     assert!(error.ends_with("it needs at least 4 MiB more free space"), "{error}");
     assert_eq!(disk.contents(), before);
 }
+
+/// Repairs the log of ten from a backup of its first `shared_end` offsets. Returns the lost offsets.
+fn run_refill(disk: &SimDisk, backup: &SimDisk, shared_end: i64) -> Result<Vec<i64>, LogError> {
+    let segments = [0, 4, 8].map(|base| {
+        let path = log_path(partition(0), base);
+        let file = SegmentFile::parse(&key_of(path.strip_prefix(ROOT).unwrap())).unwrap();
+        BackupSegment { file, path, bytes: u64::MAX }
+    });
+    let (end, shared_end) = (Offset(10), Offset(shared_end));
+    let stored = BackupLog { number: 1, segments: segments.into(), end, shared_end, is_last: true, untracked: vec![] };
+    let open = &|path: &Path| backup.open(path, crate::disk::OpenMode::Read).map(Some);
+    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
+    let Some(log) = DamagedLog::find(&disk, Path::new(ROOT), recovered(partition(0), 10, 0), &|_| {})? else {
+        return Ok(Vec::new());
+    };
+    let plan = log.plan(&[stored], false, open)?;
+    if !plan.is_empty() {
+        plan.apply(open)?;
+    }
+    Ok(plan.lost.into_iter().flat_map(|range| range.start.0..range.end.0).collect())
+}
+
+#[test]
+fn repair_from_a_backup_loses_only_what_it_names_wherever_it_crashes() {
+    for (number, (corrupt, unreadable)) in corruptions().into_iter().enumerate() {
+        for shared_end in [2, 6, 10] {
+            let expected: Vec<_> = unreadable.iter().copied().filter(|offset| *offset >= shared_end).collect();
+            let fixture = log_of_ten();
+            for changes in 1.. {
+                let disk = fixture.disk.process_kill();
+                corrupt(&disk).unwrap();
+                for dir in log_path(partition(0), 0).ancestors().skip(1).take(2).filter(|dir| disk.exists(dir).unwrap())
+                {
+                    disk.sync_dir(dir).unwrap();
+                }
+                disk.die_at_change(changes);
+                let is_done = run_refill(&disk, &fixture.disk, shared_end).is_ok();
+                for disk in [disk.process_kill(), disk.power_loss(changes, 50)] {
+                    let case = format!("corruption {number}, shared up to {shared_end}, change {changes}");
+                    assert_eq!(run_refill(&disk, &fixture.disk, shared_end).unwrap(), expected, "{case}");
+                    assert_eq!(run_salvage(&disk, &BTreeMap::new()).unwrap().0, expected, "{case}");
+                    check_salvaged_log(disk, fixture.lsn, &expected);
+                }
+                if is_done {
+                    break;
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn backup_whose_file_contradicts_the_segment_is_not_used() {
+    let fixture = log_of_ten();
+    let (disk, backup) = (fixture.disk.process_kill(), fixture.disk.process_kill());
+    let path = log_path(partition(0), 4);
+    disk.flip_bit(&path, 70, 2).unwrap();
+    let other = batch(7, &[5], 20);
+    backup.corrupt(&path, |bytes| drop(bytes.splice(bytes.len() - other.len().., other.to_vec()))).unwrap();
+    assert_eq!(run_refill(&disk, &backup, 10).unwrap(), [4]);
+    assert_eq!(run_refill(&disk, &fixture.disk, 10).unwrap(), [0; 0]);
+}

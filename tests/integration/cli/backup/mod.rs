@@ -144,6 +144,27 @@ fn each_kept_backup_restores_the_state_of_its_time() {
 }
 
 #[test]
+fn backups_of_an_older_copy_do_not_displace_the_newer_records() {
+    let host = Host::new();
+    let broker = host.launcher("data").start();
+    host.write(&broker, "orders", "one");
+    host.run("sk backup copies --keep 2");
+    assert_eq!(broker.terminate(), Some(0));
+    host.run("cp -r data older");
+    let broker = host.launcher("data").start();
+    host.write(&broker, "orders", "two");
+    host.run("sk backup copies");
+    broker.kill();
+
+    host.run("rm -r data; mv older data");
+    let _broker = host.launcher("data").start();
+    assert!(host.run("sk backup copies 2>&1").contains("the broker lacks data of backup 2"));
+    host.run("sk backup copies; sk backup copies; sk restore copies newer --number 2");
+    assert_eq!(host.run("ls copies/manifests"), "2.json\n4.json\n5.json\n");
+    assert_eq!(host.read(&host.launcher("newer").start()), "one\ntwo\n");
+}
+
+#[test]
 fn archive_is_restored_from_a_file_a_pipe_or_after_extraction() {
     let host = Host::new();
     let broker = host.launcher("data").start();

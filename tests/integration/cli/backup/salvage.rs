@@ -75,7 +75,7 @@ async fn fill_and_back_up(host: &Host) -> Process {
 }
 
 #[tokio::test]
-async fn flipped_bit_gives_an_exact_restore_or_a_named_loss_and_the_next_backup_repairs_it() {
+async fn flipped_bit_gives_an_exact_restore_or_a_named_loss_and_the_next_backup_is_intact() {
     let host = Host::new();
     let broker = fill_and_back_up(&host).await;
     let expected = records(&host, &broker);
@@ -94,6 +94,12 @@ async fn flipped_bit_gives_an_exact_restore_or_a_named_loss_and_the_next_backup_
         flip(path, bit);
         let case = format!("seed {seed}, bit {bit} of {}", path.display());
 
+        let next_backup = "rm -rf next; sk backup flipped; sk restore flipped next";
+        if path.ends_with("manifests/2.json") || path.ends_with("states/2.lz4") {
+            host.assert_fails("sk restore flipped restored --give-up", "is corrupt");
+            host.run(&format!("sk restore flipped restored --number 1; {next_backup}"));
+            continue;
+        }
         let lost = lost_offsets(&host.run("sk restore flipped restored --give-up"));
         assert!(lost.len() <= 3, "{case}: more than one batch is lost: {lost:?}");
         let restored = host.launcher("restored").start();
@@ -105,7 +111,7 @@ async fn flipped_bit_gives_an_exact_restore_or_a_named_loss_and_the_next_backup_
             loss_count += 1;
             host.assert_fails("sk restore flipped refused", "is corrupt; pass --give-up");
         }
-        host.run("sk backup flipped; sk verify flipped");
+        host.run(next_backup);
     }
     assert!((1..flips).contains(&loss_count), "{loss_count} of {flips} flips lost records");
 }
@@ -124,7 +130,13 @@ fn corrupt_batch_on_the_broker_or_in_an_archive_costs_only_that_batch() {
         let position = fs::read(&path).expect("the file is read").windows(6).position(|bytes| bytes == b"second");
         flip(&path, 8 * position.expect("the record"));
     }
-    assert!(host.run("sk backup copies 2>&1; sk backup - >marked.tar").contains("has a corrupt batch"));
+    for script in ["sk backup copies >/dev/null 2>errors", "sk backup - >marked.tar 2>errors"] {
+        let output = host.run(&format!("{script} || echo exit $?; cat errors"));
+        assert!(
+            output.starts_with("exit 1\n") && output.contains("the backup is kept, but it has corrupt"),
+            "{output}"
+        );
+    }
     assert!(host.run("sk backup --list copies").ends_with("  has corrupt batches\n"));
     assert!(!host.run("sk backup --list missing").contains("corrupt"));
     host.assert_fails("sk verify copies >/dev/null", "the corruption came from the broker");

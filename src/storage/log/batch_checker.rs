@@ -1,15 +1,15 @@
 //! Checks the record batches of a segment that arrives in pieces of any size, without buffering a batch.
 
+use streamkeeper_base::types::Offset;
 use streamkeeper_protocol::batch::BatchHeader;
-use streamkeeper_storage::log::SegmentFile;
 
-use super::manifest::StoredFile;
+use super::batch::BatchSpan;
 
 /// Checks each batch's checksum, and that its offsets continue those of the previous batch.
-pub(super) struct BatchChecker {
+pub struct BatchChecker {
     has_failed: bool,
     /// The base offset that the current batch must have, if it is known.
-    pub(super) expected_offset: Option<i64>,
+    pub expected_offset: Option<Offset>,
     /// The part of the current batch's header that has arrived.
     header_bytes: Vec<u8>,
     /// Set once the header is complete.
@@ -23,13 +23,12 @@ struct Body {
 }
 
 impl BatchChecker {
-    /// Starts checking after the `stored` part of the segment.
-    pub(super) fn new(segment: SegmentFile, stored: &StoredFile) -> Self {
-        let expected_offset = if stored.bytes == 0 { Some(segment.base_offset().0) } else { stored.end_offset };
+    /// Starts at a batch whose base offset must be `expected_offset`, if that is known.
+    pub fn new(expected_offset: Option<Offset>) -> Self {
         Self { has_failed: false, expected_offset, header_bytes: Vec::new(), body: None }
     }
 
-    pub(super) fn push(&mut self, mut bytes: &[u8]) {
+    pub fn push(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && !self.has_failed {
             let wanted = match &self.body {
                 Some(body) => body.remaining,
@@ -51,25 +50,23 @@ impl BatchChecker {
             let complete_body = self.body.take_if(|body| body.remaining == 0);
             if let Some(Body { header, crc, .. }) = complete_body {
                 self.has_failed = crc != header.crc;
-                self.expected_offset = Some(header.next_offset().0);
+                self.expected_offset = Some(header.next_offset());
                 self.header_bytes.clear();
             }
         }
     }
 
     /// Whether all batches are valid and the last one is complete.
-    pub(super) fn is_intact(&self) -> bool {
+    pub fn is_intact(&self) -> bool {
         !self.has_failed && self.header_bytes.is_empty()
     }
 
     fn parse_header(&self) -> Option<Body> {
-        let header = BatchHeader::parse(&self.header_bytes).ok()?;
-        // The checksum does not cover the base offset and the leader epoch, so check them here. Every stored batch has
-        // leader epoch 0.
-        let has_expected_offset = self.expected_offset.is_none_or(|offset| offset == header.base_offset.0);
-        if header.leader_epoch != 0 || !has_expected_offset {
+        let span = BatchSpan::parse(&self.header_bytes).ok()?;
+        if self.expected_offset.is_some_and(|offset| offset != span.base_offset) {
             return None;
         }
+        let header = BatchHeader::parse(&self.header_bytes).ok()?;
         let crc = crc32c::crc32c(self.header_bytes.get(BatchHeader::CRC_FROM..).expect("the header is complete"));
         let remaining = header.total_len().checked_sub(BatchHeader::LEN)?;
         Some(Body { header, remaining, crc })
