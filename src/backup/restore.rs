@@ -3,17 +3,20 @@
 //! The `FORMAT` file is written last, after everything else is durable and has been read back. A broker does not open a
 //! directory without it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
+use streamkeeper_base::config::Config;
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::ClusterId;
 use streamkeeper_runtime::{BackupContents, finish_restore};
 use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path};
 use streamkeeper_storage::log::partition_dir;
-use streamkeeper_storage::store::{DataDir, SledStore, StoreBuilder, exported_entries, last_backup, retention_hold};
+use streamkeeper_storage::store::{
+    DataDir, SledStore, StoreBuilder, exported_entries, kept_retention, last_backup, retention_hold,
+};
 
 use super::archive::read_archive;
 use super::directory::BackupDir;
@@ -32,6 +35,8 @@ pub struct Restored {
     pub aborted_transactions: usize,
     /// The records that were given up.
     pub losses: Vec<Loss>,
+    /// The retention settings of the backup's broker that keep more than the defaults.
+    pub retention: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,10 +119,12 @@ fn fill(
 
     let aborted_transactions = finish_restore(dir, store)?;
     retention_hold::create(&RealDisk::new(), dir.path()).map_err(BackupError::io("write to", dir.path()))?;
+    let retention = Config::default().shortened_retention(&manifest.origin.retention);
+    kept_retention::write(&RealDisk::new(), dir.path(), &retention).map_err(BackupError::io("write to", dir.path()))?;
     // Record the time of the backup, so that the backup alert fires if the restored broker is never backed up.
     let _ = last_backup::write(&RealDisk::new(), dir.path(), manifest.origin.time_ms);
     dir.finish()?;
-    Ok(Restored { manifest, aborted_transactions, losses })
+    Ok(Restored { manifest, aborted_transactions, losses, retention })
 }
 
 /// Passes the files of a backup to `receiver`. Returns its manifest.

@@ -55,7 +55,8 @@ pub(crate) enum OfflineCommand {
         #[arg(long)]
         state_only: bool,
     },
-    /// Create a data directory from a backup or a dump, or bring one topic or group back into a running broker.
+    /// Create a data directory from a backup or a dump, or bring a topic, a group or a Kafka Streams
+    /// application back into a running broker.
     #[command(override_usage = "streamkeeper restore [OPTIONS] <SOURCE> <DIR>\n       \
         streamkeeper restore [OPTIONS] <SOURCE> <--topic <TOPIC>|--group <GROUP>>")]
     Restore {
@@ -71,7 +72,7 @@ pub(crate) enum OfflineCommand {
         #[arg(long, value_name = "N")]
         number: Option<u64>,
         /// Discard the unreadable records of a corrupt backup, print their offsets, and restore everything else. With
-        /// --topic, also accept a partial topic, or records whose schema id now names another schema.
+        /// --topic or --group, also accept a partial topic or application, or records without their schemas.
         #[arg(long)]
         give_up: bool,
         /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do

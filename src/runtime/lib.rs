@@ -89,7 +89,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub use backup::{BackupContents, BackupView, StoredGroup, StoredPartition, StoredTopic, ViewError, finish_restore};
+pub use backup::{
+    BackupContents, BackupView, StoredGroup, StoredPartition, StoredSchema, StoredTopic, ViewError, finish_restore,
+};
 pub use busy::BusyTime;
 pub use calls::{AppendReply, Call};
 pub use disk_space::{DiskMonitor, default_floor_bytes};
@@ -174,6 +176,7 @@ impl LoadedRuntime {
             Arc::make_mut(&mut options.config).fit_to_volume(volume.total_bytes);
         }
 
+        backup::keep_retention(&mut options)?;
         let mut opened = recovery::loader::load(&options, Arc::clone(&disk))?;
         opened.recovered.check_for_copy(&options)?;
         opened.recovered.prepare_to_serve(&mut options)?;

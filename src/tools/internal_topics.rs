@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 use streamkeeper_client::admin::{
-    DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDescription, TopologyDescriptionStatus,
-    TopologyDetails,
+    Admin, AdminError, DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDescription,
+    TopologyDescriptionStatus, TopologyDetails,
 };
 
 use super::ToolError;
@@ -30,8 +30,13 @@ pub fn is_named_internal(topic: &str, application_id: &str) -> bool {
 }
 
 /// Whether a topic has the ending of an internal topic.
-pub fn has_internal_suffix(topic: &str) -> bool {
+fn has_internal_suffix(topic: &str) -> bool {
     INTERNAL_SUFFIX.is_match(topic)
+}
+
+/// Whether the topics of two applications could be mistaken for each other.
+pub fn are_similar(id: &str, other_id: &str) -> bool {
+    has_prefix(other_id, id) || has_prefix(id, other_id)
 }
 
 /// Whether a name starts with the application ID and a hyphen.
@@ -48,7 +53,7 @@ fn belongs_to(topic: &str, application_id: &str) -> bool {
 
 /// The real role of a topic that is named like an internal topic of an application.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Ownership {
+pub enum Ownership {
     Internal,
     /// The application reads the topic as its input.
     Input,
@@ -59,54 +64,48 @@ pub(super) enum Ownership {
 }
 
 /// What the cluster knows about the topics of an application. A name alone does not prove that a topic is internal.
-pub(super) struct Application {
+pub struct Application {
     id: String,
-    inputs: BTreeSet<String>,
+    pub inputs: BTreeSet<String>,
     /// The sink topics. Empty without a topology description.
-    outputs: BTreeSet<String>,
+    pub outputs: BTreeSet<String>,
     /// The internal topics in the topology. Empty with the classic protocol.
-    declared: Vec<String>,
+    pub declared: Vec<String>,
     /// The groups whose topics could be mistaken for this application's, because one ID is a prefix of the other. Each
     /// entry has the group's ID and the internal topics in its topology.
-    similar: Vec<(String, Vec<String>)>,
+    pub similar: Vec<(String, Vec<String>)>,
 }
 
 impl Application {
     /// Looks up an application. `details` describes its group, if that exists.
-    pub(super) async fn look_up(
-        session: &mut Session,
-        id: &str,
-        details: Option<&GroupDetails>,
-    ) -> Result<Self, ToolError> {
+    pub async fn look_up(admin: &mut Admin, id: &str, details: Option<&GroupDetails>) -> Result<Self, AdminError> {
         let mut inputs = BTreeSet::from_iter(input_topics(details));
         if details.is_some() {
             // The classic protocol has no topology that lists the inputs. Kafka Streams commits offsets only for topics
             // that it processes, so a `-changelog` topic with a committed offset is an input.
-            let offsets = session.current_offsets_of(id).await?;
+            let offsets = admin.group_offsets(id, false).await?;
             let committed = offsets.into_keys().map(|partition| partition.topic);
             inputs.extend(committed.filter(|topic| topic.ends_with("-changelog")));
         }
 
         // Only the description has global tables and sinks.
         let has_topology = details.is_some_and(|details| details.topology.is_some());
-        let description =
-            if has_topology { description_of(session, id).await? } else { TopologyDescription::default() };
+        let description = if has_topology { description_of(admin, id).await? } else { TopologyDescription::default() };
         inputs.extend(description.global_stores.into_iter().flat_map(|(source, _)| source.source_topics));
         let nodes = description.subtopologies.into_iter().flat_map(|(_, nodes)| nodes);
         let outputs = nodes.filter_map(|node| node.sink_topic).collect();
 
-        let groups = session.admin.list_groups(&ListGroupsOptions::default()).await?;
+        let groups = admin.list_groups(&ListGroupsOptions::default()).await?;
         let group_ids = groups.iter().map(|group| group.group_id.as_str());
-        let similar_ids: Vec<&str> = group_ids.filter(|other| has_prefix(other, id) || has_prefix(id, other)).collect();
-        let described =
-            session.admin.describe_groups_in_detail(&similar_ids, &DescribeGroupsOptions::default()).await?;
+        let similar_ids: Vec<&str> = group_ids.filter(|other| are_similar(id, other)).collect();
+        let described = admin.describe_groups_in_detail(&similar_ids, &DescribeGroupsOptions::default()).await?;
         // A group that cannot be described gets an empty list of topics, so `ownership` judges it by its ID alone.
         let similar = described.into_iter().map(|(other, details)| (other, of(details.ok().as_ref()))).collect();
         Ok(Self { id: id.to_owned(), inputs, outputs, declared: of(details), similar })
     }
 
     /// Decides whose topic it is. The topic must pass [`is_named_internal`].
-    pub(super) fn ownership(&self, topic: &String) -> Ownership {
+    pub fn ownership(&self, topic: &String) -> Ownership {
         if self.declared.contains(topic) {
             return Ownership::Internal;
         }
@@ -128,9 +127,9 @@ impl Application {
 }
 
 /// Returns a streams group's topology description, or an empty one if the broker returns none.
-async fn description_of(session: &mut Session, group_id: &str) -> Result<TopologyDescription, ToolError> {
+async fn description_of(admin: &mut Admin, group_id: &str) -> Result<TopologyDescription, AdminError> {
     let options = DescribeGroupsOptions { include_topology_description: true, ..Default::default() };
-    let described = session.admin.describe_groups_in_detail(&[group_id], &options).await?;
+    let described = admin.describe_groups_in_detail(&[group_id], &options).await?;
     let details = described.into_values().next().transpose()?;
     match details.map(|details| details.topology_description) {
         Some(TopologyDescriptionStatus::Available(description)) => Ok(description),

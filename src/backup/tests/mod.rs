@@ -87,6 +87,7 @@ impl Broker {
                 run: self.run.to_owned(),
                 writer: "1".to_owned(),
                 oldest_reader: 2,
+                retention: [].into(),
             },
             state_bytes: STATE.len() as u64,
             state_crc32c: crc32c::crc32c(if self.damages_state { b"stale" } else { STATE }),

@@ -49,16 +49,18 @@ impl BrokerSettings {
         self.check_limit("offset.metadata.max.bytes", longest.unwrap_or(0), &item)
     }
 
-    pub(super) async fn check_records(&self, admin: &mut Admin, survey: &Survey) -> Result<(), BackupError> {
-        if survey.is_complete() {
+    pub(super) async fn check_records(&self, admin: &mut Admin, surveys: &[&Survey]) -> Result<(), BackupError> {
+        let mut bytes = 0;
+        for survey in surveys.iter().filter(|survey| !survey.is_complete()) {
+            let request_bytes = survey.largest_batch_bytes + REQUEST_OVERHEAD_BYTES;
+            self.check_limit("socket.request.max.bytes", request_bytes, "the largest batch")?;
+            let partition_count = survey.partitions.values().filter(|it| it.written < it.count).count() as u64;
+            let unwritten = survey.unwritten_bytes;
+            bytes += unwritten + unwritten / GROWTH_DIVISOR + partition_count * PARTITION_OVERHEAD_BYTES;
+        }
+        if bytes == 0 {
             return Ok(());
         }
-        let request_bytes = survey.largest_batch_bytes + REQUEST_OVERHEAD_BYTES;
-        self.check_limit("socket.request.max.bytes", request_bytes, "the largest batch")?;
-
-        let partition_count = survey.partitions.values().filter(|it| it.written < it.count).count() as u64;
-        let bytes = survey.unwritten_bytes;
-        let bytes = bytes + bytes / GROWTH_DIVISOR + partition_count * PARTITION_OVERHEAD_BYTES;
         let dirs = admin.send_to_any(&message!(DescribeLogDirsRequest { topics: Some(Vec::new()) })).await?.results;
         let sizes = dirs.first().map(|dir| [dir.total_bytes, dir.usable_bytes].map(u64::try_from));
         if self.0.is_empty() || sizes.is_none() {

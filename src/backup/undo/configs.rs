@@ -5,12 +5,13 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::clock::Clock;
-use streamkeeper_base::config::{NewTopic, RETENTION_HOLD};
+use streamkeeper_base::config::{NewTopic, RETENTION_HOLD, TOPIC_KEYS, keeps_more};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, ConfigResourceType, all};
 use streamkeeper_runtime::StoredTopic;
 use streamkeeper_storage::store::retention_hold;
 
+use super::Backup;
 use super::survey::Survey;
 use crate::BackupError;
 
@@ -36,6 +37,8 @@ const SOURCE_TOPIC: i8 = 1;
 pub(super) struct ConfigPlan {
     /// The topic's own configs in the backup.
     stored: Configs,
+    /// The retention that the topic had from its broker's defaults, where this broker's defaults may keep less.
+    pub(super) kept: Configs,
     /// The own configs of the broker's topic.
     present: Configs,
     /// The values that will apply. A broker default is unknown if the broker's topic overrides it.
@@ -46,7 +49,7 @@ impl ConfigPlan {
     /// If the topic does not exist, this also has the broker validate its creation.
     pub(super) async fn read(
         admin: &mut Admin,
-        topic: &StoredTopic,
+        (backup, topic): (&Backup, &StoredTopic),
         name: &str,
         exists: bool,
     ) -> Result<Self, BackupError> {
@@ -57,8 +60,17 @@ impl ConfigPlan {
         } else {
             (Configs::new(), admin.validate_topic(&new_topic(topic, name, stored.clone())).await?)
         };
-        effective.extend(stored.clone());
-        Ok(Self { stored, present, effective })
+        let mut kept = Configs::new();
+        for key in TOPIC_KEYS.iter().filter(|key| !stored.contains_key(key.name)) {
+            if let Some((setting, value)) =
+                key.synonym.and_then(|it| backup.manifest.origin.retention.get_key_value(it))
+                && effective.get(key.name).is_none_or(|default| keeps_more(setting, value, default))
+            {
+                kept.insert(key.name.to_owned(), value.clone());
+            }
+        }
+        effective.extend(stored.clone().into_iter().chain(kept.clone()));
+        Ok(Self { stored, kept, present, effective })
     }
 
     pub(super) fn is_unfinished(&self) -> bool {
@@ -68,7 +80,8 @@ impl ConfigPlan {
     /// Describes each config in which the broker's topic differs from the backup.
     pub(super) fn differences(&self) -> impl Iterator<Item = String> {
         let only_stored = self.stored.keys().filter(|key| !self.present.contains_key(*key));
-        let keys = self.present.keys().filter(|key| *key != RETENTION_HOLD.name).chain(only_stored);
+        let is_added = |key: &str| key == RETENTION_HOLD.name || self.kept.get(key) == self.present.get(key);
+        let keys = self.present.keys().filter(move |key| !is_added(key)).chain(only_stored);
         keys.filter_map(|key| {
             let [present, stored] = [&self.present, &self.stored].map(|it| it.get(key).map_or("not set", |it| it));
             (present != stored).then(|| format!("{key} ({present} on the broker, {stored} in the backup)"))
@@ -86,9 +99,10 @@ impl ConfigPlan {
         configs
     }
 
-    /// The backup's configs, with a retention hold if the records need one now.
+    /// The backup's configs and retention, with a retention hold if the records need one now.
     pub(super) fn lasting(&self, survey: &Survey) -> Configs {
         let mut configs = self.stored.clone();
+        configs.extend(self.kept.clone());
         let now = Clock::system().wall();
         let age_ms = survey.oldest_timestamp.map(|oldest| now.0.saturating_sub(oldest.0) + EXPIRY_MARGIN_MS);
         let bytes = survey.partitions.values().map(|partition| partition.bytes.cast_signed()).max();
@@ -106,9 +120,10 @@ impl ConfigPlan {
         (deletes && limit >= 0).then_some(limit)
     }
 
-    /// Whether the broker's default makes the topic compacted. The backup does not record the defaults of its broker.
-    pub(super) fn is_compacted_by_default(&self) -> bool {
-        !self.stored.contains_key(CLEANUP_POLICY)
+    /// Whether the broker's default makes the topic compacted, and the backup does not record the defaults of its broker.
+    pub(super) fn is_compacted_by_default(&self, backup: &Backup) -> bool {
+        backup.manifest.origin.retention.is_empty()
+            && !self.stored.contains_key(CLEANUP_POLICY)
             && self.effective.get(CLEANUP_POLICY).is_some_and(|policy| policy.contains("compact"))
     }
 }
@@ -135,6 +150,10 @@ async fn own_and_inherited(admin: &mut Admin, name: &str) -> Result<(Configs, Co
     let described = all(admin.describe_configs(ConfigResourceType::Topic, &[name.to_owned()]).await?)?;
     let (mut own, mut inherited) = (Configs::new(), Configs::new());
     for entry in described.into_values().flatten() {
+        // The temporary configs hide this default. Unlike the others, it has no synonyms in other units.
+        if let Some(default) = entry.synonyms.iter().find(|synonym| &*synonym.name == "log.cleanup.policy") {
+            inherited.insert(CLEANUP_POLICY.to_owned(), default.value.clone().unwrap_or_default().to_string());
+        }
         let configs = if entry.config_source == SOURCE_TOPIC { &mut own } else { &mut inherited };
         configs.insert(entry.name.to_string(), entry.value.unwrap_or_default().to_string());
     }

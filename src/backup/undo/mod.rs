@@ -1,20 +1,22 @@
-//! `restore --topic` and `restore --group`: bring one topic or one group's offsets back into a running broker.
+//! `restore --topic` and `restore --group`: bring one topic, or groups with their applications' state, back into a running broker.
 //!
 //! The command is an ordinary client. A producer cannot choose offsets, so a restored topic's records are numbered from 0
 //! without gaps, and committed offsets are translated. The command plans and checks before its first write, and reads
 //! the result back. An interrupted command continues when it is run again.
 
+mod application;
 mod batches;
 mod capacity;
 mod compare;
 mod configs;
+mod groups;
 mod offsets;
 mod records;
 mod schemas;
 mod survey;
 mod topic;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 
@@ -22,7 +24,7 @@ use streamkeeper_base::config::did_you_mean;
 use streamkeeper_base::signals::until_signal;
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_base::types::printable::printable;
-use streamkeeper_client::admin::{Admin, AdminError, Isolation, TopicDescription, TopicPartition};
+use streamkeeper_client::admin::{AclOperation, Admin, AdminError, Isolation, TopicDescription, TopicPartition};
 use streamkeeper_client::records::earliest_and_latest_offsets;
 use streamkeeper_runtime::{BackupContents, StoredTopic};
 use streamkeeper_storage::disk::shell_path;
@@ -32,20 +34,16 @@ use streamkeeper_tools::internal_topics::is_named_internal;
 use crate::console::{ProgressBar, print_text};
 use crate::{BackupDir, BackupError, CommittedRecords, Manifest, Progress, RestoreOptions, rejected};
 
-const RESTORE_WHOLE_APPLICATION: &str = "Restoring only a part of an application can make its results wrong. To roll it \
-    back, delete and restore all its internal topics, and restore its group with --group, all from the same backup. \
-    Only then delete its state.dir, which may hold the last copy of the current state. The input since the backup must \
-    still exist, and is processed again";
-
 /// The log start offset and the log end offset of each partition of a topic.
 type Logs = BTreeMap<i32, Range<i64>>;
 
 /// The options of `restore` with the same names. `new_name` is `--as`.
 pub struct Options<'a> {
     pub topic: Option<&'a str>,
-    pub group: Option<&'a str>,
+    pub groups: &'a [String],
     pub new_name: Option<&'a str>,
     pub schema_registry: Option<&'a str>,
+    pub bootstrap_server: Option<&'a str>,
     pub command_config: Option<&'a str>,
     pub dry_run: bool,
 }
@@ -59,29 +57,40 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// Opens a backup that has this topic, or offsets of this group.
+    /// Opens a backup that has this topic, and offsets of these groups.
     pub fn open(
         path: &Path,
         options: RestoreOptions,
         topic: Option<&str>,
-        group: Option<&str>,
+        groups: &[String],
     ) -> Result<Self, BackupError> {
         let dir = BackupDir::open(path)?;
         let manifest = dir.select(options.number, &mut ProgressBar::unlimited())?;
+        let is_selected = |group_id: &str| groups.iter().any(|id| id == group_id);
         let filter = |group_id: &str, name: &str| {
-            group.is_none_or(|group| group == group_id) && topic.is_none_or(|topic| topic == name)
+            (groups.is_empty() || is_selected(group_id)) && topic.is_none_or(|topic| topic == name)
         };
-        let contents = dir.contents(&manifest, &filter, &mut ProgressBar::unlimited())?;
-        let has_offsets = |id: &str| contents.groups.get(id).is_some_and(|group| !group.offsets.is_empty());
-        let missing = match (topic, group) {
+        let mut contents = dir.contents(&manifest, &filter, &mut ProgressBar::unlimited())?;
+        let is_internal = |name: &str| groups.iter().any(|id| is_named_internal(name, id));
+        if topic.is_none() {
+            // The topics of an application come back with the offsets of other groups.
+            let selected = contents.groups.into_iter().filter(|(id, _)| is_selected(id));
+            let inputs: BTreeSet<_> = selected.flat_map(|(_, group)| group.partition_counts.into_keys()).collect();
+            let filter = |_: &str, name: &str| is_internal(name) || inputs.contains(name);
+            contents = dir.contents(&manifest, &filter, &mut ProgressBar::unlimited())?;
+        }
+
+        let lacks_offsets =
+            |id: &&String| contents.groups.get(id.as_str()).is_none_or(|group| group.offsets.is_empty());
+        let missing = match (topic, groups.iter().find(lacks_offsets)) {
             (Some(name), _) if !contents.topics.contains_key(name) => {
                 format!("topic {name}{}", did_you_mean(name, contents.topics.keys().map(|name| &**name)))
             }
-            (Some(name), Some(id)) if !has_offsets(id) => format!("offsets of group {id} in topic {name}"),
-            (None, Some(id)) if !has_offsets(id) => {
+            (Some(name), Some(id)) => format!("offsets of group {id} in topic {name}"),
+            (None, Some(id)) => {
                 format!("offsets of group {id}{}", did_you_mean(id, contents.groups.keys().map(|id| &**id)))
             }
-            _ => return Ok(Self { dir, manifest, contents, gives_up: options.gives_up }),
+            (_, None) => return Ok(Self { dir, manifest, contents, gives_up: options.gives_up }),
         };
         Err(rejected(&format!(
             "backup {} has no {missing}; look for an older backup with `streamkeeper backup --list {} --number N`, and \
@@ -92,18 +101,20 @@ impl Backup {
     }
 
     pub async fn restore(&self, admin: &mut Admin, options: &Options<'_>) -> Result<(), BackupError> {
-        match (options.group, options.topic.and_then(|name| self.contents.topics.get(name))) {
-            (Some(group), _) => offsets::restore_group(admin, self, group, options).await,
-            (None, Some(topic)) => topic::restore(admin, self, topic, options).await,
-            (None, None) => Err(rejected(&"restoring into a running broker needs --topic or --group")),
+        match (options.groups, options.topic.and_then(|name| self.contents.topics.get(name))) {
+            ([_, ..], _) => Box::pin(groups::restore(admin, self, options)).await,
+            ([], Some(topic)) => Box::pin(topic::restore(admin, self, topic, options)).await,
+            ([], None) => Err(rejected(&"restoring into a running broker needs --topic or --group")),
         }
     }
 
-    /// Warns if the group appears to have state that must match its offsets. It judges by topic names.
-    fn warn_if_streams_application(&self, id: &str) {
-        if self.contents.topics.keys().any(|topic| is_named_internal(topic, id)) {
-            warn(&format!("group {id} appears to be a Kafka Streams application. {RESTORE_WHOLE_APPLICATION}"));
+    /// Fails with a problem that would make the result inexact. With `--give-up`, only warns.
+    fn tolerate(&self, problem: &str) -> Result<(), BackupError> {
+        if !self.gives_up {
+            return Err(rejected(&format!("{problem}. To accept that result, pass --give-up")));
         }
+        warn(problem);
+        Ok(())
     }
 
     fn records<'a>(&'a self, topic: &'a StoredTopic, partition: i32) -> CommittedRecords<'a> {
@@ -127,6 +138,16 @@ async fn logs_of(admin: &mut Admin, topic: Option<&TopicDescription>) -> Result<
     let partitions: Vec<_> = topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)).collect();
     let [starts, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;
     Ok(starts.into_iter().zip(ends.into_values()).map(|((it, start), end)| (it.partition, start..end)).collect_map())
+}
+
+/// Fails unless the client has these permissions. The broker reports them only for a topic that exists.
+async fn check_permissions(admin: &mut Admin, name: &str, needed: &[AclOperation]) -> Result<(), BackupError> {
+    for operation in needed {
+        if !admin.forbidden_topics(&BTreeSet::from([name]), *operation).await.is_empty() {
+            return Err(rejected(&format!("the client lacks the permission {operation:?} on topic {name}")));
+        }
+    }
+    Ok(())
 }
 
 /// Marks an error that came before the first write.

@@ -8,7 +8,7 @@ use streamkeeper_runtime::{StoredGroup, StoredTopic};
 use super::capacity::BrokerSettings;
 use super::compare::compare;
 use super::survey::Survey;
-use super::{Backup, Options, describe_topic, logs_of, print_line, unchanged, warn, writing};
+use super::{Backup, Options, describe_topic, logs_of, print_line, warn};
 use crate::{BackupError, rejected};
 
 pub(super) struct GroupPlan {
@@ -17,27 +17,8 @@ pub(super) struct GroupPlan {
     pub(super) current: Offsets,
 }
 
-/// `restore --group`.
-pub(super) async fn restore_group(
-    admin: &mut Admin,
-    backup: &Backup,
-    id: &str,
-    options: &Options<'_>,
-) -> Result<(), BackupError> {
-    let plan = plan_group(admin, backup, id, options.topic).await.map_err(unchanged)?;
-    backup.warn_if_streams_application(id);
-    if !options.dry_run {
-        let state = format!(
-            "Some offsets of group {id} may have changed. To finish, remove the cause and run the command again with \
-             --number {}",
-            backup.manifest.number
-        );
-        writing(&state, Box::pin(async { Ok(plan.change.apply(admin).await?) })).await?;
-    }
-    plan.print(options.dry_run)
-}
-
-async fn plan_group(
+/// Plans the offsets of a group in the topics that the broker has, or `only` in one.
+pub(super) async fn plan_group(
     admin: &mut Admin,
     backup: &Backup,
     id: &str,
@@ -59,19 +40,18 @@ async fn plan_group(
     if plan.change.set.is_empty() {
         return Err(rejected(&format!("no offsets of group {id} apply to the broker's topics")));
     }
-    let broker = BrokerSettings::read(admin).await?;
-    broker.check_offsets(&plan.change)?;
-    plan.change.check(admin).await?;
     Ok(plan)
 }
 
-/// Plans the offsets of all groups in a topic that is to be restored.
+/// Plans the offsets of all groups in a topic that is to be restored, except for those that are restored as a whole.
 pub(super) async fn plan_in_topic(
     admin: &mut Admin,
     (backup, topic, survey): (&Backup, &StoredTopic, &Survey),
+    options: &Options<'_>,
 ) -> Result<Vec<GroupPlan>, BackupError> {
     let mut plans = Vec::new();
-    for (id, group) in backup.contents.groups.iter().filter(|(_, group)| !group.offsets.is_empty()) {
+    let groups = backup.contents.groups.iter().filter(|(_, group)| group.partition_counts.contains_key(&topic.name));
+    for (id, group) in groups.filter(|(id, _)| !options.groups.iter().any(|selected| selected == &***id)) {
         let mut plan = GroupPlan::new(admin, id, group).await?;
         plan.add_topic(group, topic, |index, offset| survey.new_offset(index, offset));
         plans.push(plan);
@@ -80,7 +60,7 @@ pub(super) async fn plan_in_topic(
 }
 
 impl GroupPlan {
-    async fn new(admin: &mut Admin, id: &str, group: &StoredGroup) -> Result<Self, BackupError> {
+    pub(super) async fn new(admin: &mut Admin, id: &str, group: &StoredGroup) -> Result<Self, BackupError> {
         let is_share_group = group.is_share_group;
         let change = OffsetChange { group_id: id.to_owned(), is_share_group, ..OffsetChange::default() };
         Ok(Self { change, current: admin.group_offsets(id, is_share_group).await? })
@@ -129,7 +109,12 @@ impl GroupPlan {
     }
 
     /// Each offset keeps its metadata, where Kafka Streams stores its stream time.
-    fn add_topic(&mut self, group: &StoredGroup, topic: &StoredTopic, new_offset: impl Fn(i32, i64) -> Option<i64>) {
+    pub(super) fn add_topic(
+        &mut self,
+        group: &StoredGroup,
+        topic: &StoredTopic,
+        new_offset: impl Fn(i32, i64) -> Option<i64>,
+    ) {
         let OffsetChange { set, delete, .. } = &mut self.change;
         let of_topic = (topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX);
         for ((name, index), (offset, metadata)) in group.offsets.range(of_topic) {
@@ -138,6 +123,17 @@ impl GroupPlan {
             set.insert(TopicPartition::new(&**name, *index), committed);
         }
         delete.extend(self.current.keys().filter(|it| *it.topic == *topic.name && !set.contains_key(it)).cloned());
+    }
+
+    /// Leaves out the broker's offsets in a topic that is to be deleted, because they go with it.
+    pub(super) fn forget_topic(&mut self, name: &str) {
+        self.current.retain(|partition, _| partition.topic != name);
+        self.change.delete.retain(|partition| partition.topic != name);
+    }
+
+    pub(super) async fn check(&self, admin: &mut Admin, broker: &BrokerSettings) -> Result<(), BackupError> {
+        broker.check_offsets(&self.change)?;
+        Ok(self.change.check(admin).await?)
     }
 
     pub(super) fn print(&self, is_dry_run: bool) -> Result<(), BackupError> {

@@ -137,7 +137,7 @@ fn schemas_of(contents: &BackupContents, topic: &str, record: &Record) -> impl I
             let header = record.headers.iter().rfind(|(key, _)| key == name).and_then(|(_, value)| value.as_deref());
             let (key, _) = wire::split(data, header)?;
             let schema = contents.schema(key)?;
-            let is_of_topic = || schema.versions.iter().any(|(subject, _)| subject.starts_with(topic));
+            let is_of_topic = || schema.versions.keys().any(|(subject, _)| subject.starts_with(topic));
             (!wire::may_be_long(data.len(), header) || is_of_topic()).then_some(key)
         },
     )

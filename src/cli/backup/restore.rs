@@ -23,6 +23,9 @@ pub(crate) fn restore(backup: StoredBackup, options: RestoreOptions, dir: &Path)
     let number = restored.manifest.number;
     let description = describe(&restored.manifest);
     print_text(format_args!("restored backup {number} ({description}) to {}{aborted}\n", dir.display()))?;
+    for (name, value) in &restored.retention {
+        print_text(format_args!("kept {name}={}, which applies unless the broker sets it\n", printable(value)))?;
+    }
     note_retention_hold();
     if volume(dir).is_ok_and(|volume| volume.usable_bytes < 2 * default_floor_bytes(volume.total_bytes)) {
         ProgressBar::unlimited().warn(

@@ -15,16 +15,16 @@ use crate::values::parse_timeout;
 #[command(next_help_heading = "Restoring into a running broker")]
 #[command(group = ArgGroup::new("part").multiple(true))]
 pub(crate) struct UndoArguments {
-    /// Bring back this topic with its configs, its records and the offsets that groups had committed in it.
+    /// Bring back this topic with its configs, its records, their schemas and the offsets that groups had committed in it.
     #[arg(short, long, group = "part")]
     topic: Option<String>,
     /// Give the topic this name, and leave the groups unchanged.
     #[arg(long = "as", value_name = "NAME", requires = "topic", conflicts_with_all = ["group", "dir"])]
     new_name: Option<String>,
-    /// Set this group's offsets to those in the backup. With --topic, set only those in that topic, and restore no
-    /// records.
+    /// Set this group's offsets to those in the backup. A Kafka Streams application also gets its internal topics
+    /// replaced, and its deleted inputs back. Can be repeated. With --topic, set only the offsets in that topic.
     #[arg(short, long, group = "part")]
-    group: Option<String>,
+    group: Vec<String>,
     /// The running broker [default: 127.0.0.1:9092].
     #[arg(short, long, value_name = "HOST:PORT", requires = "part", conflicts_with = "dir")]
     bootstrap_server: Option<String>,
@@ -34,8 +34,8 @@ pub(crate) struct UndoArguments {
     /// Timeout for each operation, such as 500ms or 2m. A number without a unit is in milliseconds [default: 30s].
     #[arg(long, value_name = "DURATION", value_parser = parse_timeout, requires = "part", conflicts_with = "dir")]
     timeout: Option<Duration>,
-    /// Look for the records' schemas in this registry [default: the broker's own].
-    #[arg(long, value_name = "URL", requires = "topic", conflicts_with_all = ["group", "dir"])]
+    /// Restore the records' schemas into this registry [default: the broker's own].
+    #[arg(long, value_name = "URL", requires = "part", conflicts_with = "dir")]
     schema_registry: Option<String>,
     /// Run the checks and print the plan, but change nothing.
     #[arg(long, requires = "part", conflicts_with = "dir")]
@@ -49,8 +49,8 @@ pub(crate) fn undo(path: &Path, options: RestoreOptions, arguments: &UndoArgumen
         ));
     }
     let topic = arguments.topic.as_deref();
-    let group = arguments.group.as_deref();
-    let backup = Backup::open(path, options, topic, group)?;
+    let groups = &arguments.group;
+    let backup = Backup::open(path, options, topic, groups)?;
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| rejected(&error))?;
     runtime.block_on(async {
@@ -63,7 +63,8 @@ pub(crate) fn undo(path: &Path, options: RestoreOptions, arguments: &UndoArgumen
         let mut admin = connected.map_err(|error| rejected(&error))?;
         let options = Options {
             topic,
-            group,
+            groups,
+            bootstrap_server: arguments.bootstrap_server.as_deref(),
             new_name: arguments.new_name.as_deref(),
             schema_registry: arguments.schema_registry.as_deref(),
             command_config: arguments.command_config.as_deref(),

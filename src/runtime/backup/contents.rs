@@ -5,9 +5,13 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use streamkeeper_base::config::RESTORE_UNFINISHED;
 use streamkeeper_base::types::{CollectMap, GroupId, Offset, ProducerId, TopicId, TopicName, TopicPartition};
 use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_state::registry::{self, Contract, content_guid};
+use streamkeeper_state::coordinator::streams::records::{
+    StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
+};
+use streamkeeper_state::registry::{self, SchemaValue};
 use streamkeeper_state::{coordinator, metadata, partitions, share_partitions};
 use streamkeeper_storage::disk::Disk;
 use streamkeeper_storage::log::{LogError, RecoveredOffsets, SalvageSummary, salvage};
@@ -29,16 +33,30 @@ pub struct BackupContents {
     names: BTreeMap<TopicId, TopicName>,
     /// The groups that have offsets.
     pub groups: BTreeMap<GroupId, StoredGroup>,
+    /// The topologies of the streams groups.
+    pub topologies: BTreeMap<GroupId, StoredTopology>,
+    /// The groups that were being restored during the backup.
+    pub unfinished_groups: BTreeSet<GroupId>,
     schemas: BTreeMap<i32, StoredSchema>,
     schema_ids: BTreeMap<Uuid, i32>,
 }
 
 #[derive(Default)]
 pub struct StoredSchema {
-    text_digest: Uuid,
-    referenced_ids: Vec<i32>,
-    /// The subjects that have the schema, each with the version number.
-    pub versions: Vec<(registry::Subject, i32)>,
+    pub id: i32,
+    pub value: Arc<SchemaValue>,
+    /// The subjects and version numbers that have the schema, and whether each is soft-deleted.
+    pub versions: BTreeMap<(String, i32), bool>,
+}
+
+#[derive(Default)]
+pub struct StoredTopology {
+    /// The source topics, including those of global stores.
+    pub inputs: BTreeSet<String>,
+    /// The sink topics. Empty without a topology description.
+    pub outputs: BTreeSet<String>,
+    /// The repartition and changelog topics. A source topic can be a changelog too.
+    pub internal: BTreeSet<String>,
 }
 
 pub struct StoredTopic {
@@ -81,14 +99,26 @@ impl BackupContents {
                 self.topics.insert(name, topic);
             }
             Record::Registry(registry::Record::Schema { id, value: Some(value) }) => {
-                let schema = self.schemas.entry(id).or_default();
-                schema.text_digest = text_digest(&value.text);
-                schema.referenced_ids = value.references.iter().map(|reference| reference.id).collect();
                 let guids = value.parsed_imported_guid().into_iter().chain([value.content_guid()]);
                 self.schema_ids.extend(guids.map(|guid| (guid, id)));
+                let schema = self.schemas.entry(id).or_default();
+                (schema.id, schema.value) = (id, value);
             }
             Record::Registry(registry::Record::SubjectVersion { subject, version, value: Some(value) }) => {
-                self.schemas.entry(value.id).or_default().versions.push((subject, version));
+                self.schemas
+                    .entry(value.id)
+                    .or_default()
+                    .versions
+                    .insert((subject.to_string(), version), value.deleted);
+            }
+            Record::Metadata(metadata::Record::GroupConfig { group, value: Some(value) }) => {
+                self.unfinished_groups.extend(value.configs.contains_key(RESTORE_UNFINISHED.name).then_some(group));
+            }
+            Record::Coordinator(coordinator::Record::StreamsGroupTopology { group, value: Some(value) }) => {
+                self.topologies.entry(group).or_default().add(&value);
+            }
+            Record::Coordinator(coordinator::Record::StreamsGroupTopologyDescription { group, value: Some(value) }) => {
+                self.topologies.entry(group).or_default().add_description(value);
             }
             Record::Partitions(record) => self.load_partition(record),
             Record::Coordinator(coordinator::Record::OffsetCommit { group, topic, partition, value: Some(value) }) => {
@@ -120,15 +150,15 @@ impl BackupContents {
 
     /// Whether `schema` has this text, and refers to each of the `dependencies`, directly or not.
     pub fn is_same_schema(&self, schema: &StoredSchema, text: &str, dependencies: &[String]) -> bool {
-        let (mut visited, mut digests) = (BTreeSet::new(), BTreeSet::new());
-        let mut pending = schema.referenced_ids.clone();
-        while let Some(id) = pending.pop() {
-            if let Some(referenced) = self.schemas.get(&id).filter(|_| visited.insert(id)) {
-                digests.insert(referenced.text_digest);
-                pending.extend(&referenced.referenced_ids);
+        let (mut visited, mut texts) = (BTreeSet::new(), BTreeSet::new());
+        let mut pending: Vec<_> = schema.value.references.iter().collect();
+        while let Some(reference) = pending.pop() {
+            if let Some(referenced) = self.schemas.get(&reference.id).filter(|_| visited.insert(reference.id)) {
+                texts.insert(&referenced.value.text);
+                pending.extend(&referenced.value.references);
             }
         }
-        schema.text_digest == text_digest(text) && dependencies.iter().all(|text| digests.contains(&text_digest(text)))
+        schema.value.text == text && dependencies.iter().all(|text| texts.contains(text))
     }
 
     fn add_offset(
@@ -200,8 +230,20 @@ impl BackupContents {
     }
 }
 
-fn text_digest(text: &str) -> Uuid {
-    content_guid(text, &[], &Contract::default())
+impl StoredTopology {
+    fn add(&mut self, topology: &StreamsGroupTopologyValue) {
+        for subtopology in &topology.subtopologies {
+            self.inputs.extend(subtopology.sources().map(ToString::to_string));
+            let internal = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
+            self.internal.extend(internal.map(|topic| topic.name.to_string()));
+        }
+    }
+
+    fn add_description(&mut self, description: StreamsGroupTopologyDescriptionValue) {
+        self.inputs.extend(description.global_stores.into_iter().flat_map(|store| store.source.source_topics));
+        let nodes = description.subtopologies.into_iter().flat_map(|subtopology| subtopology.nodes);
+        self.outputs.extend(nodes.filter_map(|node| node.sink_topic));
+    }
 }
 
 impl StoredPartition {

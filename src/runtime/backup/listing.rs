@@ -1,5 +1,6 @@
 //! What the broker's backup routes and their client share: the route, the size limits and the list of files.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
@@ -63,6 +64,9 @@ pub struct Origin {
     pub writer: String,
     /// The lowest data format that a build must support to read the keys and values.
     pub oldest_reader: u32,
+    /// The broker's retention settings in effect, by name. Empty before version 0.5.0.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub retention: BTreeMap<String, String>,
 }
 
 impl Origin {
@@ -74,6 +78,7 @@ impl Origin {
             run: format!("{:016x}", view.run()),
             writer: env!("CARGO_PKG_VERSION").to_owned(),
             oldest_reader: OLDEST_RECORD_READER,
+            retention: view.retention.clone(),
         }
     }
 }

@@ -18,6 +18,7 @@ pub mod listing;
 mod restore;
 mod status;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
@@ -29,9 +30,9 @@ use streamkeeper_storage::store::{ExportedStore, StoreError};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub use contents::{BackupContents, StoredGroup, StoredPartition, StoredTopic};
+pub use contents::{BackupContents, StoredGroup, StoredPartition, StoredSchema, StoredTopic};
 pub use restore::finish_restore;
-pub(super) use restore::resume_retention_hold;
+pub(super) use restore::{keep_retention, resume_retention_hold};
 
 use self::status::{Attempt, BackupStatus};
 use super::checkpoint::Work;
@@ -147,6 +148,7 @@ pub struct BackupView {
     pub segments: Segments,
     /// All topics, including those without segments.
     pub(crate) topic_ids: Vec<TopicId>,
+    retention: BTreeMap<String, String>,
     logs: Arc<Logs>,
     backups: Arc<Backups>,
     attempt: Attempt,
@@ -172,7 +174,19 @@ impl Handle {
 
         let cluster_id = self.image().cluster_id.clone();
         let topic_ids = self.image().topics.values().map(|topic| topic.id).collect();
-        Ok(BackupView { cluster_id, time, state: state?, segments, topic_ids, logs, backups, attempt, _hold: hold })
+        let retention = self.config().with_dynamic(&self.image().broker_configs).retention();
+        Ok(BackupView {
+            cluster_id,
+            time,
+            state: state?,
+            segments,
+            topic_ids,
+            retention,
+            logs,
+            backups,
+            attempt,
+            _hold: hold,
+        })
     }
 }
 

@@ -1,13 +1,15 @@
 //! The last steps of restoring a backup: making the data safe for clients that have outlived the original broker, and
-//! holding retention at startup.
+//! keeping and holding retention at startup.
 
+use std::io;
 use std::sync::Arc;
 
+use streamkeeper_base::config::Config;
 use streamkeeper_base::types::{Rng, TimestampMs};
 use streamkeeper_state::transactions;
 use streamkeeper_storage::disk::{DescriptorBudget, Disk, RealDisk};
 use streamkeeper_storage::journal::Journal;
-use streamkeeper_storage::store::{DataDir, SledStore, retention_hold};
+use streamkeeper_storage::store::{DataDir, SledStore, StoreError, kept_retention, retention_hold};
 
 use crate::engine::Identity;
 use crate::lost_writes::DataOrigin;
@@ -38,6 +40,28 @@ pub fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, OpenErro
     let aborted = recovered.guard_against_lost_writes(DataOrigin::Restored)?;
     recovered.journal.sync()?;
     Ok(aborted)
+}
+
+/// Makes the retention of the backup that the data directory was restored from the default of this broker.
+pub(crate) fn keep_retention(options: &mut Options) -> Result<(), StoreError> {
+    let path = options.data_dir.join(kept_retention::FILE_NAME);
+    let kept = kept_retention::read(&options.data_dir).map_err(StoreError::io("read", &path))?;
+    let file = path.display();
+    for (name, value) in &kept {
+        let mut config = Config::clone(&options.config);
+        if !options.config.retention().contains_key(name) || !matches!(config.set(name, value), Some(Ok(()))) {
+            let reason = format!("{name:?} is not a valid retention setting; correct it, or delete the file");
+            return Err(StoreError::io("read", &path)(io::Error::other(reason)));
+        }
+        if !options.config.is_chosen(name) {
+            tracing::info!(%file, "keeping {name}={value} from the restored backup; set it to choose another value");
+            options.config = Arc::new(config);
+        }
+    }
+    for (name, value) in options.config.shortened_retention(&kept) {
+        tracing::warn!(%file, "the restored backup had {name}={value}, but this broker's setting keeps less");
+    }
+    Ok(())
 }
 
 /// Returns the time until which a restored broker keeps expired records and offsets.

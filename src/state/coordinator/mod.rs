@@ -28,6 +28,7 @@ pub mod offsets_topic;
 mod records;
 pub mod remote;
 mod replay;
+mod restore;
 pub mod share;
 pub mod stats;
 pub mod streams;
@@ -507,7 +508,9 @@ impl Coordinator {
 
     /// The first part of `decide`. The decision for an input with an [`Input::error_if_too_large`] may still be dropped.
     pub fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
-        if let Some(rejection) = capacity::reject_if_full(self, soft, env, &input) {
+        if let Some(rejection) =
+            restore::reject_join(env, &input).or_else(|| capacity::reject_if_full(self, soft, env, &input))
+        {
             return rejection;
         }
 

@@ -24,7 +24,7 @@ pub(super) async fn select(
         return specified(request, group, existing);
     }
 
-    let application = Application::look_up(session, &request.application_id, group).await?;
+    let application = Application::look_up(&mut session.admin, &request.application_id, group).await?;
     let mut selected = Vec::new();
     for topic in existing.keys().filter(|topic| may_be_internal(request, topic)) {
         match application.ownership(topic) {

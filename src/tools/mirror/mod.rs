@@ -155,7 +155,7 @@ impl<'a> Clusters<'a> {
 
     /// Finds the internal topics of a classic group, which has no topology, by the names that Kafka Streams gives them.
     async fn internal_topics_by_name(&mut self, group: &GroupDetails) -> Result<Vec<String>, ToolError> {
-        let application = Application::look_up(self.source, &self.from, Some(group)).await?;
+        let application = Application::look_up(&mut self.source.admin, &self.from, Some(group)).await?;
         let is_internal = |topic: &String| {
             is_named_internal(topic, &self.from) && application.ownership(topic) == Ownership::Internal
         };

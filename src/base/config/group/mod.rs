@@ -11,14 +11,28 @@ use std::collections::BTreeMap;
 use self::timing::Named;
 pub use self::timing::{Period, Timing};
 use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
-use super::key::{Bounds, list_elements};
+use super::key::{Bounds, Key, Kind, list_elements};
 use super::table::config_table;
 use super::{BALANCED, Config, ConfigError, IsolationLevel, OffsetReset, Spelled, pairs};
 use crate::types::{CollectMap, MetadataImage};
 
+/// This key has no field in [`GroupConfig`], because adding one would break programs that construct that struct.
+pub const RESTORE_UNFINISHED: Key = Key {
+    name: "restore.unfinished",
+    kind: Kind::Long,
+    default: None,
+    bounds: Bounds::AtLeast(0),
+    is_dynamic: true,
+    is_per_broker: false,
+    is_internal: true,
+    synonym: None,
+    doc: "Keeps members from joining while `restore --group` replaces the state of a Kafka Streams application. The value \
+          is the number of the backup. Kafka does not have it.",
+};
+
 config_table! {
     /// The settings that a group may override.
-    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE, also named: Named {
+    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE and RESTORE_UNFINISHED, also named: Named {
         /// Time without a heartbeat after which a consumer group member is removed, in milliseconds.
         consumer_session_timeout_ms: i32 = "consumer.session.timeout.ms", "45000", Bounds::AtLeast(1), dynamic like "group.consumer.session.timeout.ms";
         /// Heartbeat interval of consumer group members, in milliseconds.

@@ -1,10 +1,10 @@
-//! The requests of a copy. An empty subject stands for the whole registry.
+//! The requests of a copy, which a restore of schemas uses too. An empty subject stands for the whole registry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hyper::Method;
-use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use streamkeeper_protocol::schema::wire::SchemaKey;
 
@@ -30,7 +30,7 @@ pub(super) enum Label {
     Name(Option<String>),
 }
 
-pub(super) struct Api(pub(super) RegistryClient);
+pub struct Api(pub RegistryClient);
 
 impl Api {
     pub(super) async fn get<T: DeserializeOwned>(&mut self, name: &str, path: &str) -> Result<Option<T>> {
@@ -78,13 +78,35 @@ impl Api {
         self.get(&describe(name), &format!("{}?deleted=true", version_path(name))).await
     }
 
+    /// The schema id of each version of a subject, including the soft-deleted versions.
+    pub async fn ids_in(&mut self, subject: &str) -> Result<BTreeMap<i32, i32>> {
+        let mut ids = BTreeMap::new();
+        for label in self.versions(subject, Listed::LiveAndDeleted).await? {
+            let Label::Number(number) = label else { continue };
+            ids.extend(self.version(&(subject.to_owned(), number)).await?.map(|version| (number, version.id)));
+        }
+        Ok(ids)
+    }
+
+    /// The versions that have the schema with this id, including the soft-deleted versions.
+    pub async fn versions_with(&mut self, id: i32) -> Result<Vec<VersionName>> {
+        #[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+        struct Usage {
+            subject: String,
+            version: i32,
+        }
+        let path = format!("/schemas/ids/{id}/versions");
+        let usages = self.list(&format!("the versions of schema {id}"), &path, Listed::LiveAndDeleted).await?;
+        Ok(usages.into_iter().map(|Usage { subject, version }| (subject, version)).collect())
+    }
+
     /// The schema as Streamkeeper would print it, if it can be parsed.
     pub(super) async fn printed(&mut self, version: &Version) -> Option<String> {
         let response: SchemaResponse = serde_json::from_value(json!(version)).ok()?;
         Some(self.0.parse(SchemaKey::Id(version.id), response).await.ok()?.schema.text())
     }
 
-    pub(super) async fn import(&mut self, name: &VersionName, version: &Version) -> Result<()> {
+    pub async fn import(&mut self, name: &VersionName, version: &impl Serialize) -> Result<()> {
         self.change(&describe(name), &Method::POST, &versions_path(&name.0), Some(&json!(version))).await
     }
 
@@ -126,13 +148,14 @@ impl Api {
         self.change(&name, &Method::PUT, &path, config).await
     }
 
-    pub(super) async fn mode(&mut self, subject: &str) -> Result<Option<String>> {
+    /// The subject's own mode.
+    pub async fn mode(&mut self, subject: &str) -> Result<Option<String>> {
         let response: Option<Value> = self.get(&scope_name("mode", subject), &scope_path("mode", subject)).await?;
         Ok(response.and_then(|body| Some(body.get("mode")?.as_str()?.to_owned())))
     }
 
     /// Sets the mode, or deletes it if `mode` is `None`.
-    pub(super) async fn set_mode(&mut self, subject: &str, mode: Option<&str>) -> Result<()> {
+    pub async fn set_mode(&mut self, subject: &str, mode: Option<&str>) -> Result<()> {
         let name = scope_name("mode", subject);
         let path = scope_path("mode", subject);
         match mode {

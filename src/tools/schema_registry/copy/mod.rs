@@ -11,18 +11,20 @@ mod version;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::api::{Api, scope_name};
+pub use self::api::Api;
+use self::api::scope_name;
 use self::plan::Plan;
 use self::snapshot::{Scope, Snapshot};
 use super::{RegistryClient, RegistryConfig, RegistryError};
 
+pub const IMPORT: &str = "IMPORT";
 pub const READWRITE: &str = "READWRITE";
 /// The most items that a note names.
 const EXCERPT_ITEMS: usize = 20;
 
 type Result<T> = std::result::Result<T, RegistryError>;
 /// A subject and the number of one of its versions.
-pub(crate) type VersionName = (String, i32);
+pub type VersionName = (String, i32);
 
 pub struct Copier {
     source_api: Api,
@@ -122,7 +124,7 @@ impl Copier {
 
     /// The first write.
     pub async fn begin_import(&mut self) -> Result<()> {
-        self.target_api.set_mode("", Some("IMPORT")).await
+        self.target_api.set_mode("", Some(IMPORT)).await
     }
 
     /// Carries out the plan and verifies the result. Ends the import mode only if nothing has failed.

@@ -96,7 +96,7 @@ impl Case {
             self.registry("DELETE", "", "");
             self.registry("DELETE", "?permanent=true", "");
         }
-        let warnings = self.restore_on_a_bad_day().await;
+        self.restore_on_a_bad_day().await;
         self.control("clock", &json!({"advance_ms": 60_000}));
 
         let (after, _) = self.read().await;
@@ -111,7 +111,8 @@ impl Case {
         }
         assert_eq!(self.configs().await, configs);
         let uses_schema = before.iter().flatten().flat_map(|it| &it.2).any(|value| value.starts_with(&SCHEMA_PREFIX));
-        assert_eq!(warnings.contains("which the registry lacks"), loses_schema && uses_schema, "{warnings}");
+        let (status, _) = http::get(self.broker.schema_registry(), "/schemas/ids/1").expect("a response");
+        assert_eq!(status == 200, uses_schema || !loses_schema);
     }
 
     async fn fill(&mut self) {
@@ -172,8 +173,8 @@ impl Case {
         result.base_offset
     }
 
-    /// Follows the command's advice until it exits with 0. Returns the stderr of that run.
-    async fn restore_on_a_bad_day(&mut self) -> String {
+    /// Follows the command's advice until it exits with 0.
+    async fn restore_on_a_bad_day(&mut self) {
         if self.rng.one_in(3) {
             let member = Member::join(self.broker.bootstrap(), GROUPS[0], "member", "orders").await;
             assert!(self.restore(&[]).is_err_and(|error| error.contains("has members")));
@@ -198,8 +199,8 @@ impl Case {
         self.restore(&[]).unwrap_or_else(|error| {
             assert!(error.contains("add --group"), "{error}");
             self.restore(&["--group", GROUPS[0]]).expect("the advice works");
-            self.restore(&[]).expect("nothing differs")
-        })
+            self.restore(&[]).expect("nothing differs");
+        });
     }
 
     async fn interrupted_restore(&mut self) {
@@ -227,17 +228,14 @@ impl Case {
         let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
         command.args(["restore", "copies", "--topic", TOPIC, "--bootstrap-server", self.broker.bootstrap()]);
         command.args(options).current_dir(&self.host.0).stdout(Stdio::null());
-        if options.is_empty() {
-            command.args(["--schema-registry", self.broker.schema_registry()]);
-        }
         command
     }
 
-    /// Returns the stderr.
-    fn restore(&self, options: &[&str]) -> Result<String, String> {
+    /// The error is the stderr.
+    fn restore(&self, options: &[&str]) -> Result<(), String> {
         let Output { status, stderr, .. } = self.command(options).output().expect("the binary starts");
         let stderr = String::from_utf8_lossy(&stderr).into_owned();
-        if status.success() { Ok(stderr) } else { Err(stderr) }
+        if status.success() { Ok(()) } else { Err(stderr) }
     }
 
     /// The committed records and the log end offset of each partition.

@@ -2,9 +2,11 @@
 
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
 
+mod application;
 mod generated;
 mod repair;
 mod salvage;
+mod schemas;
 mod status;
 mod transit;
 mod undo;

@@ -1,5 +1,7 @@
 //! `backup --list --number`, `restore --topic` and `restore --group`.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::{Host, with_address};
@@ -7,7 +9,7 @@ use crate::support::kafka::{Member, TxnProducer, commit_offsets, connect, delete
 use crate::support::{Process, http};
 
 /// The committed records of a topic, without the fields that a restore changes.
-fn records(host: &Host, broker: &Process, topic: &str) -> Vec<String> {
+pub(super) fn records(host: &Host, broker: &Process, topic: &str) -> Vec<String> {
     let lines = host.run_at(broker, &format!("at consume {topic} --json --isolation-level read_committed"));
     let record = |line| {
         let record: Value = serde_json::from_str(line).expect("a line of JSON");
@@ -151,27 +153,49 @@ async fn group_gets_its_offsets_back_once_it_has_no_members() {
     host.assert_fails("sk restore copies --group nobody", "backup 1 has no offsets of group nobody");
 }
 
-#[tokio::test]
-async fn restoring_a_part_of_a_streams_application_warns() {
+#[test]
+fn printed_steps_keep_the_old_and_the_new_records_of_a_topic_that_a_producer_has_created_again() {
     let host = Host::new();
     let broker = host.launcher("data").start();
-    host.run_at(&broker, "for topic in orders app-counts-changelog; do seq 5 | at produce $topic; done");
-    let mut client = connect(broker.bootstrap()).await;
-    for group in ["app", "billing"] {
-        commit_offsets(&mut client, group, "orders", &[2]).await;
+    host.run_at(&broker, "at topics create sales --partitions 3; seq -f '%g:old' 9 | at produce sales -K :");
+    host.run_at(&broker, "sk backup copies; at topics delete sales; seq -f '%g:new' 9 | at produce sales -K :");
+    let restore = with_address(&broker, "at restore copies --topic sales");
+    let error = host.run(&format!("! ({restore}) 2>&1"));
+    let steps: Vec<_> = error.split('`').skip(1).step_by(2).map(|step| step.replace("streamkeeper ", "sk ")).collect();
+    assert_eq!(steps.len(), 3, "{error}");
+    host.run(&format!("{}; {}; {restore}; {}", steps[0], steps[1], steps[2]));
+
+    let mut by_key = BTreeMap::<String, Vec<_>>::new();
+    for line in host.run_at(&broker, "at consume sales --json").lines() {
+        let record: Value = serde_json::from_str(line).unwrap();
+        by_key.entry(record["key"].to_string()).or_default().push(record);
     }
-    host.run_at(&broker, "sk backup copies; at topics delete orders app-counts-changelog");
-    for (part, warns) in [
-        ("--topic app-counts-changelog --as spare", false),
-        ("--topic app-counts-changelog", true),
-        ("--topic orders", true),
-        ("--group app", true),
-        ("--group billing", false),
-    ] {
-        for mode in ["--dry-run", ""] {
-            let stderr = host.run_at(&broker, &format!("at restore copies {part} {mode} 2>&1 >/dev/null"));
-            assert_eq!(stderr.contains("restore all its internal topics"), warns, "{part} {mode}: {stderr}");
-        }
+    assert_eq!(by_key.len(), 9);
+    for records in by_key.values() {
+        assert_eq!(records.iter().map(|record| &record["value"]).collect::<Vec<_>>(), ["old", "new"]);
+        assert_eq!(records[0]["partition"], records[1]["partition"]);
+    }
+}
+
+#[test]
+fn restore_on_another_host_keeps_the_retention_of_the_properties_file() {
+    let host = Host::new();
+    let source = host.launcher("data").set("log.retention.hours", "-1").start();
+    host.run_at(&source, r#"echo '{"value":"old","timestamp":1}' | at produce orders --json; sk backup copies"#);
+    let report = host.run("sk restore copies kept; sk restore copies chosen");
+    assert!(report.contains("\nkept log.retention.ms=-1, which applies unless"), "{report}");
+
+    let launcher = |dir| host.launcher(dir).set("test.control.enable", "true");
+    let other = launcher("other").set("log.cleanup.policy", "compact,delete").start();
+    let report = host.run_at(&other, "at restore copies --topic orders");
+    assert!(report.starts_with("set cleanup.policy=delete for topic orders"), "{report}");
+    assert!(report.contains("\nset retention.ms=-1 for topic orders"), "{report}");
+    assert_eq!(host.run_at(&other, "at restore copies --topic orders 2>&1 >/dev/null"), "");
+    launcher("kept").start().terminate();
+    let chosen = launcher("chosen").set("log.retention.hours", "168").start();
+    for (broker, left) in [(other, "old\n"), (launcher("kept").start(), "old\n"), (chosen, "")] {
+        advance_hours(&broker, 25);
+        assert_eq!(host.read(&broker), left);
     }
 }
 

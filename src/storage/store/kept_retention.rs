@@ -1,0 +1,32 @@
+//! The file in which a restored data directory keeps the retention settings of the backup's broker.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::{fs, io};
+
+use super::files::replace_file;
+use crate::disk::Disk;
+
+pub const FILE_NAME: &str = "KEPT_RETENTION";
+
+/// Writes one `NAME=VALUE` line for each setting, durably. Without settings, there is no file.
+pub fn write(disk: &dyn Disk, data_dir: &Path, settings: &BTreeMap<String, String>) -> io::Result<()> {
+    if settings.is_empty() {
+        return Ok(());
+    }
+    let lines: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
+    replace_file(disk, &data_dir.join(FILE_NAME), lines.concat().as_bytes())?;
+    disk.sync_dir(data_dir)
+}
+
+pub fn read(data_dir: &Path) -> io::Result<BTreeMap<String, String>> {
+    let path = data_dir.join(FILE_NAME);
+    let mut settings = BTreeMap::new();
+    if path.exists() {
+        for line in fs::read_to_string(path)?.lines().filter(|line| !line.is_empty()) {
+            let (name, value) = line.split_once('=').ok_or_else(|| io::Error::other("a line is not NAME=VALUE"))?;
+            settings.insert(name.to_owned(), value.to_owned());
+        }
+    }
+    Ok(settings)
+}
