@@ -100,6 +100,8 @@ impl CompactionRun<'_> {
             if let Err(error) = self.disk().rename(&from, &to) {
                 // The rename may have taken effect, and recovery then needs the other files.
                 keep_files();
+                // If this fails too, the next compaction repeats it.
+                let _ = self.undo_rename(old);
                 return Err(LogError::io("rename", &from)(error).into());
             }
             // Commit the replacement even if the sync fails, because the file already has its new name.
@@ -122,6 +124,30 @@ impl CompactionRun<'_> {
         Ok(sync_result?)
     }
 
+    /// Gives a segment's file its name back, if a rename has taken effect although it has failed.
+    fn undo_rename(&self, segment: &SegmentInfo) -> Result<(), LogError> {
+        let dir = self.log.dir();
+        let entries = self.disk().list(dir).map_err(LogError::io("list", dir))?;
+        let files = entries.iter().filter_map(|entry| Some((SegmentName::parse(&entry.name)?, entry.len)));
+        let files: Vec<_> = files
+            .filter(|((name, kind), _)| *kind == FileKind::Log && name.base_offset == segment.base_offset)
+            .collect();
+        // A rename keeps the base offset and the length, and can only lower the end offset.
+        let is_renamed = |name: SegmentName| {
+            name != segment.name() && name.compacted.is_some_and(|range| range.next_offset <= segment.next_offset)
+        };
+        match files[..] {
+            [((name, _), bytes)] if is_renamed(name) && bytes >= segment.bytes => {
+                let path = name.path(dir, FileKind::Log);
+                self.disk()
+                    .rename(&path, &self.path_of(segment, FileKind::Log))
+                    .map_err(LogError::io("rename", &path))?;
+                self.sync_directory()
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn truncate(&self, prefix: &SegmentInfo) -> Result<(), LogError> {
         let path = self.path_of(prefix, FileKind::Log);
         let file = self.disk().open(&path, OpenMode::ReadWrite).map_err(LogError::io("open", &path))?;
@@ -141,14 +167,18 @@ impl CompactionRun<'_> {
         let live = self.log.segment_infos();
         let Some(first) = live.first() else { return Ok(()) };
         let mut files = self.segment_files()?;
+        if let Some(missing) = live.iter().find(|info| !files.contains(&info.name())) {
+            self.undo_rename(missing)?;
+            files = self.segment_files()?;
+        }
         let missing: Vec<_> = live.iter().filter(|info| !files.remove(&info.name())).collect();
         // Retention may still be deleting the files before the first segment.
         files.retain(|name| name.compacted.is_some_and(|range| range.next_offset > first.base_offset));
-        // A rename that has failed may still have taken effect. The file then has the only copy of its records.
+        // Such a file may have the only copy of a missing segment's records.
         if let Some(info) = missing.first()
             && files.iter().filter_map(|name| name.compacted).any(|range| range.next_offset > info.base_offset)
         {
-            let reason = io::Error::other("it may have been renamed; restart the broker");
+            let reason = io::Error::other("another file may have its records; restart the broker");
             return Err(LogError::io("find", &self.path_of(info, FileKind::Log))(reason));
         }
         self.remove_leftovers(&files)

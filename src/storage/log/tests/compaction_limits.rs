@@ -149,6 +149,30 @@ fn failed_rename_loses_no_record_whether_or_not_it_has_taken_effect() {
 }
 
 #[test]
+fn compaction_resumes_after_a_failed_rename() {
+    // The second fault keeps the rename from being undone at once.
+    for (is_clean, fails_twice) in [(false, false), (false, true), (true, false), (true, true)] {
+        for (nth, later) in (1..8).flat_map(|nth| (1..if fails_twice { 16 } else { 2 }).map(move |later| (nth, later)))
+        {
+            let fixture = with_a_large_segment(is_clean);
+            let expected = latest(&fixture.all_records());
+            fixture.disk.set_free_bytes(TIGHT_FREE_BYTES);
+            fixture.disk.fail(Fault::AppliedRename, nth);
+            if fails_twice {
+                fixture.disk.fail(Fault::Namespace, later);
+            }
+            let label = format!("rename {nth}, change {later}, twice: {fails_twice}, clean: {is_clean}");
+            let compact = || fixture.log(partition(0)).compact(&NO_MERGE, TimestampMs(0), &|_| true).is_ok();
+            if !compact() && !fails_twice {
+                assert_eq!(latest(&fixture.all_records()), expected, "{label}");
+            }
+            assert!((0..3).any(|_| compact()), "{label}");
+            assert_eq!(fixture.all_records(), expected, "{label}");
+        }
+    }
+}
+
+#[test]
 fn a_segment_larger_than_the_free_space_is_split_and_survives_a_crash_at_any_step() {
     for is_clean in [false, true] {
         let before = with_a_large_segment(is_clean);
