@@ -151,6 +151,7 @@ pub struct LoadedRuntime {
     opened: OpenedDataDir,
     options: Options,
     disk: Arc<dyn Disk>,
+    holds: maintenance::holds::Holds,
     /// False on a simulated disk.
     keeps_history: bool,
 }
@@ -180,8 +181,9 @@ impl LoadedRuntime {
         let mut opened = recovery::loader::load(&options, Arc::clone(&disk))?;
         opened.recovered.check_for_copy(&options)?;
         opened.recovered.prepare_to_serve(&mut options)?;
-        opened.recovered.engine.env.retention_hold_end = backup::resume_retention_hold(&options);
-        Ok(Self { opened, options, disk, keeps_history: false })
+        let holds = maintenance::holds::Holds::load(&options, opened.recovered.engine.image());
+        opened.recovered.engine.env.retention_hold_end = holds.broker_end();
+        Ok(Self { opened, options, disk, holds, keeps_history: false })
     }
 
     /// Assigns these ids to the topics that are later created under these names. Only valid for an empty data
@@ -193,7 +195,7 @@ impl LoadedRuntime {
     /// Starts the tasks and threads. Must be called within a tokio runtime.
     #[allow(clippy::too_many_lines, reason = "the wiring is easier to follow in one function")]
     pub fn start(self) -> Runtime {
-        let Self { opened, options, disk, keeps_history } = self;
+        let Self { opened, options, disk, holds, keeps_history } = self;
         let OpenedDataDir { dir, mut recovered } = opened;
 
         // The state that the threads share.
@@ -230,10 +232,6 @@ impl LoadedRuntime {
         let backups = backup::Backups::new(&checkpoints, &space, &options, maintenance_stop.clone());
         let compaction_lock = Arc::clone(&backups.compaction_lock);
         let trim_lock = Arc::clone(&backups.trim_lock);
-        let hold = recovered.engine.env.retention_hold_end.map(|end| {
-            let image = Arc::clone(recovered.engine.image());
-            maintenance::retention::Hold { end, image }
-        });
         let crashed = Arc::new(AtomicBool::new(false));
 
         // The path of a request: sequencer, committer, checkpointer.
@@ -337,7 +335,7 @@ impl LoadedRuntime {
             lock: trim_lock,
             stop: maintenance_stop.clone(),
         };
-        let retention = maintenance::retention::RetentionTask::new(to_committer, trimmer, hold);
+        let retention = maintenance::retention::RetentionTask::new(to_committer, trimmer, holds);
         let (cleaner_jobs, cleaner_jobs_rx) = mpsc::channel(1);
         let cleaner = maintenance::compaction::Cleaner {
             jobs: cleaner_jobs_rx,

@@ -22,7 +22,7 @@ pub const RETENTION_HOLD: Key = Key {
     is_internal: true,
     synonym: None,
     doc: "Suspends `retention.ms` and `retention.bytes` until this time, in milliseconds since 1970, except while the \
-          disk is nearly full. `restore --topic` sets it. Kafka does not have it.",
+          disk is nearly full. Downtime of the broker extends the hold. `restore --topic` sets it. Kafka does not have it.",
 };
 
 config_table! {

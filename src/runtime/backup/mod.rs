@@ -32,7 +32,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use contents::{BackupContents, StoredGroup, StoredPartition, StoredSchema, StoredTopic};
 pub use restore::finish_restore;
-pub(super) use restore::{keep_retention, resume_retention_hold};
+pub(super) use restore::keep_retention;
 
 use self::status::{Attempt, BackupStatus};
 use super::checkpoint::Work;

@@ -1,15 +1,15 @@
 //! The last steps of restoring a backup: making the data safe for clients that have outlived the original broker, and
-//! keeping and holding retention at startup.
+//! keeping its retention at startup.
 
 use std::io;
 use std::sync::Arc;
 
 use streamkeeper_base::config::Config;
-use streamkeeper_base::types::{Rng, TimestampMs};
+use streamkeeper_base::types::Rng;
 use streamkeeper_state::transactions;
 use streamkeeper_storage::disk::{DescriptorBudget, Disk, RealDisk};
 use streamkeeper_storage::journal::Journal;
-use streamkeeper_storage::store::{DataDir, SledStore, StoreError, kept_retention, retention_hold};
+use streamkeeper_storage::store::{DataDir, SledStore, StoreError, kept_retention};
 
 use crate::engine::Identity;
 use crate::lost_writes::DataOrigin;
@@ -62,20 +62,4 @@ pub(crate) fn keep_retention(options: &mut Options) -> Result<(), StoreError> {
         tracing::warn!(%file, "the restored backup had {name}={value}, but this broker's setting keeps less");
     }
     Ok(())
-}
-
-/// Returns the time until which a restored broker keeps expired records and offsets.
-pub(crate) fn resume_retention_hold(options: &Options) -> Option<TimestampMs> {
-    let wall = options.clock.wall();
-    let hold_end = retention_hold::resume(&options.durability.disk(), &options.data_dir, wall)?;
-    let remaining_ms = hold_end.0 - wall.0;
-    let minutes = remaining_ms / 60_000;
-    tracing::warn!(
-        "this data directory was restored, so no records or committed offsets expire for {} h {} min, unless the disk \
-         is nearly full; to end the hold now, delete {} and restart",
-        minutes / 60,
-        minutes % 60,
-        options.data_dir.join(retention_hold::FILE_NAME).display()
-    );
-    Some(options.clock.now().plus_ms(remaining_ms))
 }

@@ -4,6 +4,7 @@
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
+pub(super) mod holds;
 pub(super) mod offsets_topic;
 pub(super) mod retention;
 

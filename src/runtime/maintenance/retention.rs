@@ -7,8 +7,8 @@
 
 use std::sync::{Arc, Weak};
 
-use streamkeeper_base::config::{RETENTION_HOLD, TopicConfig};
-use streamkeeper_base::types::{MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicName, TopicPartition};
+use streamkeeper_base::config::TopicConfig;
+use streamkeeper_base::types::{Offset, TimestampMs, TopicId, TopicImage, TopicName, TopicPartition};
 use streamkeeper_state::ReplyTo;
 use streamkeeper_storage::log::{PartitionLog, Retention, TrimError, TrimStep};
 use streamkeeper_storage::store::DataDir;
@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
+use super::holds::Holds;
 use crate::commit::CommitBatch;
 use crate::disk_space::DiskMonitor;
 use crate::segment_settings::segment_settings_of;
@@ -46,17 +47,9 @@ pub(crate) struct RetentionTask {
     trimming: Option<JoinHandle<TrimResults>>,
     /// The earliest time for the next warning about a failed trim.
     next_warning: TimestampMs,
-    hold: Option<Hold>,
+    holds: Holds,
     /// The number of small logs that the current pass has the disk space to roll.
     rolls_left: u64,
-}
-
-/// Suspends retention after a restore. Limits that have been lowered since the startup, and the limits of new topics,
-/// are enforced.
-pub(crate) struct Hold {
-    pub(crate) end: TimestampMs,
-    /// The topics at startup.
-    pub(crate) image: Arc<MetadataImage>,
 }
 
 /// The changes that a pass has found but not submitted yet.
@@ -92,8 +85,8 @@ struct TrimResults {
 }
 
 impl RetentionTask {
-    pub(crate) fn new(committer: mpsc::WeakSender<CommitBatch>, trimmer: Trimmer, hold: Option<Hold>) -> Self {
-        Self { committer, trimmer, trimming: None, next_warning: TimestampMs(i64::MIN), hold, rolls_left: 0 }
+    pub(crate) fn new(committer: mpsc::WeakSender<CommitBatch>, trimmer: Trimmer, holds: Holds) -> Self {
+        Self { committer, trimmer, trimming: None, next_warning: TimestampMs(i64::MIN), holds, rolls_left: 0 }
     }
 
     /// Runs until the runtime has stopped.
@@ -105,9 +98,7 @@ impl RetentionTask {
             let next_roll_check = handle.now().plus_ms(backoff_ms.max(ROLL_CHECK_MS_MIN));
             schedule.wait_until(handle, next_deletion.min(next_roll_check)).await;
 
-            if self.hold.take_if(|hold| hold.end <= handle.now()).is_some() {
-                tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
-            }
+            self.holds.update(handle);
             let should_delete =
                 handle.now() >= next_deletion || schedule.is_requested() || self.trimmer.space.is_near_floor();
             let result = self.pass(handle, should_delete, schedule.forced_topic()).await;
@@ -195,7 +186,7 @@ impl RetentionTask {
     ) {
         let config = TopicConfig::from_metadata(handle.config(), &handle.image(), topic);
         let settings = segment_settings_of(&config);
-        let retention = self.retention_of(handle, topic, &config);
+        let retention = self.holds.apply(handle, topic, limits_of(&config));
         // A hold must not stop all writes, so it yields to a nearly full disk.
         let overrides_hold = self.trimmer.space.is_below_floor() && retention != limits_of(&config);
         let retention = if overrides_hold { limits_of(&config) } else { retention };
@@ -238,23 +229,6 @@ impl RetentionTask {
         }
     }
 
-    /// The topic's limits, without those that a hold suspends.
-    fn retention_of(&self, handle: &Handle, topic: &TopicImage, config: &TopicConfig) -> Retention {
-        let held_until = topic.configs.get(RETENTION_HOLD.name).and_then(|text| text.trim().parse().ok());
-        if held_until > Some(handle.expiry_time().0) {
-            return Retention::default();
-        }
-        let mut retention = limits_of(config);
-        if let Some(Hold { image, .. }) = &self.hold
-            && let Some(restored) = image.topic_by_id(topic.id)
-        {
-            let held = limits_of(&TopicConfig::from_metadata(handle.config(), image, restored));
-            retention.ms.take_if(|ms| held.ms.is_some_and(|held| *ms >= held));
-            retention.bytes.take_if(|bytes| held.bytes.is_some_and(|held| *bytes >= held));
-        }
-        retention
-    }
-
     /// Submits the changes, and waits until the log start offsets are durable and the segments have rolled.
     async fn submit(&mut self, handle: &Handle, Changes { log_starts, mut rolls }: Changes) -> Result<(), Unavailable> {
         if !log_starts.is_empty() {
@@ -290,7 +264,7 @@ impl RetentionTask {
 }
 
 /// A negative limit means unlimited.
-fn limits_of(config: &TopicConfig) -> Retention {
+pub(super) fn limits_of(config: &TopicConfig) -> Retention {
     if !config.is_delete() {
         return Retention { ms: None, bytes: None };
     }

@@ -1,47 +1,68 @@
-//! The file that makes a restored broker keep its expired records and offsets for a while.
+//! The file that has the time for which restored data is still kept, although it may have expired.
 //!
-//! A restore creates the file empty, and the first startup writes the time at which the hold ends. The hold therefore
-//! cannot expire before the directory is first used, and a restart does not extend it.
+//! That is running time of the broker, so a hold cannot end while nobody could raise the retention. A restore creates the
+//! file empty, which stands for a new hold of the whole broker.
 
-use std::io;
+use std::collections::BTreeMap;
 use std::path::Path;
+use std::{fs, io};
 
-use streamkeeper_base::types::TimestampMs;
+use streamkeeper_base::types::{TimestampMs, TopicId};
 
-use super::files::{read_time, replace_file};
+use super::files::replace_file;
 use crate::disk::Disk;
 
 pub const FILE_NAME: &str = "RETENTION_HOLD";
 pub const HOURS: i64 = 24;
 pub const DURATION_MS: i64 = HOURS * 3_600_000;
 
-/// Creates the hold, durably.
+/// What a hold keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// The committed offsets, and the topics that existed at the startup.
+    Broker,
+    /// A topic, while its config `retention.hold.until` has this value.
+    Topic(TopicId, i64),
+}
+
+/// The remaining milliseconds of each hold.
+pub type Remaining = BTreeMap<Scope, i64>;
+
+/// Starts a hold of the whole broker, durably.
 pub fn create(disk: &dyn Disk, data_dir: &Path) -> io::Result<()> {
     replace_file(disk, &data_dir.join(FILE_NAME), b"")?;
     disk.sync_dir(data_dir)
 }
 
-/// Starts or continues the hold at a startup. Returns the time at which it ends, or `None` if there is no hold.
-pub fn resume(disk: &dyn Disk, data_dir: &Path, now: TimestampMs) -> Option<TimestampMs> {
+/// A file that cannot be read counts as a new hold, which loses no data.
+pub fn read(data_dir: &Path, now: TimestampMs) -> Remaining {
     let path = data_dir.join(FILE_NAME);
     if !path.exists() {
-        return None;
+        return Remaining::new();
     }
+    let parse = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
+        ["broker", ms] => Some((Scope::Broker, ms.parse().ok()?)),
+        [id, until, ms] => Some((Scope::Topic(TopicId::parse(id)?, until.parse().ok()?), ms.parse().ok()?)),
+        // Version 0.4.0 stored the time at which the hold ends.
+        [end] => Some((Scope::Broker, end.parse::<i64>().ok()?.saturating_sub(now.0).min(DURATION_MS))),
+        _ => None,
+    };
+    let text = fs::read_to_string(path).unwrap_or_default();
+    let holds = text.lines().map(parse).collect::<Option<Remaining>>().filter(|holds| !holds.is_empty());
+    holds.unwrap_or_else(|| Remaining::from([(Scope::Broker, DURATION_MS)]))
+}
 
-    let latest_end = now.plus_ms(DURATION_MS);
-    // Ignore write errors, because a broker must start on a full disk. The next startup tries again.
-    match read_time(&path) {
-        Some(end) if end <= now => {
-            let _ = disk.remove_file(&path);
-            None
-        }
-        Some(end) if end <= latest_end => Some(end),
-        // This is the first startup, or the clock has been set back.
-        _ => {
-            let _ = replace_file(disk, &path, format!("{}\n", latest_end.0).as_bytes());
-            Some(latest_end)
-        }
+/// Without holds, this removes the file. If a power loss undoes the write, the holds only last longer.
+pub fn write(disk: &dyn Disk, data_dir: &Path, holds: &Remaining) -> io::Result<()> {
+    let path = data_dir.join(FILE_NAME);
+    if holds.is_empty() {
+        return disk.remove_file(&path);
     }
+    let line = |(scope, ms): (&Scope, &i64)| match scope {
+        Scope::Broker => format!("broker {ms}\n"),
+        Scope::Topic(id, until) => format!("{id} {until} {ms}\n"),
+    };
+    replace_file(disk, &path, holds.iter().map(line).collect::<String>().as_bytes())
 }
 
 #[cfg(test)]
@@ -50,15 +71,18 @@ mod tests {
     use crate::disk::RealDisk;
 
     #[test]
-    fn hold_runs_from_the_first_startup_and_is_not_extended_by_a_restart() {
+    fn holds_are_read_back_and_a_damaged_file_starts_a_new_hold() {
         let dir = tempfile::tempdir().unwrap();
         let disk = RealDisk::without_sync();
-        let end_hour =
-            |hour: i64| resume(&disk, dir.path(), TimestampMs(hour * 3_600_000)).map(|end| end.0 / 3_600_000);
-        assert_eq!(end_hour(0), None);
-        create(&disk, dir.path()).unwrap();
-        assert_eq!([100, 123].map(end_hour), [Some(124), Some(124)]);
-        assert_eq!(end_hour(50), Some(74), "the clock was set back");
-        assert_eq!([74, 50].map(end_hour), [None, None]);
+        let read = || read(dir.path(), TimestampMs(1000));
+        let topic = Scope::Topic(TopicId::parse("AAAAAAAAAAAAAAAAAAAABw").unwrap(), 9);
+        for holds in [Remaining::from([(Scope::Broker, 5), (topic, 7)]), Remaining::new()] {
+            write(&disk, dir.path(), &holds).unwrap();
+            assert_eq!(read(), holds);
+        }
+        for (text, ms) in [("", DURATION_MS), ("broker 5\n\0", DURATION_MS), ("1500\n", 500)] {
+            fs::write(dir.path().join(FILE_NAME), text).unwrap();
+            assert_eq!(read(), Remaining::from([(Scope::Broker, ms)]), "{text:?}");
+        }
     }
 }

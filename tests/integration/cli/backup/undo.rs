@@ -228,6 +228,26 @@ fn expired_records_are_held_for_a_day_unless_the_disk_is_nearly_full() {
 }
 
 #[test]
+fn holds_count_running_time() {
+    let host = Host::new();
+    let launcher = |dir| host.launcher(dir).set("test.control.enable", "true");
+    let broker = launcher("data").start();
+    let old = r#"echo '{"value":"old","timestamp":1}' | at produce orders --json --ignore-retention"#;
+    host.run_at(&broker, &format!("{old}; sk backup copies; sk restore copies restored; at topics delete orders"));
+    host.run_at(&broker, "at restore copies --topic orders");
+    for (dir, broker) in [("data", broker), ("restored", launcher("restored").start())] {
+        advance_hours(&broker, 20);
+        assert_eq!(broker.terminate(), Some(0));
+        // The restart sets the wall clock back by those 20 hours.
+        let broker = launcher(dir).start();
+        for (hours, left) in [(3, "old\n"), (2, "")] {
+            advance_hours(&broker, hours);
+            assert_eq!(host.read(&broker), left, "{dir}");
+        }
+    }
+}
+
+#[test]
 fn restore_is_refused_before_the_first_write() {
     let host = Host::new();
     let launcher = |dir| host.launcher(dir).set("schema.registry.listen", "127.0.0.1:0");
