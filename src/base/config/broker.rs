@@ -25,7 +25,7 @@ config_table! {
         /// operating system. With `relaxed`, a power failure can lose everything since the last checkpoint.
         durability: Durability = "durability", "synced", Bounds::OneOf(Durability::NAMES), fixed;
         /// Disk space for the journal (the write-ahead log), in bytes. This also bounds recovery time. A checkpoint
-        /// starts when a quarter of it is used. With dumps enabled, the journal may use twice this space. On a volume
+        /// starts when a quarter of it is used. On a volume
         /// smaller than 4 GiB the default is 1/16 of the volume.
         journal_max_bytes: i64 = "journal.max.bytes", "536870912", Bounds::AtLeast(1_048_576), fixed;
         /// If a group commit has at least this many bytes for one partition, they are fsynced in the partition's segment

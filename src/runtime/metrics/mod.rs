@@ -123,7 +123,7 @@ impl Metrics {
                 seconds: histogram(
                     storage_registry,
                     "streamkeeper_checkpoint_duration_seconds",
-                    "Duration of checkpoints, including the KV store write, segment syncs and any dump",
+                    "Duration of checkpoints, including the segment syncs and the writes to the KV store and its second copy",
                 )?,
                 running: gauge(
                     storage_registry,

@@ -62,7 +62,7 @@ fn restored_dump_serves_the_same_responses() {
 #[test]
 fn logs_without_a_journal_and_a_kv_store_are_corruption() {
     let dir = fill(&[], ShutdownMode::Stop);
-    for name in ["journal", "state"] {
+    for name in ["journal", "state", "state-copy"] {
         fs::remove_dir_all(dir.path().join(name)).unwrap();
     }
     let logs = files(&dir.path().join("logs"));
@@ -137,6 +137,7 @@ fn verify_reports_each_corruption_and_changes_nothing() {
 
     // A corrupt KV store does not hide the corrupt segments.
     corrupt_kv_store(dir.path());
+    fs::remove_dir_all(dir.path().join("state-copy")).unwrap();
     let (corruption_count, output) = run_verify(dir.path());
     assert!(corruption_count == 3 && output.contains("corruption: the KV store in "), "{output}");
 }

@@ -51,7 +51,8 @@ fn newer_second_copy_fails_the_startup_until_it_is_moved_away() {
     assert!(files(&dir.path().join("state")) == before, "the KV store is unchanged");
 
     fs::remove_dir_all(dir.path().join("state-copy")).unwrap();
-    assert_eq!(run_verify(dir.path()).0, 0);
+    let (corruption_count, output) = run_verify(dir.path());
+    assert_eq!(corruption_count, 0, "{output}");
     let expected = observe(mix(&older, &older, &[]).path()).unwrap();
     assert_eq!(observe(dir.path()).unwrap(), expected);
 }

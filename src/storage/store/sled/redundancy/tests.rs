@@ -1,3 +1,5 @@
+//! Rebuilding sled from the second copy, and the second copy from sled.
+
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -76,7 +78,7 @@ fn format_is_stable() {
     let (_dir, data) = data_dir("test");
     start(&data).checkpoint(Lsn(5), &put("a", "1")).unwrap();
     let bytes = fs::read(SecondCopy::of(&data).path()).unwrap();
-    expect_test::expect![[""]].assert_eq(&format!("{:x}", Bytes::from(bytes)));
+    expect_test::expect!["0000000000000000000000000000000000000000018f8ea8420000002e000000000000000500000001583748730100010006610001000161310001001effe580000101000000000000000005000000087348375801000000c821694ee4452425"].assert_eq(&format!("{:x}", Bytes::from(bytes)));
 }
 
 #[test]
