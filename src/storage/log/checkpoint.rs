@@ -12,6 +12,8 @@ use super::error::LogError;
 use super::manifest::{self, Slot};
 use super::names::DELETE_SUFFIX;
 use super::partition::PartitionLog;
+use super::segment::Segment;
+use super::segment_info::SegmentInfo;
 use super::writer_files::DirtyFile;
 use crate::disk::Disk;
 
@@ -36,6 +38,8 @@ pub struct Checkpoint {
     pub(super) deleted_dirs: Vec<PathBuf>,
     /// The log start offset and log end offset of each log when the checkpoint began.
     pub(super) ranges: Vec<(Arc<PartitionLog>, Range<Offset>)>,
+    /// The active segments that have many index entries in memory, and their ends when the checkpoint began.
+    pub(super) due_indexes: Vec<(Arc<PartitionLog>, Arc<Segment>, SegmentInfo)>,
 }
 
 /// An encoded manifest and the file to write it to.
@@ -142,6 +146,9 @@ impl Checkpoint {
 
     /// Call once the checkpoint batch is durable in the KV store. The offsets that it covers may then be compacted.
     pub fn complete(self) {
+        for (log, segment, end) in self.due_indexes.iter().filter(|(log, ..)| !log.is_deleted()) {
+            segment.store_checkpointed_index(log.location(), end);
+        }
         for (log, range) in self.ranges {
             log.note_checkpointed_end(range.end);
             log.note_checkpointed_start(range.start);

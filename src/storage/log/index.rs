@@ -1,9 +1,8 @@
 //! A segment's sparse index, which maps an offset or a timestamp to the file position at which to start scanning.
 //!
 //! One index replaces Kafka's `OffsetIndex` and `TimeIndex`. Each entry holds the offset and position of a batch and
-//! the largest timestamp before that batch. The active segment's index is kept in memory and written to a file when the
-//! segment is closed. An index can always be rebuilt from its segment, so an invalid index file is never treated as
-//! corruption.
+//! the largest timestamp before that batch. An index can always be rebuilt from its segment, so an invalid index file
+//! is never treated as corruption.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use super::segment_info::SegmentInfo;
 use crate::disk::{Disk, DiskFile, OpenMode};
 
 const MAGIC: [u8; 8] = *b"SKINDEX\x01";
-const ENTRY_BYTES: usize = 16;
+pub(super) const ENTRY_BYTES: usize = 16;
 const CRC_BYTES: usize = 4;
 /// The header holds the magic, the segment info, the entry count and a checksum, so it can be read without the entries.
 pub(super) const INDEX_HEADER_BYTES: usize = MAGIC.len() + SEGMENT_INFO_BYTES + 4 + CRC_BYTES;
@@ -63,18 +62,9 @@ pub(super) fn note_batch(entries: &mut Vec<IndexEntry>, info: &SegmentInfo, batc
     }
 }
 
-/// The last entry at or before an offset.
-pub(super) fn floor_of_offset(entries: &[IndexEntry], base_offset: Offset, offset: Offset) -> Option<IndexEntry> {
-    let relative = offset.0.saturating_sub(base_offset.0);
-    let after = entries.partition_point(|entry| i64::from(entry.relative_offset) <= relative);
-    entries.get(after.checked_sub(1)?).copied()
-}
-
-/// Returns the last entry whose `largest_before` is below `timestamp`. The first batch with a timestamp of at least
-/// `timestamp` is at or after this entry.
-pub(super) fn floor_of_timestamp(entries: &[IndexEntry], timestamp: TimestampMs) -> Option<IndexEntry> {
-    let after = entries.partition_point(|entry| entry.largest_before < timestamp);
-    entries.get(after.checked_sub(1)?).copied()
+/// The last entry that satisfies `is_before`, which must hold for a prefix of the entries.
+pub(super) fn floor(entries: &[IndexEntry], is_before: &dyn Fn(&IndexEntry) -> bool) -> Option<IndexEntry> {
+    entries.get(entries.partition_point(is_before).checked_sub(1)?).copied()
 }
 
 /// Reads the batches after those that `info` describes, up to `end`. Returns the updated info. The batches that were
@@ -124,20 +114,39 @@ pub(super) struct ScanEnd {
     pub(super) bytes: u64,
 }
 
-/// Encodes the index file of a closed segment.
+/// Encodes an index file for the batches that `info` describes.
 pub(super) fn encode(info: &SegmentInfo, entries: &[IndexEntry]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(INDEX_HEADER_BYTES + entries.len() * ENTRY_BYTES + CRC_BYTES);
-    out.extend(MAGIC);
-    put_segment_info(&mut out, info);
-    out.extend(u32::try_from(entries.len()).expect("each entry has its own 32-bit position").to_be_bytes());
+    let mut out = encode_header(info, entries.len());
+    out.extend(encode_entries(entries));
     put_crc(&mut out);
+    out
+}
+
+pub(super) fn encode_header(info: &SegmentInfo, entry_count: usize) -> Vec<u8> {
+    let mut out = MAGIC.to_vec();
+    put_segment_info(&mut out, info);
+    out.extend(u32::try_from(entry_count).expect("each entry has its own 32-bit position").to_be_bytes());
+    put_crc(&mut out);
+    out
+}
+
+pub(super) fn encode_entries(entries: &[IndexEntry]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(entries.len() * ENTRY_BYTES + CRC_BYTES);
     for entry in entries {
         out.extend(entry.relative_offset.to_be_bytes());
         out.extend(entry.position.to_be_bytes());
         out.extend(entry.largest_before.0.to_be_bytes());
     }
-    put_crc(&mut out);
     out
+}
+
+pub(super) fn decode_entries(bytes: &[u8]) -> Vec<IndexEntry> {
+    let mut cursor = Cursor(bytes);
+    let mut entries = Vec::with_capacity(bytes.len() / ENTRY_BYTES);
+    while let (Some(relative_offset), Some(position), Some(largest)) = (cursor.u32(), cursor.u32(), cursor.i64()) {
+        entries.push(IndexEntry { relative_offset, position, largest_before: TimestampMs(largest) });
+    }
+    entries
 }
 
 /// Decodes the header of an index file into the segment info and the entry count. Returns `None` if the header is
@@ -156,7 +165,13 @@ pub(super) fn decode_header(bytes: &[u8]) -> Option<(SegmentInfo, usize)> {
 /// Reads an index file. Returns `None` if it is missing, unreadable or invalid.
 pub(super) fn load(disk: &dyn Disk, path: &Path) -> Option<(SegmentInfo, Vec<IndexEntry>)> {
     let file = disk.open(path, OpenMode::Read).ok()?;
-    let len = usize::try_from(file.len().ok()?).ok()?;
+    let mut header = [0; INDEX_HEADER_BYTES];
+    file.read_exact_at(&mut header, 0).ok()?;
+    // The header has its own checksum, so a corrupt file causes no large allocation.
+    let len = INDEX_HEADER_BYTES + decode_header(&header)?.1.checked_mul(ENTRY_BYTES)? + CRC_BYTES;
+    if file.len().ok()? != len as u64 {
+        return None;
+    }
     let mut bytes = vec![0; len];
     file.read_exact_at(&mut bytes, 0).ok()?;
     decode(&bytes)
@@ -165,28 +180,16 @@ pub(super) fn load(disk: &dyn Disk, path: &Path) -> Option<(SegmentInfo, Vec<Ind
 /// Decodes a complete index file. Returns `None` if it is invalid.
 pub(super) fn decode(bytes: &[u8]) -> Option<(SegmentInfo, Vec<IndexEntry>)> {
     let (info, count) = decode_header(bytes)?;
-    let content = verify_crc(bytes)?;
-    let mut cursor = Cursor(content.get(INDEX_HEADER_BYTES..)?);
-    if count.checked_mul(ENTRY_BYTES)? != cursor.0.len() {
+    let content = verify_crc(bytes)?.get(INDEX_HEADER_BYTES..)?;
+    if count.checked_mul(ENTRY_BYTES)? != content.len() {
         return None;
     }
-
-    let mut entries: Vec<IndexEntry> = Vec::with_capacity(count);
-    for _ in 0..count {
-        let entry = IndexEntry {
-            relative_offset: cursor.u32()?,
-            position: cursor.u32()?,
-            largest_before: TimestampMs(cursor.i64()?),
-        };
-        let is_in_order = entries.last().is_none_or(|last| {
-            last.relative_offset < entry.relative_offset
-                && last.position < entry.position
-                && last.largest_before <= entry.largest_before
-        });
-        if !is_in_order || u64::from(entry.position) >= info.bytes {
-            return None;
-        }
-        entries.push(entry);
-    }
-    Some((info, entries))
+    let entries = decode_entries(content);
+    let is_in_order = entries.is_sorted_by(|first, second| {
+        first.relative_offset < second.relative_offset
+            && first.position < second.position
+            && first.largest_before <= second.largest_before
+    });
+    let is_within = entries.last().is_none_or(|last| u64::from(last.position) < info.bytes);
+    (is_in_order && is_within).then_some((info, entries))
 }

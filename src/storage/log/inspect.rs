@@ -218,7 +218,7 @@ impl LogChecker<'_> {
     fn check_index(&mut self, dir: &Path, name: SegmentName, end: Option<Offset>) {
         let path = name.path(dir, FileKind::Index);
         let is_usable = match index::load(&**self.disk, &path) {
-            Some((info, _)) => info.name() == name && end.is_none_or(|end| end == info.next_offset),
+            Some((info, _)) => info.name() == name && end.is_none_or(|end| info.next_offset <= end),
             None => false,
         };
         if !is_usable {

@@ -29,6 +29,8 @@ mod error;
 mod fetch;
 mod flush;
 mod index;
+mod index_file;
+mod indexing;
 mod inspect;
 mod intact;
 mod lru;
@@ -97,7 +99,7 @@ pub use writer::{BatchLocation, LogWriter};
 
 use crate::disk::{Disk, DiskFile};
 use backup::DeferredDeletes;
-use index::IndexEntry;
+use index_file::Outline;
 use lru::Lru;
 use read_buffers::ReadBuffers;
 
@@ -113,7 +115,7 @@ pub struct LogOptions {
     /// Size of the tail cache, which keeps the newest batches of all partitions in memory so that caught-up consumers
     /// cause no file I/O.
     pub tail_bytes_max: usize,
-    /// Size of the cache for the indexes of closed segments.
+    /// Size of the cache for the outlines of index files, which take 32 bytes per MiB of records by default.
     pub index_bytes_max: usize,
     /// The number of segments above which small ones are no longer rolled by age.
     pub segments_max: usize,
@@ -157,8 +159,8 @@ struct Shared {
     dir: PathBuf,
     /// Cache of the files that readers have opened.
     files: Lru<Arc<dyn DiskFile>>,
-    /// Cache of the indexes of closed segments.
-    indexes: Lru<Arc<[IndexEntry]>>,
+    /// Cache of the outlines of index files.
+    indexes: Lru<Arc<Outline>>,
     read_buffers: Arc<ReadBuffers>,
     memory: Budget,
     segments_max: usize,

@@ -18,7 +18,8 @@ use tracing::{info, warn};
 use super::bounds::Bounds;
 use super::checkpoint::PendingDelete;
 use super::error::LogError;
-use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd, UNKNOWN_TIMESTAMP};
+use super::index::{self, ScanEnd, UNKNOWN_TIMESTAMP};
+use super::index_file;
 use super::manifest::{Manifest, Slot};
 use super::names::{self, DELETE_SUFFIX, FileKind, QUARANTINE, SegmentName, dir_name};
 use super::partition::PartitionLog;
@@ -78,8 +79,6 @@ struct PartitionPlan {
     has_dir: bool,
     /// The segments to keep, oldest first.
     segments: Vec<SegmentInfo>,
-    /// The last segment's index, if it was built while planning.
-    entries: Option<Vec<IndexEntry>>,
     /// Files to truncate, with their new lengths. These can include closed segments, because an earlier recovery's
     /// truncation is not synced, and a power loss may undo it after the segment has been rolled.
     truncate: Vec<(PathBuf, u64)>,
@@ -323,7 +322,6 @@ impl PartitionPlan {
             offsets,
             has_dir: false,
             segments: Vec::new(),
-            entries: None,
             truncate: Vec::new(),
             remove: Vec::new(),
             needs_dir_sync: false,
@@ -351,13 +349,13 @@ impl PartitionPlan {
             }
             plan.segments.push(info);
         }
-        plan.remove_unused(dir, files);
+        plan.remove_unused(disk, dir, files);
         Ok(plan)
     }
 
     /// Takes a segment's info from the first source that agrees with its file: the manifest, the index or the batches.
     fn segment_info(
-        &mut self,
+        &self,
         disk: &dyn Disk,
         dir: &Path,
         name: SegmentName,
@@ -381,13 +379,12 @@ impl PartitionPlan {
         let is_prefix = |info: &SegmentInfo| {
             is_usable(info) && !info.is_compacted() && info.next_offset < end.offset && info.bytes < end.bytes
         };
-        self.scan(disk, dir, name, in_manifest.filter(is_prefix), end)
+        Self::scan(disk, dir, name, in_manifest.filter(is_prefix), end)
     }
 
     /// Rebuilds a segment's info by reading its batches. `checkpointed` describes the batches at the start of the
     /// segment that need not be read.
     fn scan(
-        &mut self,
         disk: &dyn Disk,
         dir: &Path,
         name: SegmentName,
@@ -402,8 +399,7 @@ impl PartitionPlan {
 
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let start = checkpointed.unwrap_or(SegmentInfo::empty(name.base_offset));
-        let mut entries = Vec::new();
-        let info = index::scan(file, start, end, &mut entries).map_err(|error| error.in_file(&path))?;
+        let info = index::scan(file, start, end, &mut Vec::new()).map_err(|error| error.in_file(&path))?;
         if info.largest_timestamp() == UNKNOWN_TIMESTAMP {
             warn!(
                 path = %path.display(),
@@ -413,22 +409,24 @@ impl PartitionPlan {
             );
         }
 
-        // Keep the index only for the last segment, which becomes active, and only if the scan began at its start.
-        let is_last = end.offset == self.offsets.durable_end;
-        self.entries = if is_last && checkpointed.is_none() { Some(entries) } else { None };
         let compactions = name.compacted.map_or(0, |compacted| compacted.compactions);
         Ok(SegmentInfo { compactions, ..info })
     }
 
     /// Plans the removal of:
     /// - segments that are past the log end offset, below the log start offset or superseded;
-    /// - indexes that belong to no closed segment;
+    /// - indexes that have no segment, or that do not describe the start of the active one;
     /// - temporary files.
-    fn remove_unused(&mut self, dir: &Path, files: SegmentFiles) {
+    fn remove_unused(&mut self, disk: &dyn Disk, dir: &Path, files: SegmentFiles) {
         let kept: BTreeSet<_> = self.segments.iter().map(SegmentInfo::name).collect();
-        let active = kept.last().copied().filter(|last| last.compacted.is_none());
-        let is_closed = |name: &SegmentName| kept.contains(name) && Some(*name) != active;
-        let indexes = files.indexes.iter().filter(|name| !is_closed(name));
+        let active = self.segments.last().filter(|last| !last.is_compacted());
+        let is_used = |name: &SegmentName| match active {
+            Some(active) if active.name() == *name => {
+                info_from_index(disk, dir, *name).is_some_and(|covered| covered.is_prefix_of(active))
+            }
+            _ => kept.contains(name),
+        };
+        let indexes = files.indexes.iter().filter(|name| !is_used(name));
         self.remove.extend(indexes.map(|name| name.path(dir, FileKind::Index)));
         // Remove the newest first, so that an interrupted recovery leaves no gap in the log.
         for name in files.logs.keys().rev().filter(|name| !kept.contains(name)) {
@@ -456,7 +454,6 @@ impl PartitionPlan {
             file.set_len(*len).map_err(LogError::io("truncate", path))?;
         }
 
-        let mut entries = self.entries;
         let last = self.segments.len().saturating_sub(1);
         let mut segments = Vec::with_capacity(self.segments.len());
         let mut active = None;
@@ -464,7 +461,7 @@ impl PartitionPlan {
             let id = writer.shared.new_id();
             // A compacted segment is never appended to.
             let is_closed = index < last || info.is_compacted();
-            let segment = if is_closed { Segment::closed(id, info) } else { Segment::active(id, info, entries.take()) };
+            let segment = if is_closed { Segment::closed(id, info) } else { Segment::active(id, info) };
             let segment = Arc::new(segment);
             if !is_closed {
                 active = Some(ActiveSegment { segment: Arc::clone(&segment), active_since: None });
@@ -491,10 +488,7 @@ fn find_segment(segments: &[SegmentInfo], base_offset: Offset) -> Option<Segment
 }
 
 fn info_from_index(disk: &dyn Disk, dir: &Path, name: SegmentName) -> Option<SegmentInfo> {
-    let file = disk.open(&name.path(dir, FileKind::Index), OpenMode::Read).ok()?;
-    let mut header = [0; INDEX_HEADER_BYTES];
-    file.read_exact_at(&mut header, 0).ok()?;
-    index::decode_header(&header).map(|(info, _)| info)
+    index_file::covered_by(disk, &name.path(dir, FileKind::Index))
 }
 
 impl SegmentFiles {

@@ -58,6 +58,15 @@ impl SegmentInfo {
         if self.is_compacted() { self.bytes == file_len } else { self.bytes <= file_len }
     }
 
+    /// Whether `segment` can be this one, or this one with more batches.
+    pub(super) fn is_prefix_of(&self, segment: &Self) -> bool {
+        let has_grown = self.name() == segment.name()
+            && self.first_timestamp == segment.first_timestamp
+            && self.next_offset < segment.next_offset
+            && self.bytes < segment.bytes;
+        self == segment || has_grown
+    }
+
     /// Updates the info for an appended batch.
     pub(super) fn add(&mut self, batch: &BatchSpan) {
         let timestamp = batch.max_timestamp;

@@ -20,7 +20,8 @@ use super::index::{self, DEFAULT_INTERVAL_BYTES, IndexEntry};
 use super::names::{FileKind, unfinished_path};
 use super::partition::PartitionLog;
 use super::retention::Retention;
-use super::segment::{Segment, write_index_file};
+use super::index_file;
+use super::segment::Segment;
 use super::segment_info::SegmentInfo;
 use crate::disk::OpenMode;
 
@@ -148,7 +149,7 @@ impl PartitionLog {
         let path = info.name().path(self.dir(), FileKind::Log);
         let index_path = info.name().path(self.dir(), FileKind::Index);
         // Ignore errors, because a missing or torn index is rebuilt on demand.
-        let _ = write_index_file(shared, &index_path, &index::encode(&info, entries));
+        let _ = index_file::write(&*shared.disk, &index_path, &index::encode(&info, entries));
         shared.disk.rename(temp_path, &path).map_err(LogError::io("rename", temp_path))?;
         shared.disk.sync_dir(self.dir()).map_err(LogError::io("sync", self.dir()))?;
 

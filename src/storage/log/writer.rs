@@ -17,7 +17,7 @@ use super::error::LogError;
 use super::manifest::{Manifest, Slot};
 use super::partition::PartitionLog;
 use super::roll::{SMALL_SEGMENT_BYTES, SegmentSettings};
-use super::segment::{Segment, write_index_file};
+use super::segment::Segment;
 use super::segment_info::SegmentInfo;
 use super::tail_budget::{TailBudget, weight_of};
 use super::write_buffer::BackgroundWrite;
@@ -284,7 +284,13 @@ impl LogWriter {
         let dirs = entries.map(|entry| Arc::clone(&entry.log)).collect();
         let range_of =
             |entry: &WriterPartition| (Arc::clone(&entry.log), entry.log.bounds().log_start..entry.next_offset);
+        let due_index = |entry: &WriterPartition| {
+            let segment = &entry.active.as_ref()?.segment;
+            let end = segment.info_if_index_is_due()?;
+            Some((Arc::clone(&entry.log), Arc::clone(segment), end))
+        };
         Checkpoint {
+            due_indexes: self.partitions.values().filter_map(due_index).collect(),
             shared: Arc::clone(&self.shared),
             disk: Arc::clone(self.files.disk()),
             files: files.into_values().collect(),
@@ -386,20 +392,13 @@ impl LogWriter {
         assert!(segment.buffer.unwritten().is_none(), "every batch of a closed segment is in its file");
         self.files.finish(segment.id);
 
-        // Write the index file before `close`. Until then readers use the in-memory index, so they never see a
-        // half-written file. A recovered segment's in-memory index may be incomplete, and then no file is written.
-        // The first reader that needs that index builds it, which keeps the work off the writer thread.
-        if let Some(bytes) = segment.encoded_index() {
-            let path = segment.index_path(entry.log.dir());
-            match write_index_file(&self.shared, &path, &bytes) {
-                Ok(file) => self.files.add_index(self.shared.new_id(), &entry.log, path, file),
-                // Rolling is the first step in freeing space, so it must succeed on a full disk. The missing index is
-                // rebuilt on demand.
-                Err(error) if is_out_of_space(&error) => {}
-                Err(error) => return Err(LogError::io("write", &path)(error)),
-            }
+        let path = segment.index_path(entry.log.dir());
+        match segment.close(entry.log.location()) {
+            Ok(Some(file)) => self.files.add_index(self.shared.new_id(), &entry.log, path, file),
+            Err(error) if !is_out_of_space(&error) => return Err(LogError::io("write", &path)(error)),
+            // Rolling is the first step in freeing space, so it must succeed on a full disk.
+            Ok(None) | Err(_) => {}
         }
-        segment.close(&self.shared);
         Ok(())
     }
 

@@ -13,7 +13,8 @@ use crate::log::batch::{HeaderWalk, WALK_WINDOW_BYTES};
 use crate::log::error::LogError;
 use crate::log::index::{self, IndexEntry};
 use crate::log::names::{FileKind, SegmentName};
-use crate::log::segment::{Segment, write_index_file};
+use crate::log::index_file;
+use crate::log::segment::Segment;
 use crate::log::segment_info::SegmentInfo;
 
 impl CompactionRun<'_> {
@@ -201,7 +202,7 @@ impl CompactionRun<'_> {
     fn write_index(&self, info: &SegmentInfo, entries: &[IndexEntry]) -> Result<(), LogError> {
         let path = self.path_of(info, FileKind::Index);
         let bytes = index::encode(info, entries);
-        let file = write_index_file(self.log.location().shared, &path, &bytes);
+        let file = index_file::write(self.disk(), &path, &bytes);
         file.and_then(|file| file.sync_data()).map_err(LogError::io("write", &path))?;
         self.count_written(bytes.len() as u64);
         Ok(())

@@ -8,6 +8,7 @@ mod compaction_model;
 mod concurrent;
 mod corruption;
 mod failures;
+mod indexing;
 mod model;
 mod platforms;
 mod reading;
