@@ -61,7 +61,9 @@ impl Holds {
         let image = handle.image();
         let topics = image.topics.values().filter_map(|topic| self.hold_of(handle, topic));
         let broker = self.broker_end().map(|end| (Scope::Broker, end));
-        let ends = topics.chain(broker).filter(|(_, end)| *end > now).collect_map();
+        // An ended hold is remembered for as long as its config would start it again.
+        let is_requested = |scope: &Scope| matches!(scope, Scope::Topic(_, until) if *until > handle.expiry_time().0);
+        let ends = topics.chain(broker).filter(|(scope, end)| *end > now || is_requested(scope)).collect_map();
         if self.restored.take_if(|_| !ends.contains_key(&Scope::Broker)).is_some() {
             tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
         }
