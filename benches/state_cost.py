@@ -341,7 +341,8 @@ LEAKS: dict[str, Step] = {
     "group-config": lambda broker, name: broker.alter_config(GROUP, name, GROUP_KEY, "6000"),
     **{name: step for name, (step, items) in MEMORY.items() if items == 1 and name != "idle-connection"},
 }
-POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED = 44, 81
+# COORDINATOR_LOAD_IN_PROGRESS, POLICY_VIOLATION, KAFKA_STORAGE_ERROR and GROUP_MAX_SIZE_REACHED.
+REFUSALS = (14, 44, 56, 81)
 
 
 def repeat(broker: Broker, step: Step, count: int) -> None:
@@ -394,7 +395,7 @@ def exhaust(broker: Broker, step: Step) -> int:
         try:
             step(broker, f"item-{item:07}")
         except RejectedError as error:
-            if error.args[0] not in (POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED):
+            if error.args[0] not in REFUSALS:
                 raise
             break
     return item

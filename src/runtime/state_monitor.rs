@@ -6,13 +6,25 @@ use streamkeeper_base::memory::{StateKind, StateShare};
 use super::engine::Engine;
 use crate::metrics::Metrics;
 
-/// For each kind of state: its share as last published, and whether the warning has been logged.
 #[derive(Default)]
-pub(super) struct StateMonitor([(Option<StateShare>, bool); StateKind::ALL.len()]);
+pub(super) struct StateMonitor {
+    /// For each kind of state: its share as last published, and whether the warning has been logged.
+    shares: [(Option<StateShare>, bool); StateKind::ALL.len()],
+    has_warned_of_groups: bool,
+}
 
 impl StateMonitor {
     pub(super) fn update(&mut self, engine: &Engine, metrics: &Metrics) {
-        for (share, (published, has_warned)) in engine.state_shares().into_iter().zip(&mut self.0) {
+        let count = engine.coordinator().group_count();
+        let max = usize::try_from(engine.env.config.max_groups).unwrap_or(0);
+        if count >= max && !self.has_warned_of_groups {
+            self.has_warned_of_groups = true;
+            tracing::warn!("the broker has {count} groups and refuses new ones; delete unused groups, or raise max.groups");
+        } else if count < max - max / 10 {
+            self.has_warned_of_groups = false;
+        }
+
+        for (share, (published, has_warned)) in engine.state_shares().into_iter().zip(&mut self.shares) {
             if published.replace(share) == Some(share) {
                 continue;
             }
@@ -25,7 +37,7 @@ impl StateMonitor {
                 tracing::warn!(
                     used_bytes,
                     limit_bytes,
-                    "{} Requests that add to them may fail with POLICY_VIOLATION.",
+                    "{} Requests that add to them may be refused.",
                     kind.shortage()
                 );
             } else if used_bytes < limit_bytes / 2 {

@@ -44,7 +44,7 @@ config_table! {
         /// exhausted. Defaults to a quarter of the cgroup limit or of the host's memory, up to 512 MiB.
         memory_budget_bytes: Option<i64> = "memory.budget.bytes", unset, Bounds::AtLeast(1_048_576), fixed;
         /// Memory for stored state, such as groups, offsets, topics and producers, in bytes. Requests that would add
-        /// more fail with `POLICY_VIOLATION`. Defaults to two thirds of what the cgroup limit or the host's memory has
+        /// more are refused. Defaults to two thirds of what the cgroup limit or the host's memory has
         /// beyond 64 MiB, but at least a quarter of that memory.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
         /// Address of the HTTP server for the web UI, metrics and health checks, as `host:port`. An empty value
@@ -80,7 +80,7 @@ config_table! {
         /// with `POLICY_VIOLATION`. Defaults to 256 MiB (1 GiB for `Metadata` and list responses), capped at a sixth of
         /// the cgroup limit or of the host's memory.
         max_response_bytes: Option<i32> = "max.response.bytes", unset, Bounds::AtLeast(1024), fixed;
-        /// Maximum number of groups of all types. Creating more fails with `POLICY_VIOLATION`.
+        /// Maximum number of groups of all types. Further ones are refused.
         max_groups: i32 = "max.groups", "10000000", Bounds::AtLeast(1), fixed, internal;
         /// Maximum size of a member's join or heartbeat request, including its subscription or topology, in bytes.
         /// Larger requests fail with `INVALID_REQUEST`. The limits of `socket.request.max.bytes` apply first, so a

@@ -117,6 +117,16 @@ fn invalid_patterns_are_rejected_with_their_reason() {
 }
 
 #[test]
+fn patterns_at_the_limits_of_the_manual_are_accepted() {
+    let manual = include_str!("../../../docs/limits.md");
+    assert!(manual.contains("32,767 bytes, 80 nested groups, and 15,000 wildcards"));
+    let nested = format!("{}a{}", "(".repeat(80), ")*b".repeat(80));
+    for pattern in [&"a".repeat(32_767), &nested, "(.{0,100}){150}"] {
+        assert!(compile(pattern, Subject::TopicName).is_ok(), "{pattern}");
+    }
+}
+
+#[test]
 fn expensive_patterns_are_rejected() {
     let nested = format!("{}a{}", "(".repeat(16_000), ")".repeat(16_000));
     for pattern in ["((a{1000}){1000}){1000}", "((a{0,200}){0,200}){0,200}", &nested] {

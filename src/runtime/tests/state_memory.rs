@@ -39,13 +39,18 @@ impl Broker {
     /// Whether the request succeeds. It may fail only for lack of memory, and must then change nothing.
     fn accepts(&mut self, input: Input) -> bool {
         let before = (self.engine.last_lsn(), self.engine.state_shares());
+        let expected = match &input {
+            Input::Metadata(_) | Input::Coordinator(coordinator::Input::OffsetCommit(_)) => ErrorCode::PolicyViolation,
+            Input::Partitions(_) => ErrorCode::KafkaStorageError,
+            _ => ErrorCode::CoordinatorLoadInProgress,
+        };
         let errors = match self.call(input).unwrap().unwrap() {
             Reply::Response(response) => error_names(&response).collect(),
             Reply::Partitions(partitions::Reply::Rejected { error, .. }) => vec![error.name()],
             _ => Vec::new(),
         };
         if !errors.is_empty() {
-            assert_eq!(errors, [ErrorCode::PolicyViolation.name()]);
+            assert_eq!(errors, [expected.name()]);
             assert_eq!((self.engine.last_lsn(), self.engine.state_shares()), before);
         }
         errors.is_empty()
@@ -264,6 +269,26 @@ fn large_assignment_that_does_not_fit_is_not_stored() {
         assert!(!broker.accepts(join(TO, "g", "m")));
         assert!(broker.share(StateKind::Groups).used_bytes < 20_000);
     }
+}
+
+#[test]
+fn streams_groups_that_are_admitted_in_one_burst_all_get_their_tasks() {
+    let mut broker = Broker::new();
+    assert!(broker.accepts(delete_topic(TO)) && broker.accepts(create_topic(TO, 1_000)));
+    broker.engine.env.limits.state_bytes = 8 << 20;
+    let groups = (0..200).map(|number| format!("app-{number}"));
+    // An admitted join is held until the initial delay ends.
+    let is_admitted = |group: &String| {
+        broker.call(join_streams(TO, group, "m"));
+        broker.engine.coordinator().streams_group(group).is_some()
+    };
+    let admitted: Vec<_> = groups.filter(is_admitted).collect();
+    assert!((12..=17).contains(&admitted.len()), "{}", admitted.len());
+
+    broker.advance_ms(10_000);
+    assert!(admitted.iter().all(|group| broker.accepts(join_streams(TO, group, "m"))));
+    assert!(broker.share(StateKind::Groups).used_bytes > admitted.len() * 160_000);
+    assert!(!broker.accepts(join_streams(TO, "late", "m")));
 }
 
 #[test]

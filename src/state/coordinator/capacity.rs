@@ -12,6 +12,11 @@ use crate::{Decision, Env, StoredSize};
 /// A change to a whole group writes up to three keys per member. One key per member may take a decision divided by this.
 const MEMBER_KEYS_DIVISOR: usize = 4;
 
+/// The error of a member's request that the broker has no room for. Clients retry it, so they continue once there is room.
+pub(super) const NO_ROOM: ErrorCode = ErrorCode::CoordinatorLoadInProgress;
+/// The same for a tool's request, which should fail at once.
+pub(super) const NO_ROOM_FOR_TOOL: ErrorCode = ErrorCode::PolicyViolation;
+
 /// Rejects a new member of a consumer, share or streams group that has `member_count` members, if a change to all members
 /// might no longer fit in a decision. The group could then never rebalance. Every member's keys repeat the group id.
 pub(super) fn check_room(
@@ -43,7 +48,7 @@ pub(super) fn check_fits(coordinator: &Coordinator, env: &Env, records: &[Record
 /// Like [`check_fits`], for the result of an offloaded assignor. The error is the reason why the group waits.
 pub(super) fn check_assignment_fits(coordinator: &Coordinator, env: &Env, records: &[Record]) -> Result<(), String> {
     check_fits(coordinator, env, records).map_err(|error| {
-        let limit = if error.code == ErrorCode::PolicyViolation {
+        let limit = if error.code == NO_ROOM {
             "memory.state.bytes"
         } else {
             "the size limit of one change"
@@ -77,7 +82,7 @@ pub(super) fn reject_if_full(
     };
     // Each request type has its own `group_id` field.
     macro_rules! reject_if_new {
-        ($context:ident) => {{
+        ($context:ident, $code:expr) => {{
             if coordinator.groups.contains_key(&*$context.request.group_id) {
                 return None;
             }
@@ -85,18 +90,18 @@ pub(super) fn reject_if_full(
             if !is_at_max && memory.may_add_owner(TYPED_GROUP_BYTES) {
                 return None;
             }
-            $context.error_reply(ErrorCode::PolicyViolation, &message())
+            $context.error_reply($code, &message())
         }};
     }
     let (to, response) = match input {
-        Input::JoinGroup(context) => reject_if_new!(context),
-        Input::ConsumerGroupHeartbeat(context) => reject_if_new!(context),
-        Input::ShareGroupHeartbeat(context) => reject_if_new!(context),
-        Input::AlterShareGroupOffsets(context) => reject_if_new!(context),
-        Input::StreamsGroupHeartbeat(context) | Input::StreamsGroupJoin(context) => reject_if_new!(context),
-        Input::DraftStreamsGroupHeartbeat(context) => reject_if_new!(context),
-        Input::OffsetCommit(context) => reject_if_new!(context),
-        Input::TxnOffsetCommit(context, _) => reject_if_new!(context),
+        Input::JoinGroup(context) => reject_if_new!(context, NO_ROOM),
+        Input::ConsumerGroupHeartbeat(context) => reject_if_new!(context, NO_ROOM),
+        Input::ShareGroupHeartbeat(context) => reject_if_new!(context, NO_ROOM),
+        Input::AlterShareGroupOffsets(context) => reject_if_new!(context, NO_ROOM_FOR_TOOL),
+        Input::StreamsGroupHeartbeat(context) | Input::StreamsGroupJoin(context) => reject_if_new!(context, NO_ROOM),
+        Input::DraftStreamsGroupHeartbeat(context) => reject_if_new!(context, NO_ROOM),
+        Input::OffsetCommit(context) => reject_if_new!(context, NO_ROOM_FOR_TOOL),
+        Input::TxnOffsetCommit(context, _) => reject_if_new!(context, NO_ROOM),
         // These inputs never create a group.
         any_of! { Input:
             SyncGroup Heartbeat LeaveGroup DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate

@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use streamkeeper_base::memory::{StateKind, StateShare, overflow_bytes};
-use streamkeeper_base::types::ErrorCode;
+use streamkeeper_base::types::GroupId;
 
+use super::capacity::NO_ROOM;
+use super::streams::StreamsGroup;
 use super::{Coordinator, Group, GroupError, GroupKind, Record, offsets};
 use crate::{Env, StoredSize};
 
@@ -28,6 +30,46 @@ const TARGET_FACTOR: usize = 40;
 const SHARE_PARTITIONS_FACTOR: usize = 256;
 /// The memory of a member's target assignment with about 40 partitions or tasks.
 const SMALL_ASSIGNMENT_BYTES_MAX: usize = 8 * 1024;
+
+/// The encoded size of a task in an assignment.
+const TASK_BYTES: usize = 4;
+
+/// The memory that is set aside for streams groups that have been admitted and wait for their first assignment. Without it,
+/// a burst of new groups would fill the share, and none of them could be assigned.
+#[derive(Debug, Default)]
+pub(super) struct AwaitedAssignments {
+    by_group: BTreeMap<GroupId, usize>,
+    bytes: usize,
+}
+
+impl AwaitedAssignments {
+    /// Sets memory aside for the assignment of a group that gets its first member, or fails if it would not fit.
+    pub(super) fn reserve(
+        &mut self,
+        coordinator: &Coordinator,
+        env: &Env,
+        group_id: &GroupId,
+        task_count: usize,
+    ) -> Result<(), GroupError> {
+        let bytes = task_count * TASK_BYTES * (TARGET_FACTOR + 1);
+        if bytes <= SMALL_ASSIGNMENT_BYTES_MAX {
+            return Ok(());
+        }
+        self.bytes -= self.by_group.remove(group_id).unwrap_or(0);
+        let share = coordinator.memory(env);
+        let fits = |reserved: usize| StateShare { used_bytes: share.used_bytes + reserved, ..share }.may_add_owner(bytes);
+        if !fits(self.bytes) {
+            self.by_group.retain(|id, _| coordinator.streams_group(id).is_some_and(StreamsGroup::awaits_tasks));
+            self.bytes = self.by_group.values().sum();
+            if !fits(self.bytes) {
+                return Err(GroupError::new(NO_ROOM, StateKind::Groups.shortage()));
+            }
+        }
+        self.by_group.insert(group_id.clone(), bytes);
+        self.bytes += bytes;
+        Ok(())
+    }
+}
 
 /// The estimated memory of each of a group's records, except offsets.
 #[derive(Debug, Default)]
@@ -146,7 +188,7 @@ impl Coordinator {
         if share.may_grow(self.memory_bytes_of(group_id), written_bytes.saturating_sub(replaced_bytes)) {
             return Ok(());
         }
-        Err(GroupError::new(ErrorCode::PolicyViolation, StateKind::Groups.shortage()))
+        Err(GroupError::new(NO_ROOM, StateKind::Groups.shortage()))
     }
 
     pub(super) fn memory_bytes_of(&self, group_id: &str) -> usize {

@@ -171,6 +171,7 @@ pub struct Soft {
     classic: classic::LiveGroups,
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     held_joins: streams::held_joins::HeldJoins,
+    awaited_assignments: memory::AwaitedAssignments,
     /// Belongs to the next input. The runtime sets it before each streams heartbeat.
     pub topic_offsets: streams::TopicOffsets,
     consumers: BTreeMap<GroupId, consumer::SoftGroup>,

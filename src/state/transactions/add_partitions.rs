@@ -219,7 +219,7 @@ impl TransactionCoordinator {
             return Err(ErrorCode::UnknownServerError);
         }
         if !self.memory(env).may_grow(count * PARTITION_BYTES, new_count * PARTITION_BYTES) {
-            return Err(ErrorCode::PolicyViolation);
+            return Err(ErrorCode::CoordinatorLoadInProgress);
         }
         Ok(())
     }

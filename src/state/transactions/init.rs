@@ -97,7 +97,7 @@ impl TransactionCoordinator {
     ) -> Result<Assignment, ErrorCode> {
         let Some(mut txn) = self.transactions.get(id).copied() else {
             if !self.memory(env).may_add_owner(id_bytes(id)) {
-                return Err(ErrorCode::PolicyViolation);
+                return Err(ErrorCode::CoordinatorLoadInProgress);
             }
             let producer = self.new_producer(soft, &mut decision.records)?;
             return Ok(Assignment { producer, previous: None });

@@ -31,7 +31,7 @@ async fn group_count_and_member_metadata_size_are_limited() {
     }
     let response = call!(admin, StreamsGroupHeartbeat 0, Member::join_request("app", "m", "orders"));
     assert!(
-        response.error_code == ErrorCode::PolicyViolation.code() && mentions(&response, "max.groups"),
+        response.error_code == ErrorCode::CoordinatorLoadInProgress.code() && mentions(&response, "max.groups"),
         "{response:?}"
     );
     call!(admin, DeleteGroups 2, message!(DeleteGroupsRequest { groups_names: vec!["first".into()] }));

@@ -16,7 +16,7 @@ use streamkeeper_protocol::{message, topic_id};
 use super::group_rules;
 use super::topic_lookup::{TopicLookup, check_partition};
 use crate::coordinator::members::offset_rules::Committer;
-use crate::coordinator::{Coordinator, OffsetCommitValue, Record, Soft, classic};
+use crate::coordinator::{Coordinator, OffsetCommitValue, Record, Soft, capacity, classic};
 use crate::{Decision, Env, RequestContext};
 
 /// The `retention_time_ms` value that means "use the broker's retention".
@@ -56,7 +56,8 @@ pub(crate) fn decide(
     });
     let records: Vec<_> = records.collect();
     if let Err(error) = coordinator.check_memory(env, &records) {
-        return Decision::respond(context, commit.evaluate(Some(error.code)).0, required_lsn);
+        let code = if context.request.member_id.is_empty() { capacity::NO_ROOM_FOR_TOOL } else { error.code };
+        return Decision::respond(context, commit.evaluate(Some(code)).0, required_lsn);
     }
     Decision { records, ..Decision::respond(context, response, required_lsn) }
 }

@@ -159,7 +159,8 @@ fn store_start_offsets(
         decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });
     }
     initialize(group, &group_id, &env.image, starts, &mut decision);
-    coordinator.check_memory(env, &decision.records)?;
+    let for_tool = |error| GroupError { code: crate::coordinator::capacity::NO_ROOM_FOR_TOOL, ..error };
+    coordinator.check_memory(env, &decision.records).map_err(for_tool)?;
     Ok(decision)
 }
 

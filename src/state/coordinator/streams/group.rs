@@ -82,6 +82,11 @@ pub(super) fn initial_assignment() -> StreamsGroupCurrentMemberAssignmentValue {
 }
 
 impl StreamsGroup {
+    /// Whether the group has members, and its target assignment has no tasks yet.
+    pub(in crate::coordinator) fn awaits_tasks(&self) -> bool {
+        !self.members.is_empty() && self.member_targets.values().all(|target| target.tasks.is_empty())
+    }
+
     /// Whether the group has no members.
     pub(crate) fn is_empty(&self) -> bool {
         self.members.is_empty()

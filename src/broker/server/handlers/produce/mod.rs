@@ -426,7 +426,7 @@ fn appended_response(index: i32, outcome: Option<&Result<AppendReply, Unavailabl
             })
         }
         Ok(AppendReply::Rejected { error, log_start_offset }) => {
-            let message = (*error == ErrorCode::PolicyViolation).then(|| StateKind::Partitions.shortage());
+            let message = (*error == ErrorCode::KafkaStorageError).then(|| StateKind::Partitions.shortage());
             error_response(index, BatchError { log_start: log_start_offset.0, message, ..(*error).into() })
         }
         Err(unavailable) => error_response(index, unavailable.partition_error_code().into()),

@@ -194,6 +194,9 @@ fn update_member(
         capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
     }
     capacity::check_fits(coordinator, env, &records)?;
+    if stored.members.is_empty() {
+        soft.awaited_assignments.reserve(coordinator, env, &group_id, plan.configured.total_task_count())?;
+    }
 
     let log_update = update.as_ref().map(|update| update.apply(stored, soft, &group_id));
     let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
