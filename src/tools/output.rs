@@ -22,6 +22,8 @@ use super::error::{Failure, ToolError};
 use super::style::Style;
 use super::table::Table;
 
+const BUFFER_BYTES: usize = 64 * 1024;
+
 /// Prints a message to stderr immediately, bypassing the buffer.
 pub(super) fn eprint_now(text: impl Display) {
     // Ignore write errors: the reader may have closed the pipe.
@@ -68,10 +70,13 @@ pub(super) struct Output {
     format: Format,
     style: Style,
     out: String,
+    /// Replaces `out` in JSON format.
+    json: String,
     err: String,
     /// The changes that were made without a confirmation.
     changes: String,
-    rows: Vec<Value>,
+    /// Whether the JSON array has begun.
+    has_rows: bool,
     has_failed: bool,
     /// The exit code if a signal ended the command.
     signal_exit_code: Option<u8>,
@@ -83,9 +88,10 @@ impl Output {
             format,
             style,
             out: String::new(),
+            json: String::new(),
             err: String::new(),
             changes: String::new(),
-            rows: Vec::new(),
+            has_rows: false,
             has_failed: false,
             signal_exit_code: None,
         }
@@ -94,7 +100,7 @@ impl Output {
     /// Prints a table.
     pub(super) fn table(&mut self, table: &Table) {
         match self.format {
-            Format::Json => self.rows.extend(table.json()),
+            Format::Json => table.json().for_each(|row| self.object(row)),
             Format::Text | Format::Csv => self.out += &table.to_string(),
         }
     }
@@ -109,9 +115,15 @@ impl Output {
         self.out += text.split_once('\n').map_or("", |(_header, rows)| rows);
     }
 
-    /// Appends an object to the JSON array.
+    /// Appends an object to the JSON array. Other formats omit it.
     pub(super) fn object(&mut self, object: Value) {
-        self.rows.push(object);
+        if self.format != Format::Json {
+            return;
+        }
+        let array = printable_json(&format!("{:#}", Value::Array(vec![object])));
+        let element = array.strip_prefix('[').and_then(|rest| rest.strip_suffix("\n]"));
+        self.json.push(if std::mem::replace(&mut self.has_rows, true) { ',' } else { '[' });
+        self.json += element.expect("an array is printed in brackets");
     }
 
     pub(super) fn format(&self) -> Format {
@@ -233,13 +245,26 @@ impl Output {
         self.signal_exit_code = Some(exit_code);
     }
 
+    /// Writes the output so far if it is large, so that a long listing does not stay in memory.
+    pub(super) fn flush_if_large(&mut self) -> Result<(), ToolError> {
+        if self.out.len() + self.json.len() < BUFFER_BYTES {
+            return Ok(());
+        }
+        self.flush().map_err(|error| ToolError::failed(error.to_string()))
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        stdout::print(std::mem::take(if self.has_rows { &mut self.json } else { &mut self.out }))
+    }
+
     /// Writes the buffered output and returns the exit code.
     pub(super) fn finish(mut self) -> ExitCode {
-        let has_only_errors = self.has_failed && self.rows.is_empty();
-        if self.format == Format::Json && !has_only_errors {
-            self.out = printable_json(&format!("{:#}\n", Value::Array(std::mem::take(&mut self.rows))));
+        if self.has_rows {
+            self.json += "\n]\n";
+        } else if self.format == Format::Json && !self.has_failed {
+            "[]\n".clone_into(&mut self.out);
         }
-        if let Err(error) = stdout::print(&self.out) {
+        if let Err(error) = self.flush() {
             self.stderr_error("Error: ", error);
             self.signal_exit_code = None;
         }

@@ -72,6 +72,7 @@ fn quoted(id: &str) -> String {
 /// Parses the offsets for `group_ids`, or for any group if the list is empty. Rows have four columns, or three if there
 /// is exactly one group. The first invalid row is an error that gives its line and column.
 pub(super) fn read_offsets(file: &str, text: &str, group_ids: &[String], style: Style) -> Result<Rows, ToolError> {
+    let group_ids: &Vec<_> = &group_ids.iter().collect::<BTreeSet<_>>().into_iter().cloned().collect();
     let mut sheet = sheet::rows(text);
     let (layout, header_rows) = layout::find(&sheet, group_ids.len() != 1);
     sheet.drain(..header_rows);
@@ -166,7 +167,7 @@ fn check_width(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<(
 }
 
 /// Returns the group ID of a row. Surrounding spaces are normally part of the ID. If other columns are padded too, the
-/// spaces are ambiguous, so the ID must be quoted or match one of `group_ids`.
+/// spaces are ambiguous, so the ID must be quoted or match one of `group_ids`, which are sorted.
 fn group_id<'a>(
     row: &'a SheetRow,
     column: usize,
@@ -176,7 +177,7 @@ fn group_id<'a>(
     let quoted = if column == 0 { row.quoted_first_field.as_deref() } else { None };
     let raw = quoted.unwrap_or_else(|| row.field(column));
     let trimmed = raw.trim();
-    let is_selected = |id: &str| group_ids.iter().any(|selected| selected == id);
+    let is_selected = |id: &str| group_ids.binary_search_by(|selected| selected.as_str().cmp(id)).is_ok();
     let others = [layout.topic, layout.partition, layout.offset];
     let is_padded = others.iter().any(|other| row.field(*other) != row.field(*other).trim());
     let is_exact = raw == trimmed || quoted.is_some() || !is_padded;

@@ -18,6 +18,9 @@ use super::style::Style;
 use super::table::Cell;
 use super::{GroupTool, ToolError, advice};
 
+/// How many groups have their offsets in memory at a time.
+const GROUPS_PER_FETCH: usize = 32;
+
 /// The view that the options select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum View {
@@ -27,7 +30,7 @@ enum View {
     Topology,
 }
 
-/// The offsets for all described groups, fetched in one pass instead of group by group.
+/// The offsets of several groups, which are fetched together.
 #[derive(Debug, Default)]
 struct Offsets {
     committed: ByGroup<BTreeMap<TopicPartition, CommittedOffset>>,
@@ -67,15 +70,18 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     // Streams groups come first, because only their tables do not start with a blank line.
     for (tool, groups) in groups_by_tool.into_iter().rev() {
         session.tool = tool;
-        let mut offsets =
-            if view == View::Offsets { Offsets::fetch(session, &groups).await? } else { Offsets::default() };
         let describe = match tool {
             GroupTool::Share => share::describe,
             GroupTool::Streams => streams::describe,
             GroupTool::Consumer | GroupTool::Groups => consumer::describe,
         };
-        for group in &groups {
-            describe(&mut session.output, group, view, verbose, &mut offsets)?;
+        for groups in groups.chunks(GROUPS_PER_FETCH) {
+            let mut offsets =
+                if view == View::Offsets { Offsets::fetch(session, groups).await? } else { Offsets::default() };
+            for group in groups {
+                describe(&mut session.output, group, view, verbose, &mut offsets)?;
+                session.output.flush_if_large()?;
+            }
         }
     }
     Ok(())
