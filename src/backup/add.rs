@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use streamkeeper_runtime::backup::listing::Listing;
-use streamkeeper_storage::disk::is_out_of_space;
+use streamkeeper_storage::disk::{is_out_of_space, sync_all};
 
-use super::directory::BackupDir;
+use super::directory::{BackupDir, FileWriter, UNSYNCED_FILES_MAX};
 use super::history::History;
 use super::manifest::{Manifest, StoredFile};
 use super::scrub::Scrub;
@@ -138,6 +138,7 @@ impl BackupDir {
         let mut files = Vec::new();
         let mut changed = BTreeSet::new();
         let mut created = Vec::new();
+        let mut unsynced = Vec::new();
         for transfer in transfers {
             let path = transfer.stored.path.clone();
             if transfer.stored.bytes == 0 {
@@ -150,9 +151,13 @@ impl BackupDir {
             // Remove any bytes that an interrupted backup has appended to the file.
             file.truncate(transfer.stored.bytes)?;
             files.push(transfer.run(source, progress, |bytes, position| file.write_at(bytes, position))?);
-            file.sync()?;
             changed.insert(path);
+            unsynced.push(file);
+            if unsynced.len() == UNSYNCED_FILES_MAX {
+                sync_all(&*self.disk, &std::mem::take(&mut unsynced), FileWriter::sync)?;
+            }
         }
+        sync_all(&*self.disk, &unsynced, FileWriter::sync)?;
         self.sync_parents(created.iter().map(String::as_str))?;
         Ok((files, changed))
     }

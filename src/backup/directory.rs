@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use streamkeeper_base::platform;
-use streamkeeper_storage::disk::{
+use streamkeeper_storage::disk::{sync_all, 
     Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private, shell_path,
 };
 use streamkeeper_storage::store::entry_names;
@@ -240,13 +240,15 @@ impl BackupDir {
     /// Syncs the directories above these relative paths, up to the backup directory.
     pub(super) fn sync_parents<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> Result<(), BackupError> {
         let dirs: BTreeSet<&Path> = names.into_iter().flat_map(|name| Path::new(name).ancestors().skip(1)).collect();
-        for dir in dirs.into_iter().rev() {
+        sync_all(&*self.disk, &Vec::from_iter(dirs.into_iter().rev()), |dir| {
             let path: PathBuf = self.path.components().chain(dir.components()).collect();
-            self.disk.sync_dir(&path).map_err(BackupError::io("sync", &path))?;
-        }
-        Ok(())
+            self.disk.sync_dir(&path).map_err(BackupError::io("sync", &path))
+        })
     }
 }
+
+/// How many written files stay open until they are synced together.
+pub(super) const UNSYNCED_FILES_MAX: usize = 32;
 
 /// A file in a backup directory that is open for writing.
 pub(super) struct FileWriter {

@@ -12,14 +12,14 @@ use streamkeeper_base::config::Config;
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::ClusterId;
 use streamkeeper_runtime::{BackupContents, finish_restore};
-use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path};
+use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path, sync_all};
 use streamkeeper_storage::log::partition_dir;
 use streamkeeper_storage::store::{
     DataDir, SledStore, StoreBuilder, exported_entries, kept_retention, last_backup, retention_hold,
 };
 
 use super::archive::read_archive;
-use super::directory::BackupDir;
+use super::directory::{BackupDir, UNSYNCED_FILES_MAX};
 use super::manifest::{FileKind, Manifest, StoredFile};
 use super::receiver::{FileSink, Receiver, read_file};
 use super::salvage::{Loss, salvage};
@@ -83,7 +83,7 @@ fn fill(
     progress: &mut dyn Progress,
 ) -> Result<Restored, BackupError> {
     let state = tempfile::tempfile_in(dir.path()).map_err(BackupError::io("create a file in", dir.path()))?;
-    let mut files = RestoredFiles { logs_dir: dir.logs_dir(), state, dirs: BTreeSet::new() };
+    let mut files = RestoredFiles { logs_dir: dir.logs_dir(), state, dirs: BTreeSet::new(), unsynced: Vec::new() };
     let manifest = match backup {
         StoredBackup::Directory(backups) => read_directory(&backups, options, &mut files, progress)?,
         StoredBackup::Archive { .. } if options.number.is_some() => {
@@ -183,6 +183,7 @@ struct RestoredFiles {
     state: File,
     /// The partition directories.
     dirs: BTreeSet<PathBuf>,
+    unsynced: Vec<(File, PathBuf)>,
 }
 
 impl Receiver for RestoredFiles {
@@ -193,22 +194,28 @@ impl Receiver for RestoredFiles {
         };
         let path = self.logs_dir.join(segment.relative_path());
         self.create_dir(partition_dir(&self.logs_dir, segment.partition()))?;
-        let mut file = private::create_file(&path).map_err(BackupError::io("create", &path))?;
-        Ok(Box::new(move |bytes| {
-            let written = if bytes.is_empty() { file.sync_data() } else { file.write_all(bytes) };
-            written.map_err(BackupError::io("write", &path))
-        }))
+        if self.unsynced.len() == UNSYNCED_FILES_MAX {
+            self.sync_files()?;
+        }
+        self.unsynced.push((private::create_file(&path).map_err(BackupError::io("create", &path))?, path));
+        let (file, path) = self.unsynced.last_mut().expect("a file has been added");
+        Ok(Box::new(|bytes| file.write_all(bytes).map_err(BackupError::io("write", path))))
     }
 }
 
 impl RestoredFiles {
+    fn sync_files(&mut self) -> Result<(), BackupError> {
+        let files = std::mem::take(&mut self.unsynced);
+        sync_all(&RealDisk::new(), &files, |(file, path)| file.sync_data().map_err(BackupError::io("write", path)))
+    }
+
     fn create_dir(&mut self, dir: PathBuf) -> Result<(), BackupError> {
         private::create_dir_all(&dir).map_err(BackupError::io("create", &dir))?;
         self.dirs.insert(dir);
         Ok(())
     }
 
-    /// Builds the KV store, and syncs the partition directories. If `contents` is given, loads the topics into it.
+    /// Builds the KV store, and syncs the segments. If `contents` is given, loads the topics into it.
     fn finish(
         mut self,
         dir: &DataDir,
@@ -231,9 +238,9 @@ impl RestoredFiles {
             store.put(key, value)?;
         }
 
-        for log_dir in &self.dirs {
-            RealDisk::new().sync_dir(log_dir).map_err(BackupError::io("sync", log_dir))?;
-        }
+        self.sync_files()?;
+        let disk = RealDisk::new();
+        sync_all(&disk, &Vec::from_iter(&self.dirs), |dir| disk.sync_dir(dir).map_err(BackupError::io("sync", dir)))?;
         Ok(store.finish(manifest.origin.lsn)?)
     }
 }

@@ -10,6 +10,7 @@
 mod descriptors;
 mod finding;
 mod lock;
+mod parallel;
 pub mod private;
 mod real;
 mod retrying;
@@ -26,6 +27,7 @@ use std::sync::Arc;
 pub use descriptors::DescriptorBudget;
 pub use finding::{Finding, repair_command};
 pub use lock::FileLock;
+pub use parallel::sync_all;
 pub use real::RealDisk;
 pub use retrying::{RetryPolicy, RetryingDisk};
 pub use shell::shell_path;

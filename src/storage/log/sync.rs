@@ -4,8 +4,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 
 use streamkeeper_base::types::TopicPartition;
 
@@ -14,7 +12,7 @@ use super::error::LogError;
 use super::partition::PartitionLog;
 use super::writer::{LogWriter, SyncState};
 use super::writer_files::DirtyFile;
-use crate::disk::Disk;
+use crate::disk::{Disk, sync_all};
 
 /// Writes and syncs that may run on any thread, while the log writer keeps appending.
 #[must_use = "nothing is durable until the sync is run"]
@@ -65,37 +63,11 @@ impl LogWriter {
         targets.into_iter().map(|target| LogSync { disk: Arc::clone(self.files.disk()), target }).collect()
     }
 
-    /// Runs the syncs of [`LogWriter::begin_syncs`] and waits for them. Temporary threads help, so that the syncs can
-    /// share the device's cache flushes.
+    /// Runs the syncs of [`LogWriter::begin_syncs`] and waits for them.
     pub fn sync_partitions(&mut self, partitions: &BTreeSet<TopicPartition>) -> Result<(), LogError> {
         let syncs = self.begin_syncs(partitions);
-        let next = AtomicUsize::new(0);
-        let work = || run_shared(&syncs, &next);
-        let thread_count = syncs.len().min(self.files.disk().concurrent_syncs_max());
-        thread::scope(|scope| {
-            let mut helpers = Vec::new();
-            for _ in 1..thread_count {
-                let started = thread::Builder::new().name("log-sync".to_owned()).spawn_scoped(scope, work);
-                // If a thread cannot be started, the others do its share.
-                helpers.extend(started.ok());
-            }
-
-            let mut result = work();
-            for helper in helpers {
-                let helper_result = helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-                result = result.and(helper_result);
-            }
-            result
-        })
+        sync_all(&**self.files.disk(), &syncs, LogSync::run)
     }
-}
-
-/// Runs syncs until none is left or one fails. `next` is the index of the first one that no thread has taken.
-fn run_shared(syncs: &[LogSync], next: &AtomicUsize) -> Result<(), LogError> {
-    while let Some(sync) = syncs.get(next.fetch_add(1, Ordering::Relaxed)) {
-        sync.run()?;
-    }
-    Ok(())
 }
 
 impl LogSync {
