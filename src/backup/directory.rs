@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use streamkeeper_base::platform;
-use streamkeeper_storage::disk::{sync_all, 
-    Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private, shell_path,
+use streamkeeper_storage::disk::{
+    Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private, shell_path, sync_all,
 };
 use streamkeeper_storage::store::entry_names;
 

@@ -19,7 +19,9 @@ impl StateMonitor {
         let max = usize::try_from(engine.env.config.max_groups).unwrap_or(0);
         if count >= max && !self.has_warned_of_groups {
             self.has_warned_of_groups = true;
-            tracing::warn!("the broker has {count} groups and refuses new ones; delete unused groups, or raise max.groups");
+            tracing::warn!(
+                "the broker has {count} groups and refuses new ones; delete unused groups, or raise max.groups"
+            );
         } else if count < max - max / 10 {
             self.has_warned_of_groups = false;
         }

@@ -23,7 +23,8 @@ impl Engine {
         if let Some(append) = append_of(&input)
             && !self.partitions.hard.has_memory_for(&self.env, append)
         {
-            let reply = partitions::Reply::Rejected { error: ErrorCode::KafkaStorageError, log_start_offset: Offset(-1) };
+            let reply =
+                partitions::Reply::Rejected { error: ErrorCode::KafkaStorageError, log_start_offset: Offset(-1) };
             self.finish(Vec::new(), self.last_lsn, vec![(append.to, reply)], Reply::Partitions, step);
             return None;
         }

@@ -48,11 +48,7 @@ pub(super) fn check_fits(coordinator: &Coordinator, env: &Env, records: &[Record
 /// Like [`check_fits`], for the result of an offloaded assignor. The error is the reason why the group waits.
 pub(super) fn check_assignment_fits(coordinator: &Coordinator, env: &Env, records: &[Record]) -> Result<(), String> {
     check_fits(coordinator, env, records).map_err(|error| {
-        let limit = if error.code == NO_ROOM {
-            "memory.state.bytes"
-        } else {
-            "the size limit of one change"
-        };
+        let limit = if error.code == NO_ROOM { "memory.state.bytes" } else { "the size limit of one change" };
         format!("its assignment is too large for {limit}")
     })
 }

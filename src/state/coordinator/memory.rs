@@ -57,7 +57,8 @@ impl AwaitedAssignments {
         }
         self.bytes -= self.by_group.remove(group_id).unwrap_or(0);
         let share = coordinator.memory(env);
-        let fits = |reserved: usize| StateShare { used_bytes: share.used_bytes + reserved, ..share }.may_add_owner(bytes);
+        let fits =
+            |reserved: usize| StateShare { used_bytes: share.used_bytes + reserved, ..share }.may_add_owner(bytes);
         if !fits(self.bytes) {
             self.by_group.retain(|id, _| coordinator.streams_group(id).is_some_and(StreamsGroup::awaits_tasks));
             self.bytes = self.by_group.values().sum();

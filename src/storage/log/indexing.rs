@@ -90,7 +90,11 @@ impl Segment {
     }
 
     /// Returns the index entry from which to scan for the first batch that reaches `time`.
-    pub(super) fn floor_of_timestamp(&self, at: SegmentLocation<'_>, time: TimestampMs) -> Result<IndexEntry, LogError> {
+    pub(super) fn floor_of_timestamp(
+        &self,
+        at: SegmentLocation<'_>,
+        time: TimestampMs,
+    ) -> Result<IndexEntry, LogError> {
         self.floor(at, &|entry| entry.largest_before < time)
     }
 

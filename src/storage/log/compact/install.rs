@@ -12,8 +12,8 @@ use crate::disk::OpenMode;
 use crate::log::batch::{HeaderWalk, WALK_WINDOW_BYTES};
 use crate::log::error::LogError;
 use crate::log::index::{self, IndexEntry};
-use crate::log::names::{FileKind, SegmentName};
 use crate::log::index_file;
+use crate::log::names::{FileKind, SegmentName};
 use crate::log::segment::Segment;
 use crate::log::segment_info::SegmentInfo;
 
