@@ -202,7 +202,7 @@ impl CompactionRun<'_> {
     fn write_index(&self, info: &SegmentInfo, entries: &[IndexEntry]) -> Result<(), LogError> {
         let path = self.path_of(info, FileKind::Index);
         let bytes = index::encode(info, entries);
-        let file = index_file::write(self.disk(), &path, &bytes);
+        let file = index_file::write(&**self.disk(), &path, &bytes);
         file.and_then(|file| file.sync_data()).map_err(LogError::io("write", &path))?;
         self.count_written(bytes.len() as u64);
         Ok(())
