@@ -146,7 +146,10 @@ impl Journal {
         recovery.make_durable()?;
         let commit_number = recovery.last_commit_number();
         let last_lsn = recovered.last;
-        sync_marker.advance(last_lsn)?;
+        // Without later entries, `last_lsn` comes from the KV store, which the caller may still reject.
+        if recovered.entries > 0 {
+            sync_marker.advance(last_lsn)?;
+        }
         if recovery.has_unsynced_references {
             // Log recovery may delete the segments behind these references. A durable marker keeps the next recovery
             // from checking the references again.

@@ -61,7 +61,7 @@ fn segment_removed_by_recovery_does_not_reappear_after_a_power_loss() {
     for _ in 0..2 {
         fixture.reopen(&[recovered(partition(0), 2, 0)]).unwrap();
         fixture.write(partition(0), 2);
-        assert_eq!(fixture.files(partition(0)), ["00000000000000000000.log"]);
+        assert_eq!(fixture.files(partition(0)), ["00000000000000000000.index", "00000000000000000000.log"]);
     }
     fixture.sync();
     let disk = fixture.disk.power_loss(1, 0);

@@ -14,14 +14,16 @@ const BATCHES_PER_CHECKPOINT: i64 = 100;
 /// A log in which every batch has an index entry. The batch at offset `n` has the timestamp `1000 + n`.
 fn fixture() -> Fixture {
     let mut fixture = Fixture::without_tail();
-    fixture.settings.index_interval_bytes = 1;
+    fixture.settings.index_interval_bytes = index::DEFAULT_INTERVAL_BYTES;
     fixture.settings.segment_bytes = u32::MAX;
     fixture
 }
 
 fn write(fixture: &mut Fixture, count: i64) {
     for _ in 0..count {
-        fixture.write(partition(0), 1);
+        let offset = fixture.writer.next_offset(partition(0)).0;
+        fixture.append(partition(0), &batch(offset, &[1000 + offset], 4096));
+        fixture.publish(partition(0));
     }
 }
 
@@ -99,7 +101,7 @@ fn index_of_discarded_batches_is_not_used() {
     fixture.reopen(&[recovered(partition(0), 50, 0)]).unwrap();
     assert!(!fixture.disk.exists(&index_path(partition(0), 0)).unwrap());
     for offset in 50..300 {
-        fixture.append(partition(0), &batch(offset, &[1000 + offset], 33));
+        fixture.append(partition(0), &batch(offset, &[1000 + offset], 5000));
     }
     fixture.publish(partition(0));
     fixture.sync();
@@ -113,7 +115,8 @@ fn file_that_is_damaged_while_in_use_is_rebuilt() {
     fixture.disk.corrupt(&index_path(partition(0), 0), |bytes| bytes[64 + 16 * 150 + 7] ^= 1).unwrap();
     write_checkpoints(&mut fixture, 1);
     assert_eq!(fixture.read(partition(0), 150, 1), [150]);
-    assert!(stored(&fixture) > 0);
+    assert_eq!(stored(&fixture), 400);
+    assert_exact_lookups(&fixture, 400);
 }
 
 #[test]
