@@ -439,6 +439,14 @@ fn each_kafka_api_is_served_or_has_a_documented_reason() {
 mod settings_page;
 
 #[test]
+fn manual_has_the_table_of_memory_shares() {
+    let (page, table) = (include_str!("../docs/limits.md"), streamkeeper_base::memory::Share::table());
+    let (before, rest) = page.split_once("| Use | Share |").expect("the page has the table");
+    let (_, after) = rest.split_once("\n\n").expect("text follows the table");
+    expect_test::expect_file!["../docs/limits.md"].assert_eq(&format!("{before}{table}\n{after}"));
+}
+
+#[test]
 fn settings_page_matches_the_config_tables() {
     expect_test::expect_file!["../docs/settings.md"].assert_eq(&settings_page::render());
 }

@@ -23,8 +23,8 @@ use super::backup::Backups;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
 use super::history::History;
-use super::turn::{Turn, Turns};
-use super::{BusyTime, Call, Durability, Expiry, Input, Reply, Slowness, Status, Unavailable};
+use super::turn::{BulkTurn, Turn, Turns};
+use super::{BusyTime, Call, Durability, Expiry, Input, Reply, Status, Unavailable};
 
 /// An input and the channel for its reply.
 pub(super) struct Submission {
@@ -35,14 +35,13 @@ pub(super) struct Submission {
     /// The request's memory reservations, released when the input has been decided and its changes are written.
     pub(super) memory: Vec<Arc<Reservation>>,
     pub(super) turn: Option<Turn>,
-    /// Records how long processing the input took.
-    pub(super) slowness: Option<Slowness>,
+    pub(super) bulk: Option<BulkTurn>,
 }
 
 impl Submission {
     /// An input without a caller, which holds and measures nothing.
     pub(super) fn of(input: Input) -> Self {
-        Self { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None, slowness: None }
+        Self { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None, bulk: None }
     }
 }
 
@@ -107,7 +106,7 @@ impl Handle {
             busy: BusyTime::default(),
             memory: Vec::new(),
             turn: None,
-            slowness: None,
+            bulk: None,
             shared: Arc::clone(&self.shared),
         })
     }
@@ -290,7 +289,7 @@ pub struct Slot {
     busy: BusyTime,
     memory: Vec<Arc<Reservation>>,
     turn: Option<Turn>,
-    slowness: Option<Slowness>,
+    bulk: Option<BulkTurn>,
     shared: Arc<Shared>,
 }
 
@@ -300,14 +299,9 @@ impl Slot {
         Self { busy: busy.clone(), ..self }
     }
 
-    /// Records how long the request takes, if it has one input.
-    pub fn recording(self, slowness: Option<Slowness>) -> Self {
-        Self { slowness, ..self }
-    }
-
-    /// Passes an expensive request's turn to the sequencer.
-    pub fn in_turn(self, turn: Option<Turn>) -> Self {
-        Self { turn, ..self }
+    /// Passes a request's turns to the sequencer.
+    pub fn in_turn(self, turn: Option<Turn>, bulk: Option<BulkTurn>) -> Self {
+        Self { turn, bulk, ..self }
     }
 
     /// Keeps the request's memory reserved until it has been decided and its changes are written.
@@ -330,23 +324,19 @@ impl Slot {
     /// Submits one input without waiting.
     pub fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Pending<T> {
         let (submission, pending) = self.shared.submission(&self.busy, build);
-        self.permit.send(vec![Submission {
-            memory: self.memory,
-            turn: self.turn,
-            slowness: self.slowness,
-            ..submission
-        }]);
+        self.permit.send(vec![Submission { memory: self.memory, turn: self.turn, bulk: self.bulk, ..submission }]);
         pending
     }
 
     /// Submits several inputs of one request in order, without waiting. No other request is interleaved with them.
     pub fn call_all<T, F: FnOnce(ReplyTo) -> Call<T>>(self, builders: impl IntoIterator<Item = F>) -> Vec<Pending<T>> {
-        let (mut submissions, pending): (Vec<_>, _) =
+        let (mut submissions, pending): (Vec<_>, Vec<_>) =
             builders.into_iter().map(|build| self.shared.submission(&self.busy, build)).unzip();
         // The memory stays reserved until the last input has been written.
         if let Some(last) = submissions.last_mut() {
             last.memory = self.memory;
-            last.turn = self.turn;
+            last.turn = self.turn.map(|turn| turn.of_inputs(pending.len()));
+            last.bulk = self.bulk;
         }
         self.permit.send(submissions);
         pending
@@ -358,6 +348,7 @@ impl Slot {
             busy: self.busy,
             memory: self.memory,
             turn: self.turn,
+            bulk: self.bulk,
             ..Submission::of(input)
         }]);
     }

@@ -63,7 +63,6 @@ mod recovery;
 pub mod remote;
 mod segment_settings;
 mod sequencer;
-mod slowness;
 mod space_wait;
 mod state_monitor;
 #[cfg(any(test, feature = "test-support"))]
@@ -110,8 +109,7 @@ pub(crate) use recovery::read_only::{
     ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store,
 };
 pub(crate) use recovery::rewrite::rewrite;
-pub use slowness::Slowness;
-pub use turn::{Expense, Turn};
+pub use turn::{BulkTurn, RequestKind, Turn};
 
 use crate::blocking::run_blocking;
 

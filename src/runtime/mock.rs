@@ -62,7 +62,7 @@ impl Inbox {
 
 impl PendingInput {
     fn taken(submission: Submission) -> Self {
-        Self(Submission { turn: None, ..submission })
+        Self(Submission { turn: submission.turn.map(crate::Turn::released), bulk: None, ..submission })
     }
 
     pub fn input(&self) -> &Input {
@@ -71,8 +71,8 @@ impl PendingInput {
 
     /// Reports that the sequencer took this long for the input.
     pub fn record_time(&self, elapsed: std::time::Duration) {
-        if let Some(slowness) = &self.0.slowness {
-            slowness.record(elapsed);
+        if let Some(turn) = &self.0.turn {
+            turn.record(elapsed);
         }
     }
 

@@ -1,89 +1,182 @@
-//! Limits the expensive requests in the sequencer's queue.
+//! Limits the time that the requests in the sequencer's queue will take, so that none waits behind a long series of slow ones.
+//!
+//! A request is expected to take as long as earlier ones of its kind have. A slow one first waits for a turn, in a queue
+//! that is fair by that time.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use streamkeeper_base::memory::{Flow, Lane, Pool, Reservation, WEIGHT_MIN};
+use streamkeeper_protocol::ApiKey;
+use streamkeeper_protocol::apis::{Membership, Payload};
+use streamkeeper_state::ConnectionId;
 
-use super::slowness::SLOW_US;
-
-/// The total time of the requests that have a turn for [`Expense::Measured`]. These include the regular heartbeats of
-/// large groups, which must not each wait for an expensive request.
-const MEASURED_US_MAX: usize = 8_000;
-/// A pool counts bytes. At this rate, a request that is barely slow has the smallest weight.
+/// A request needs a turn if it is expected to take more microseconds.
+const SLOW_US: usize = 100;
+/// The total time of the requests that have a turn. Writes get more, because they keep it until they are written.
+const WRITES_US_MAX: usize = 8_000;
+const OTHERS_US_MAX: usize = 2_000;
+/// At this rate, a request that is barely slow has the smallest weight in a queue.
 const WEIGHT_PER_US: usize = WEIGHT_MIN / SLOW_US;
+/// Kinds share this many measurements. A collision only makes an estimate wrong.
+const MEASUREMENTS: usize = 1 << 13;
 
-/// Why a request needs a [`Turn`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expense {
-    /// It may hold the sequencer for milliseconds.
-    Cpu,
-    /// It may also change so much that the next checkpoint takes seconds.
-    Bulk,
-    /// It is likely to be [slow](super::Slowness).
-    Measured { time_us: usize },
+/// What is known about a request before it is decoded.
+#[derive(Clone, Copy, Debug)]
+pub struct RequestKind {
+    pub api: ApiKey,
+    /// The number of list elements. Each counts as at least a microsecond.
+    pub elements: usize,
+    pub connection: ConnectionId,
 }
 
-/// The right to queue an expensive request. The sequencer releases it after it has processed that request. Other requests
-/// therefore never queue behind a long series of expensive ones. Clones share the turn.
-#[derive(Clone)]
+impl RequestKind {
+    /// The measurements of similar requests from any connection, and from this one.
+    fn indexes(self) -> [usize; 2] {
+        let similar = (self.api as u64) << 8 | u64::from(usize::BITS - self.elements.leading_zeros());
+        [similar, similar | (self.connection.0 + 1) << 24]
+            .map(|key| (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - MEASUREMENTS.ilog2())) as usize)
+    }
+
+    /// Heartbeats and listings must go on while the disk stalls.
+    fn waits_for_writes(self) -> bool {
+        self.api != ApiKey::Heartbeat
+            && self.api.membership() != Membership::EpochHeartbeat
+            && self.api.payload() != Payload::Listing
+    }
+}
+
+/// The microseconds of the last two requests of each kind, or 0 if both were fast.
+struct Measurements(Box<[AtomicU32]>);
+
+impl Measurements {
+    fn at(&self, indexes: [usize; 2]) -> impl Iterator<Item = &AtomicU32> {
+        indexes.into_iter().filter_map(|index| self.0.get(index))
+    }
+
+    /// One long time proves nothing, because the sequencer's thread may have been preempted.
+    fn expected_us(&self, indexes: [usize; 2]) -> usize {
+        let shorter = |pair: u32| (pair >> 16).min(pair & 0xffff) as usize;
+        self.at(indexes).map(|pair| shorter(pair.load(Relaxed))).max().unwrap_or(0)
+    }
+
+    fn record(&self, indexes: [usize; 2], elapsed: Duration) {
+        let time_us = u16::try_from(elapsed.as_micros()).unwrap_or(u16::MAX);
+        let newest = if usize::from(time_us) > SLOW_US { u32::from(time_us) } else { 0 };
+        for pair in self.at(indexes) {
+            // Fast requests write nothing, so the connections' threads keep their cached copies.
+            let old = pair.load(Relaxed);
+            if old | newest != 0 {
+                pair.store(old << 16 | newest, Relaxed);
+            }
+        }
+    }
+}
+
+/// The right to queue one request.
 pub struct Turn {
-    permit: Arc<Reservation>,
-    is_measured: bool,
-    /// The right to queue a bulk request. The sequencer keeps it while the checkpoints are behind. Another bulk request
-    /// would then reach the limit on changes, at which all requests wait.
-    pub(super) bulk: Option<Arc<Reservation>>,
+    /// `None` for a fast request.
+    permit: Option<Reservation>,
+    waits_for_writes: bool,
+    measurements: Arc<Measurements>,
+    indexes: [usize; 2],
+    /// The number of inputs that the request has become.
+    input_count: u32,
 }
 
 impl Turn {
-    fn new(expense: Expense, permit: Reservation, bulk: Option<Reservation>) -> Self {
-        let is_measured = matches!(expense, Expense::Measured { .. });
-        Self { permit: Arc::new(permit), is_measured, bulk: bulk.map(Arc::new) }
+    pub(super) fn is_slow(&self) -> bool {
+        self.permit.is_some()
     }
 
-    /// The permit to keep until the request's changes are written, which can take longer than deciding them. The single
-    /// turn of the other requests is not kept, because each join would then need its own fsync.
+    pub(super) fn of_inputs(self, count: usize) -> Self {
+        Self { input_count: u32::try_from(count).unwrap_or(u32::MAX), ..self }
+    }
+
+    /// Records the time of the request's last input.
+    pub(super) fn record(&self, elapsed: Duration) {
+        self.measurements.record(self.indexes, elapsed.saturating_mul(self.input_count));
+    }
+
+    /// The permit to keep until the request's changes are written, which can take longer than deciding them.
     pub(super) fn until_written(self) -> Option<Arc<Reservation>> {
-        self.is_measured.then_some(self.permit)
+        self.permit.filter(|_| self.waits_for_writes).map(Arc::new)
+    }
+
+    #[cfg(any(test, feature = "test-support"))]
+    pub(super) fn released(self) -> Self {
+        Self { permit: None, ..self }
     }
 }
 
+/// The right to queue a request that may change so much that the next checkpoint takes seconds. The sequencer keeps it while
+/// the checkpoints are behind. Another such request would then reach the limit on changes, at which all requests wait.
+pub struct BulkTurn {
+    _permit: Reservation,
+}
+
 pub struct Turns {
-    predicted: Pool,
-    measured: Pool,
+    measurements: Arc<Measurements>,
+    writes: Pool,
+    others: Pool,
     bulk: Pool,
 }
 
 impl Default for Turns {
     fn default() -> Self {
-        Self { predicted: Pool::new(1), measured: Pool::new(MEASURED_US_MAX * WEIGHT_PER_US), bulk: Pool::new(1) }
+        Self {
+            measurements: Arc::new(Measurements((0..MEASUREMENTS).map(|_| AtomicU32::new(0)).collect())),
+            writes: Pool::new(WRITES_US_MAX * WEIGHT_PER_US),
+            others: Pool::new(OTHERS_US_MAX * WEIGHT_PER_US),
+            bulk: Pool::new(1),
+        }
     }
 }
 
 impl Turns {
-    /// Waits for the turn. The caller must not hold a slot.
-    pub async fn take(&self, expense: Expense, flow: Flow) -> Turn {
-        let bulk = match expense {
-            Expense::Cpu | Expense::Measured { .. } => None,
-            Expense::Bulk => Some(self.bulk.reserve_for(flow, Lane::Large, 1, 1).await),
-        };
-        let (pool, weight) = self.pool_and_weight(expense);
-        Turn::new(expense, pool.reserve_for(flow, Lane::Large, weight, weight).await, bulk)
-    }
-
-    /// Takes the turn if it is free.
-    pub fn try_take(&self, expense: Expense) -> Option<Turn> {
-        let bulk = match expense {
-            Expense::Cpu | Expense::Measured { .. } => None,
-            Expense::Bulk => Some(self.bulk.try_reserve_in(Lane::Large, 1)?),
-        };
-        let (pool, weight) = self.pool_and_weight(expense);
-        Some(Turn::new(expense, pool.try_reserve_in(Lane::Large, weight)?, bulk))
-    }
-
-    const fn pool_and_weight(&self, expense: Expense) -> (&Pool, usize) {
-        match expense {
-            Expense::Cpu | Expense::Bulk => (&self.predicted, 1),
-            Expense::Measured { time_us } => (&self.measured, time_us.saturating_mul(WEIGHT_PER_US)),
+    /// Waits if the request is expected to be slow. The caller must not hold a slot.
+    pub async fn take(&self, kind: RequestKind, flow: Flow) -> Turn {
+        let (indexes, waits_for_writes) = (kind.indexes(), kind.waits_for_writes());
+        let time_us = self.measurements.expected_us(indexes).max(kind.elements);
+        let mut permit = None;
+        if time_us > SLOW_US {
+            let pool = if waits_for_writes { &self.writes } else { &self.others };
+            let weight = time_us.saturating_mul(WEIGHT_PER_US);
+            // Boxed, because every connection would otherwise have to store this future.
+            permit = Some(Box::pin(pool.reserve_for(flow, Lane::Large, weight, weight)).await);
         }
+        Turn { permit, waits_for_writes, measurements: Arc::clone(&self.measurements), indexes, input_count: 1 }
+    }
+
+    /// The caller must hold neither a slot nor a [`Turn`].
+    pub async fn take_bulk(&self, flow: Flow) -> BulkTurn {
+        BulkTurn { _permit: self.bulk.reserve_for(flow, Lane::Large, 1, 1).await }
+    }
+
+    pub fn try_take_bulk(&self) -> Option<BulkTurn> {
+        self.bulk.try_reserve_in(Lane::Large, 1).map(|permit| BulkTurn { _permit: permit })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shorter_of_the_last_two_times_counts_for_similar_requests_and_for_the_connection() {
+        let turns = Turns::default();
+        let kind = |elements, connection| {
+            RequestKind { api: ApiKey::OffsetCommit, elements, connection: ConnectionId(connection) }.indexes()
+        };
+        let after = |time_us, connection| {
+            turns.measurements.record(kind(4, connection), Duration::from_micros(time_us));
+            [kind(5, 1), kind(5, 2), kind(8, 1)].map(|indexes| turns.measurements.expected_us(indexes))
+        };
+        assert_eq!(after(900, 1), [0, 0, 0]);
+        assert_eq!(after(90_000, 1), [900, 900, 0]);
+        assert_eq!(after(100, 2), [900, 0, 0]);
+        assert_eq!(after(100, 1), [0, 0, 0]);
     }
 }

@@ -5,23 +5,13 @@
 //! cannot undo changes to soft state, so a handler that makes such changes calls [`Limits::fits`] first. Work that the
 //! broker starts itself is never rejected, and proceeds in steps of one [`Limits::step`] each.
 
-use streamkeeper_base::memory::process_limit;
+use streamkeeper_base::memory::{Share, process_limit};
 
 use crate::StoredSize;
 
 const MIB: usize = 1 << 20;
-/// The largest decision, whatever the memory limit. It leaves half of a journal entry for changes that come with it.
-const DECISION_BYTES_MAX: usize = 64 * MIB;
-/// A decision may take the memory limit divided by this. On its way into the KV store, it takes about seven times its
-/// size.
-const DECISION_DIVISOR: usize = 32;
 /// The size of one step of the broker's own work. Requests are served between two steps.
 const STEP_BYTES_MAX: usize = MIB;
-/// Each kind of evictable soft state may take the memory limit divided by this.
-const SOFT_DIVISOR: usize = 64;
-const SOFT_BYTES_MAX: usize = 256 * MIB;
-/// The memory of a busy broker without state. The hard state may take two thirds of the rest.
-const BASE_BYTES: usize = 64 * MIB;
 /// If the members' subscriptions differ, an assignor takes about a microsecond for each.
 const INLINE_SUBSCRIPTIONS_MAX: usize = 50_000;
 /// Keeps a join from blocking the sequencer for long.
@@ -32,7 +22,8 @@ const MEMORY_PER_TOPOLOGY_ELEMENT: usize = 32 * 1024;
 /// The size limits of the state machines.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// The maximum size of the records that one request writes. Record batches have their own limits.
+    /// The maximum size of the records that one request writes. It leaves half of a journal entry for changes that come
+    /// with them. Record batches have their own limits.
     pub decision_bytes: usize,
     /// The maximum memory of each kind of evictable soft state.
     pub soft_bytes: usize,
@@ -54,9 +45,9 @@ impl Default for Limits {
 impl Limits {
     fn for_memory(memory: usize) -> Self {
         Self {
-            decision_bytes: (memory / DECISION_DIVISOR).min(DECISION_BYTES_MAX),
-            soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
-            state_bytes: (memory.saturating_sub(BASE_BYTES) / 3 * 2).max(memory / 4),
+            decision_bytes: Share::CHANGES.of(memory),
+            soft_bytes: Share::GROUP_CACHE.of(memory),
+            state_bytes: Share::state_bytes(memory),
             inline_subscriptions: INLINE_SUBSCRIPTIONS_MAX,
             topology_elements: (memory / MEMORY_PER_TOPOLOGY_ELEMENT).min(TOPOLOGY_ELEMENTS_MAX),
         }

@@ -194,8 +194,9 @@ async fn assignments_of_many_large_groups_stay_within_the_memory_limit() {
     for (subtopology_count, reason) in [(19, "too large for the broker"), (5, "other groups take the available memory")]
     {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let server =
-            start_limited(&Launcher::on(dir.path()).quiet().set("group.streams.initial.rebalance.delay.ms", "0"));
+        // With its default, the limit on state would refuse these groups.
+        let launcher = Launcher::on(dir.path()).quiet().set("memory.state.bytes", "2000000000");
+        let server = start_limited(&launcher.set("group.streams.initial.rebalance.delay.ms", "0"));
         let mut client = connect(server.bootstrap()).await;
         create_topic(&mut client, "wide", 10_000).await;
         let subtopology = |id: i32| {

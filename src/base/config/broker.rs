@@ -15,7 +15,7 @@ use super::key::Bounds;
 use super::names::{is_broker_setting, is_security, unknown_setting};
 use super::security::IP_OVERRIDES;
 use super::table::{ClassName, Spelled, config_table};
-use crate::memory::{Budget, process_limit};
+use crate::memory::{Budget, Share, process_limit};
 
 config_table! {
     /// The broker's startup configuration.
@@ -44,8 +44,8 @@ config_table! {
         /// exhausted. Defaults to a quarter of the cgroup limit or of the host's memory, up to 512 MiB.
         memory_budget_bytes: Option<i64> = "memory.budget.bytes", unset, Bounds::AtLeast(1_048_576), fixed;
         /// Memory for stored state, such as groups, offsets, topics and producers, in bytes. Requests that would add
-        /// more are refused. Defaults to two thirds of what the cgroup limit or the host's memory has
-        /// beyond 64 MiB, but at least a quarter of that memory.
+        /// more are refused. Defaults to the part of the cgroup limit or of the host's memory that nothing else may take,
+        /// which is at least a quarter.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
         /// Address of the HTTP server for the web UI, metrics and health checks, as `host:port`. An empty value
         /// disables it.
@@ -61,7 +61,7 @@ config_table! {
         /// Address of the schema registry, as `host:port`. The registry is off unless this is set.
         schema_registry_listen: Option<String> = "schema.registry.listen", unset, Bounds::Any, fixed, internal;
         /// Maximum total size of the registry's schemas and subjects, which are all kept in memory. Under a memory
-        /// limit below 8 GiB the default is 1/32 of the limit.
+        /// limit below 16 GiB the default is 1/64 of the limit.
         schema_registry_max_bytes: i64 = "schema.registry.max.bytes", "268435456", Bounds::AtLeast(1), fixed, internal;
         /// The registry's compatibility level, unless `PUT /config` has set another.
         schema_compatibility_level: Spelled<CompatibilityLevel> = "schema.compatibility.level", "BACKWARD", Bounds::OneOfAnyCase(CompatibilityLevel::NAMES), fixed, internal;
@@ -458,10 +458,6 @@ pub(super) const ROLL: [&str; 2] = ["log.roll.ms", "log.roll.hours"];
 const ROLL_JITTER: [&str; 2] = ["log.roll.jitter.ms", "log.roll.jitter.hours"];
 const FLUSH: [&str; 2] = ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"];
 
-/// The registry's default size is at most the memory limit divided by this. The share is small because the KV store and
-/// a checkpoint hold further copies of each schema.
-const REGISTRY_MEMORY_DIVISOR: i64 = 32;
-
 const HOUR_MS: i64 = 3_600_000;
 const MINUTE_MS: i64 = 60_000;
 
@@ -499,8 +495,8 @@ impl Config {
     pub fn fit_registry_to_memory(&mut self) {
         let is_default = self.explicit_text("schema.registry.max.bytes").is_none()
             && self.schema_registry_max_bytes == Self::default().schema_registry_max_bytes;
-        if is_default && let Some(limit) = process_limit().and_then(|limit| i64::try_from(limit).ok()) {
-            self.schema_registry_max_bytes = self.schema_registry_max_bytes.min(limit / REGISTRY_MEMORY_DIVISOR);
+        if is_default && let Ok(share) = i64::try_from(Share::SCHEMAS.bytes()) {
+            self.schema_registry_max_bytes = self.schema_registry_max_bytes.min(share);
         }
     }
 

@@ -13,27 +13,21 @@ mod fair_queue;
 mod json;
 mod limit;
 mod pool;
+mod shares;
 mod state;
 mod wait;
 
 pub use fair_queue::{Flow, WEIGHT_MIN};
 pub use json::count_json_values;
-pub use limit::{items_max, process_limit};
+pub use limit::process_limit;
 pub use pool::{Lane, Pool, Reservation, Usage, VirtualTime};
+pub use shares::Share;
 pub use state::{StateKind, StateShare, overflow_bytes};
 pub use wait::in_place;
 
 const MIB: usize = 1024 * 1024;
 
-/// The default budget is the process's memory limit divided by this. The rest is for state and the allocator's
-/// overhead.
-const DEFAULT_DIVISOR: usize = 4;
 const DEFAULT_BYTES_MIN: usize = 4 * MIB;
-/// Maximum default budget. A larger budget does not raise throughput.
-const DEFAULT_BYTES_MAX: usize = 512 * MIB;
-/// One operation may use the memory limit divided by this. The share is small because several pools can each run an
-/// operation of that size at the same time.
-const OPERATION_DIVISOR: usize = 6;
 
 /// The kind of work that a pool serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +108,7 @@ impl Budget {
     /// A budget of `bytes` for a process that may use `limit` bytes. The request pools together take at most `request_bytes`.
     pub fn new(bytes: Option<usize>, request_bytes: Option<usize>, limit: Option<usize>) -> Self {
         let limit = limit.unwrap_or(usize::MAX);
-        let bytes = bytes.unwrap_or((limit / DEFAULT_DIVISOR).clamp(DEFAULT_BYTES_MIN, DEFAULT_BYTES_MAX));
+        let bytes = bytes.unwrap_or(Share::BUDGET.of(limit).max(DEFAULT_BYTES_MIN));
         let request_percent: usize =
             Purpose::ALL.into_iter().filter(|purpose| purpose.holds_requests()).map(Purpose::percent).sum();
         let pools = Purpose::ALL.map(|purpose| {
@@ -127,7 +121,7 @@ impl Budget {
             }
             Pool::new(bytes_per_percent * purpose.percent())
         });
-        Self { pools, operation_bytes_max: limit / OPERATION_DIVISOR }
+        Self { pools, operation_bytes_max: Share::OPERATION.of(limit) }
     }
 
     pub fn pool(&self, purpose: Purpose) -> &Pool {

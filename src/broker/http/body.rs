@@ -9,12 +9,12 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body, Incoming};
 use serde::Deserialize;
-use streamkeeper_base::memory::{Purpose, Reservation, count_json_values, items_max};
+use streamkeeper_base::memory::{Purpose, Reservation, Share, count_json_values};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::backlog::Backlog;
 use super::responses::HttpError;
 use crate::server::Running;
+use crate::server::backlog::Backlog;
 use crate::server::spool::Spool;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -28,13 +28,11 @@ pub(crate) const RECORDS_BYTES_MAX: usize = 4 * 1024 * 1024;
 const RECORD_COPIES: usize = 4;
 /// The memory for each key and value of a parsed body.
 const PARSED_VALUE_BYTES: usize = 64;
-/// A parsed body may take the memory limit divided by this.
-const PARSED_DIVISOR: usize = 8;
 
 /// The bytes by which schema defaults may enlarge the records of all requests in progress. One for the process, like the
 /// memory limit.
 static GROWTH: LazyLock<Semaphore> = LazyLock::new(|| {
-    Semaphore::new(items_max(RECORD_COPIES, PARSED_DIVISOR).clamp(RECORDS_BYTES_MAX, Semaphore::MAX_PERMITS))
+    Semaphore::new(Share::PARSING.items(RECORD_COPIES).clamp(RECORDS_BYTES_MAX, Semaphore::MAX_PERMITS))
 });
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -134,7 +132,7 @@ impl JsonBody {
     /// Parses the body as JSON. An empty body is treated as `{}`.
     pub(super) fn parse<'a, T: Deserialize<'a>>(&'a self) -> Result<T, HttpError> {
         let text = if self.json.trim_ascii().is_empty() { &b"{}"[..] } else { &self.json[..] };
-        let (count, count_max) = (count_json_values(text), items_max(PARSED_VALUE_BYTES, PARSED_DIVISOR));
+        let (count, count_max) = (count_json_values(text), Share::PARSING.items(PARSED_VALUE_BYTES));
         if count > count_max {
             return Err(HttpError::bad_request(format!(
                 "the request body has {count} JSON keys and values, but the broker's memory limit allows {count_max}; \

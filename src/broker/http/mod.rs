@@ -13,7 +13,6 @@
 
 pub mod access;
 mod auth;
-mod backlog;
 mod backup;
 mod body;
 mod call;

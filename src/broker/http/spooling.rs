@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
-use super::backlog::Backlog;
+use crate::server::backlog::Backlog;
 use crate::server::{ServerState, offload};
 
 /// A stream whose writes do not wait. Flushing waits instead.

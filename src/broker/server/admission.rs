@@ -4,8 +4,8 @@
 //! the bytes that have arrived. Each growth step copies the buffer. To avoid these copies, a Produce frame reserves its
 //! whole length at once if the receive pool is mostly free.
 //!
-//! Nothing waits for the receive pool. A frame that does not fit into it is spooled, and then waits in the produce or
-//! request pool for all the memory that it could need. The frame never waits on the same pool again, so frames cannot deadlock.
+//! Nothing waits for the receive pool. A frame that does not fit into it arrives in a backlog, and then waits in the
+//! produce or request pool for all the memory that it could need. The frame never waits on the same pool again, so frames cannot deadlock.
 //!
 //! Small requests such as heartbeats reserve nothing, so they never queue for memory.
 //!
@@ -54,16 +54,6 @@ const PROGRESS_TIME: Duration = Duration::from_secs(30);
 const PRODUCE_WEIGHT: usize = 0;
 /// How long a transfer may hold memory of a crowded pool before it counts as slow.
 pub(super) const PATIENCE: Duration = Duration::from_millis(100);
-/// If the spool is full, a transfer may keep memory that other clients wait for this long.
-pub(super) const STALL_TIME: Duration = Duration::from_secs(5);
-/// A partial frame's own wait for that memory counts too, or the turns of paused clients would add up. It always gets this
-/// much time.
-pub(super) const TURN_MIN: Duration = Duration::from_millis(250);
-
-/// The end of the turn of a partial frame that has just received the memory that it requested at `asked_at`.
-pub(super) fn turn_end(asked_at: Instant) -> Instant {
-    (asked_at + STALL_TIME).max(Instant::now() + TURN_MIN)
-}
 
 /// The memory that a fully received request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,8 +123,6 @@ pub(super) struct Admission {
     /// The memory for a frame that left the receive pool: in the produce pool for Produce, and otherwise in the request
     /// pool. Set only while nothing is in flight.
     whole: Option<Reservation>,
-    /// When a partial frame must give up `whole` if other clients wait for that memory.
-    turn_ends: Instant,
     progress: Option<Progress>,
     /// When to check next whether a partial frame must leave the receive pool.
     crowding_check: Option<Instant>,
@@ -149,24 +137,12 @@ struct Progress {
 
 impl Admission {
     pub(super) fn new(budget: Budget, stop: CancellationToken) -> Self {
-        Self {
-            budget,
-            stop,
-            unreserved_bytes: 0,
-            receive: None,
-            whole: None,
-            turn_ends: Instant::now(),
-            progress: None,
-            crowding_check: None,
-        }
+        Self { budget, stop, unreserved_bytes: 0, receive: None, whole: None, progress: None, crowding_check: None }
     }
 
     /// Reserves memory for more of a frame, of which `buffered` bytes have arrived. Returns how many of its bytes may
     /// be buffered, or `None` if the receive pool is full.
     pub(super) fn try_admit_partial(&mut self, frame: &FramePrefix, buffered: usize) -> Option<usize> {
-        if self.whole.is_some() {
-            return Some(frame.len);
-        }
         if self.receive.is_none() && buffered >= WHOLE_FRAME_AFTER_BYTES {
             self.receive = self.try_reserve_whole(frame);
         }
@@ -214,13 +190,12 @@ impl Admission {
         self.crowding_check = None;
     }
 
-    /// Waits for the memory for all of a frame that the receive pool cannot hold. Nothing may be in flight. `cost` is
+    /// Waits for the memory to load a complete frame from its backlog. Nothing may be in flight. `cost` is
     /// that of a request other than Produce, if it is known.
     pub(super) async fn reserve_frame(
         &mut self,
         flow: Flow,
         frame: &FramePrefix,
-        is_complete: bool,
         cost: Option<MemoryCost>,
     ) -> Result<(), Blocked> {
         assert!(!IS_CHECKED_BUILD || self.whole.is_none(), "a frame never waits on a pool in which it holds memory");
@@ -231,12 +206,9 @@ impl Admission {
             let worst_case_bytes = frame.len.saturating_mul(WORST_COST_RATIO).min(capacity).max(frame.len);
             (Purpose::Request, cost.map_or(worst_case_bytes, |cost| cost.request))
         };
-        // A partial frame waits for its client, so it must not take the memory that is kept for small requests.
-        let lane = if is_complete { self.budget.pool(purpose).lane_of(bytes) } else { Lane::Large };
+        let lane = self.budget.pool(purpose).lane_of(bytes);
         let weight = || if frame.is_produce() { PRODUCE_WEIGHT } else { bytes };
-        let asked_at = Instant::now();
         self.whole = Some(self.reserve(flow, purpose, lane, bytes, weight, ReserveMode::Wait).await?);
-        self.turn_ends = turn_end(asked_at);
         self.release_partial();
         Ok(())
     }
@@ -308,17 +280,6 @@ impl Admission {
     pub(super) fn release(&mut self, memory: &mut RequestMemory) {
         let released = std::mem::take(memory).unreserved_bytes;
         self.unreserved_bytes = self.unreserved_bytes.checked_sub(released).expect("`admit` has counted these bytes");
-    }
-
-    /// The end of the partial frame's turn, if it holds memory in the produce or request pool.
-    pub(super) fn turn_ends(&self) -> Option<Instant> {
-        self.whole.as_ref().map(|_| self.turn_ends)
-    }
-
-    /// Extends the turn unless other clients are waiting for its memory. Returns whether it did.
-    pub(super) fn extend_turn(&mut self) -> bool {
-        self.turn_ends = Instant::now() + TURN_MIN;
-        !self.whole.as_ref().is_some_and(|whole| whole.pool().is_contended())
     }
 
     /// When to call [`Admission::check_crowding`].

@@ -22,8 +22,6 @@ pub(super) enum CloseReason {
     FrameTimeout,
     #[error("the client is not reading its responses")]
     NotReading,
-    #[error("it was too slow while holding memory that other clients need")]
-    Stalled,
     #[error("a {} request needs more than the {max} bytes that the process's memory limit allows", api.name())]
     OutOfMemory { api: ApiKey, max: usize },
     #[error("{0}")]

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes, BytesMut};
 use streamkeeper_protocol::ApiKey;
 
-use super::spool::{Spool, SpoolFile};
+use super::backlog::Backlog;
+use super::spool::Spool;
 
 const PREFIX_BYTES: usize = 4;
 const API_KEY_BYTES: usize = 2;
@@ -73,7 +74,7 @@ impl FramePrefix {
 pub(super) struct FrameBuffer {
     buffer: BytesMut,
     /// A part of the next frame. It belongs after the first [`HEAD_BYTES`] of `buffer`.
-    spooled: Option<SpoolFile>,
+    spooled: Option<Backlog>,
     max_bytes: usize,
 }
 
@@ -151,7 +152,7 @@ impl FrameBuffer {
 
     /// The number of received bytes after the length prefix. They may include later frames.
     pub(super) fn received_bytes(&self) -> usize {
-        self.bytes_in_memory() + self.spooled.as_ref().map_or(0, SpoolFile::len)
+        self.bytes_in_memory() + self.spooled.as_ref().map_or(0, Backlog::len)
     }
 
     /// The part of [`FrameBuffer::received_bytes`] that is not spooled.
@@ -163,15 +164,10 @@ impl FrameBuffer {
         self.spooled.is_some()
     }
 
-    /// Whether the spool has space for the bytes in memory and `more_bytes`.
-    pub(super) fn fits_in(&self, spool: &Spool, more_bytes: usize) -> bool {
-        spool.has_space(self.spooled.as_ref(), self.bytes_in_memory() + more_bytes)
-    }
-
     /// Moves the buffered part of an incomplete frame to the spool, and shrinks the buffer to `allowed_bytes`. Blocks.
     pub(super) fn spool(&mut self, spool: &Arc<Spool>, allowed_bytes: usize) -> io::Result<()> {
         let (head, rest) = self.buffer.split_at(HEAD_BYTES);
-        spool.append(&mut self.spooled, rest)?;
+        self.spooled.get_or_insert_default().append(Some(spool), rest)?;
         let capacity = allowed_bytes + PREFIX_BYTES;
         if self.buffer.capacity() == capacity {
             self.buffer.truncate(HEAD_BYTES);
@@ -183,13 +179,8 @@ impl FrameBuffer {
         Ok(())
     }
 
-    /// Grows the buffer to hold the whole frame, and moves any spooled part back into it. That blocks. After an error,
-    /// the received bytes are lost.
+    /// Moves a complete frame back into the buffer. That blocks. After an error, the received bytes are lost.
     pub(super) fn load(&mut self, prefix: &FramePrefix) -> io::Result<()> {
-        if !self.is_spooled() {
-            self.allow(prefix.len);
-            return Ok(());
-        }
         let assembled = self.assemble(prefix);
         self.spooled = None;
         self.buffer.clear();
@@ -207,9 +198,8 @@ impl FrameBuffer {
         let mut assembled = BytesMut::with_capacity(prefix.len.max(self.received_bytes()) + PREFIX_BYTES);
         let (head, rest) = self.buffer.split_at(HEAD_BYTES);
         assembled.extend_from_slice(head);
-        if let Some(file) = &mut self.spooled {
-            assembled.resize(HEAD_BYTES + file.len(), 0);
-            file.peek(assembled.split_at_mut(HEAD_BYTES).1)?;
+        if let Some(backlog) = &mut self.spooled {
+            backlog.copy_to(&mut assembled)?;
         }
         assembled.extend_from_slice(rest);
         Ok(assembled)

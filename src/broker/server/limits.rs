@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use streamkeeper_base::config::{Config, IP_OVERRIDES, parse_ip_overrides};
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use streamkeeper_runtime::Handle;
 use streamkeeper_storage::disk::DescriptorBudget;
 use tokio::sync::Notify;
@@ -17,9 +17,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// The maximum time that new connections are delayed while the host names in the overrides are resolved.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// By default, one connection is allowed per this many bytes of the memory limit. A connection's buffers are outside the
-/// memory budget.
-const MEMORY_BYTES_PER_CONNECTION: usize = 192 * 1024;
+/// The memory of an idle connection, which is outside the budget.
+const CONNECTION_BYTES: usize = 9_830;
 
 pub(super) const PER_IP_LIMIT: &str = "max.connections.per.ip";
 
@@ -83,7 +82,7 @@ pub(crate) fn has_allowlist(handle: &Handle) -> bool {
 pub(crate) fn configured_max(handle: &Handle) -> usize {
     let configured = effective_limit(handle, "max.connections", handle.config().max_connections);
     let is_default = configured == i32::MAX as usize;
-    if is_default { configured.min(items_max(MEMORY_BYTES_PER_CONNECTION, 1)) } else { configured }
+    if is_default { configured.min(Share::CONNECTIONS.items(CONNECTION_BYTES)) } else { configured }
 }
 
 /// The warning that the limit of `max` connections is reached. It names the setting or resource limit to raise.

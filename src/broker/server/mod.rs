@@ -13,9 +13,9 @@
 //! - Whatever counts against a limit (memory, connections, the partitions of fetch sessions) is released exactly once.
 
 mod admission;
-mod append_queue;
 pub(crate) mod authentication;
 mod authorization;
+pub(crate) mod backlog;
 mod blocking;
 mod close_notice;
 mod close_reason;
@@ -101,7 +101,6 @@ struct Shared {
     fetch_sessions: FetchSessionCache,
     share_fetch_locks: handlers::share::ShareFetchLocks,
     produce_rules: RulesCache,
-    append_queue: append_queue::AppendQueue,
     read_pool: ReadPool,
     /// The threads for the long requests of authenticated clients.
     offload: Offload,
@@ -125,7 +124,6 @@ impl Shared {
             fetch_sessions: FetchSessionCache::new(session_slots, options.seed),
             share_fetch_locks: handlers::share::ShareFetchLocks::default(),
             produce_rules: RulesCache::default(),
-            append_queue: append_queue::AppendQueue::default(),
             read_pool: ReadPool::new(options.handle.memory()),
             offload: Offload::default(),
             slow_listing: tokio::sync::Mutex::default(),

@@ -8,19 +8,17 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{Offset, TimestampMs, TopicId, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 /// The approximate memory for one entry.
 const ENTRY_BYTES: usize = 192;
-/// All entries may take the memory limit divided by this.
-const MEMORY_DIVISOR: usize = 32;
 
 /// The maximum number of entries, one per partition and connection. A connection that pushes the total over this limit
 /// drops its own entries.
 fn entries_max() -> usize {
-    items_max(ENTRY_BYTES, MEMORY_DIVISOR).min(200_000)
+    Share::CLIENT_TABLE.items(ENTRY_BYTES)
 }
 
 /// A connection that may fetch. Its fetches are forgotten when the connection drops this value.

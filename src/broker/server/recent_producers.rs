@@ -5,19 +5,17 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::Serialize;
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{TimestampMs, TopicId};
 
 /// The approximate memory for one entry with a long client id.
 const ENTRY_BYTES: usize = 512;
-/// All entries may take the memory limit divided by this.
-const MEMORY_DIVISOR: usize = 64;
 /// The maximum length of a stored client id. Longer ids are truncated.
 const CLIENT_ID_BYTES_MAX: usize = 256;
 
 /// The maximum number of topic and client pairs. At the limit, the older half is evicted.
 fn entries_max() -> usize {
-    items_max(ENTRY_BYTES, MEMORY_DIVISOR).min(10_000)
+    Share::CLIENT_TABLE.items(ENTRY_BYTES).min(10_000)
 }
 
 /// Topic, client id and host.

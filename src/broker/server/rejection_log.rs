@@ -63,8 +63,8 @@ fn explain(close: &CloseReason) -> Option<String> {
              1/12 of the memory limit, and 16 MiB (except for Produce)"
         ),
         CloseReason::OutOfMemory { .. } => format!("{close}; send smaller requests or raise that limit"),
-        CloseReason::Stalled => {
-            format!("{close}; the spool is full, so check the free disk space and the open file limit")
+        CloseReason::Io(error) if error.kind() == std::io::ErrorKind::StorageFull => {
+            "it was slow, and the spool is full; check the free disk space and the open file limit".to_owned()
         }
         CloseReason::Frame(FrameError::TooShort(_)) | CloseReason::Wire(WireError::Malformed(_)) => {
             "it sent data that is not a valid Kafka request".to_owned()

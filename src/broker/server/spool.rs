@@ -76,6 +76,11 @@ impl Spool {
         self.file_count.load(Ordering::Relaxed)
     }
 
+    /// Whether slow clients are using the spool, or could not use it.
+    pub(super) fn is_in_use_or_full(&self) -> bool {
+        self.file_count() > 0 || (self.disk.is_some() && !self.has_space(None, TURN_BYTES))
+    }
+
     pub(crate) fn used_bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
@@ -111,7 +116,7 @@ impl Spool {
     }
 
     /// Whether `bytes` more fit, in an existing file or in a new one. Does not block.
-    pub(super) fn has_space(&self, existing: Option<&SpoolFile>, bytes: usize) -> bool {
+    fn has_space(&self, existing: Option<&SpoolFile>, bytes: usize) -> bool {
         let has_descriptor = existing.is_some() || !self.connections.is_at(self.descriptors_left());
         has_descriptor && bytes <= self.free_bytes()
     }
@@ -184,13 +189,6 @@ impl SpoolFile {
         file.read_exact(buffer)
     }
 
-    /// Moves the next bytes into `buffer`.
-    pub(super) fn read(&mut self, buffer: &mut [u8]) -> io::Result<()> {
-        self.peek(buffer)?;
-        self.skip(buffer.len());
-        Ok(())
-    }
-
     /// Removes the next bytes from the queue.
     pub(crate) fn skip(&mut self, bytes: usize) {
         self.read_bytes += bytes;
@@ -223,9 +221,10 @@ mod tests {
         let mut first = [0; 2];
         let mut rest = [0; 4];
         spool.append(&mut file, b"abc").unwrap();
-        file.as_mut().unwrap().read(&mut first).unwrap();
+        file.as_mut().unwrap().peek(&mut first).unwrap();
+        file.as_mut().unwrap().skip(2);
         spool.append(&mut file, b"def").unwrap();
-        file.as_mut().unwrap().read(&mut rest).unwrap();
+        file.as_mut().unwrap().peek(&mut rest).unwrap();
         assert_eq!((&first, &rest), (b"ab", b"cdef"));
         assert_eq!((spool.file_count(), spool.used_bytes()), (1, 6));
         drop(file);

@@ -5,7 +5,6 @@ use streamkeeper_base::types::{MetadataImage, TopicImage};
 use streamkeeper_protocol::apis::Payload;
 use streamkeeper_protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest, OffsetFetchRequest};
 use streamkeeper_protocol::{ApiKey, Request, topic_id};
-use streamkeeper_runtime::Expense;
 
 use super::context::Context;
 use super::cost::{ITEM_COST, of_items};
@@ -20,7 +19,6 @@ const ITEMS_PER_CONFIG_RESOURCE: usize = 64;
 const ITEM_BYTES: usize = 128;
 /// The number of items that a listing of unknown size counts as.
 const UNKNOWN_ITEMS: usize = 8_000;
-/// The sequencer takes one or two microseconds for a list element.
 const CHEAP_ELEMENTS_MAX: usize = 2_000;
 /// Each key of a group repeats its id.
 const CHEAP_GROUP_ID_BYTES_MAX: usize = 255;
@@ -68,13 +66,8 @@ pub(super) fn listing_bytes(context: &Context, api: ApiKey, version: i16, body: 
     items.saturating_mul(ITEM_BYTES)
 }
 
-/// Why a request needs a [turn](streamkeeper_runtime::Turn), if it does. `elements` counts its list elements.
-pub(super) fn expense(request: &Request, elements: usize) -> Option<Expense> {
-    if is_bulk(request, elements) { Some(Expense::Bulk) } else { takes_long(request, elements).then_some(Expense::Cpu) }
-}
-
 /// Whether a request changes one key per partition, and those keys may be very many or long.
-fn is_bulk(request: &Request, elements: usize) -> bool {
+pub(super) fn is_bulk(request: &Request, elements: usize) -> bool {
     let group_id = match request {
         Request::OffsetCommit(request) => Some(&request.group_id),
         Request::TxnOffsetCommit(request) => Some(&request.group_id),
@@ -88,22 +81,6 @@ fn is_bulk(request: &Request, elements: usize) -> bool {
         _ => None,
     };
     group_id.is_some_and(|id| id.len() > CHEAP_GROUP_ID_BYTES_MAX || elements > CHEAP_ELEMENTS_MAX)
-}
-
-fn takes_long(request: &Request, elements: usize) -> bool {
-    match request {
-        // The produce pool and the append queue limit these.
-        Request::Produce(_) => false,
-        _ if elements > CHEAP_ELEMENTS_MAX => true,
-        Request::ConsumerGroupHeartbeat(request) => {
-            request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some()
-        }
-        Request::ShareGroupHeartbeat(request) => request.subscribed_topic_names.is_some(),
-        Request::StreamsGroupHeartbeat(request) => request.topology.is_some(),
-        Request::StreamsGroupInitialize(_) => true,
-        Request::OffsetFetch(request) => !names_its_partitions(request),
-        other => other.api().payload() == Payload::Listing,
-    }
 }
 
 fn names_its_partitions(request: &OffsetFetchRequest) -> bool {
@@ -149,11 +126,9 @@ mod tests {
     #[test]
     fn commit_is_a_bulk_request_with_a_long_group_id_or_very_many_partitions() {
         let commit = |id_bytes| message!(OffsetCommitRequest { group_id: "g".repeat(id_bytes).into() }).into();
-        assert_eq!(expense(&commit(255), 2_000), None);
-        assert_eq!(expense(&commit(256), 1), Some(Expense::Bulk));
-        assert_eq!(expense(&commit(1), 2_001), Some(Expense::Bulk));
+        assert!(!is_bulk(&commit(255), 2_000) && is_bulk(&commit(256), 1) && is_bulk(&commit(1), 2_001));
 
         let heartbeat = message!(ConsumerGroupHeartbeatRequest { group_id: "g".repeat(256).into() }).into();
-        assert_eq!([1, 2_001].map(|elements| expense(&heartbeat, elements)), [None, Some(Expense::Cpu)]);
+        assert!(!is_bulk(&heartbeat, 2_001));
     }
 }

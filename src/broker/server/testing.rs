@@ -130,7 +130,6 @@ impl Fixture {
             DiskMonitor::new(Arc::new(RealDisk::new()), std::env::temp_dir(), Some(0), Arc::clone(&metrics));
         let spool_disk = Arc::new(spool_disk);
         let shared = Shared {
-            append_queue: super::append_queue::AppendQueue::default(),
             slow_listing: tokio::sync::Mutex::default(),
             spool: Spool::new(Some(Arc::clone(&spool_disk)), setup.connections_max, Arc::clone(&metrics)),
             authorizer,

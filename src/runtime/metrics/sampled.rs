@@ -6,17 +6,15 @@
 
 use std::fmt::{Display, Write};
 
-use streamkeeper_base::memory::process_limit;
+use streamkeeper_base::memory::Share;
 
 /// Maximum length of a label value. Series with a longer one are omitted, because a group id can be 32,767 bytes long
 /// and is repeated in each of its series.
 const LABEL_BYTES_MAX: usize = 1_024;
 /// The initial capacity for the labels of one series.
 const LABELS_BYTES_USUAL: usize = 64;
-/// The text of one family may take the process's memory limit divided by this.
-const FAMILY_DIVISOR: usize = 64;
 /// The whole text may take as much as this many families.
-const FULL_FAMILIES_MAX: usize = 16;
+const FULL_FAMILIES_MAX: usize = 10;
 
 /// A metric family whose values come from a sample.
 #[derive(Clone, Copy, Debug)]
@@ -179,7 +177,7 @@ pub struct Series<'a> {
 impl Exposition {
     /// Appends to `text`. Each family is limited to `series_max` labelled series.
     pub fn append_to(text: String, series_max: usize) -> Self {
-        let family_bytes_max = process_limit().unwrap_or(usize::MAX) / FAMILY_DIVISOR;
+        let family_bytes_max = Share::METRIC_FAMILY.bytes();
         Self { text, series_max, family_bytes_max, omitted: 0 }
     }
 

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use streamkeeper_base::memory::process_limit;
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{ClusterId, Lsn, TopicId, TopicPartition, base64};
 use streamkeeper_protocol::batch::BatchHeader;
 use streamkeeper_storage::disk::{Disk, OpenMode, Stream};
@@ -211,7 +211,7 @@ impl<R: BufRead> Lines<'_, R> {
         let format_max = if self.number == 1 { HEADER_BYTES_MAX } else { LINE_BYTES_MAX };
         // Cap the line at a fraction of the memory limit. A line is in memory twice, as text and in decoded form, and
         // the text's buffer has spare capacity.
-        let max = process_limit().map_or(format_max, |memory| format_max.min(memory as u64 / 6));
+        let max = format_max.min(Share::OPERATION.bytes() as u64);
 
         let mut limited = self.input.by_ref().take(max);
         limited.read_until(b'\n', &mut self.line).map_err(DumpError::io("read", self.path))?;

@@ -33,7 +33,7 @@ use crate::handle::Submission;
 use crate::metrics::{GroupCounts, Metrics};
 use crate::progress::Progress;
 use crate::state_monitor::StateMonitor;
-use crate::{Input, Turn, assignments};
+use crate::{Input, assignments};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
@@ -425,7 +425,7 @@ impl Batcher {
         }
 
         let _busy = submission.busy.start();
-        let measurement = submission.slowness.map(|slowness| (slowness, Instant::now()));
+        let turn = submission.turn.map(|turn| (turn, Instant::now()));
         let low_space = self.engine.low_disk_space;
         // An append that would use up the spare space is treated as if the disk were nearly full already.
         let low_space_for_input = low_space.or_else(|| self.low_space_caused_by(&submission.input));
@@ -434,11 +434,11 @@ impl Batcher {
         self.step(submission.input, caller, batch);
         self.engine.set_low_disk_space(low_space);
         batch.memory.extend(submission.memory);
-        if batch.entries.len() > earlier_entries {
-            batch.memory.extend(submission.turn.and_then(Turn::until_written));
-        }
-        if let Some((slowness, started)) = measurement {
-            slowness.record(started.elapsed());
+        if let Some((turn, started)) = turn {
+            turn.record(started.elapsed());
+            if batch.entries.len() > earlier_entries {
+                batch.memory.extend(turn.until_written());
+            }
         }
     }
 

@@ -14,10 +14,10 @@ use streamkeeper_state::coordinator::AssignmentTask;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::Status;
 use super::commit::CommitBatch;
 use super::disk_space::LowDiskSpace;
 use super::handle::Submission;
+use super::{Status, Turn};
 use batching::Batcher;
 
 /// Maximum number of queued requests taken per pass.
@@ -85,11 +85,14 @@ impl Sequencer {
                 }
                 () = std::future::ready(()), if has_more => {}
             }
-            let mut turns: Vec<_> = requests.iter().filter_map(|request| request.last()?.turn.clone()).collect();
+            let mut has_slow_request = false;
+            for last in requests.iter_mut().filter_map(|request| request.last_mut()) {
+                has_slow_request |= last.turn.as_ref().is_some_and(Turn::is_slow);
+                bulk = bulk.or_else(|| Some((last.bulk.take()?, None)));
+            }
             self.process_batch(&mut requests).await;
-            bulk = bulk.or_else(|| Some((turns.iter_mut().find_map(|turn| turn.bulk.take())?, None)));
             bulk.take_if(|(_, lsn)| self.admits_next_bulk(lsn));
-            if !turns.is_empty() || self.batcher.is_behind() {
+            if has_slow_request || self.batcher.is_behind() {
                 // Tokio may poll the sockets only when this worker yields, even if other workers are idle.
                 tokio::task::yield_now().await;
             }

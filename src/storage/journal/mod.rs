@@ -146,8 +146,9 @@ impl Journal {
         recovery.make_durable()?;
         let commit_number = recovery.last_commit_number();
         let last_lsn = recovered.last;
-        // Without later entries, `last_lsn` comes from the KV store, which the caller may still reject.
-        if recovered.entries > 0 {
+        // Without later entries, `last_lsn` comes from the KV store, which the caller may still reject. A new
+        // journal needs it anyway, to notice the loss of that store.
+        if recovered.entries > 0 || sync_marker.synced() == Lsn(0) {
             sync_marker.advance(last_lsn)?;
         }
         if recovery.has_unsynced_references {

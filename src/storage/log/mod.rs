@@ -65,7 +65,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, RwLock};
-use streamkeeper_base::memory::{Budget, Purpose, items_max};
+use streamkeeper_base::memory::{Budget, Purpose, Share};
 use streamkeeper_base::types::{Offset, TopicPartition};
 
 pub use aborted::AbortedTxn;
@@ -133,8 +133,8 @@ impl LogOptions {
     pub fn with_budget(memory: Budget, disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
         const MIB: usize = 1024 * 1024;
         let fifth = (memory.pool(Purpose::LogCache).capacity() / 5).min(8 * MIB);
-        // A segment takes about 1 KiB, and all may take a sixteenth of the memory limit.
-        let segments_max = items_max(1024, 16);
+        // A segment takes about 1 KiB.
+        let segments_max = Share::SEGMENTS.items(1024);
         Self {
             disk,
             dir,

@@ -4,10 +4,9 @@
 //! response, so it never waits while it holds memory of the pool. Parsed schemas take fixed shares of the memory limit.
 
 use std::cell::Cell;
-use std::sync::LazyLock;
 
 use bytes::Bytes;
-use streamkeeper_base::memory::{Pool, Reservation, process_limit};
+use streamkeeper_base::memory::{Pool, Reservation, Share, process_limit};
 use streamkeeper_protocol::schema::SchemaError;
 
 use super::CONTENT_TYPE;
@@ -20,35 +19,30 @@ const WORK_MAX: u64 = 8 << 30;
 /// The work of one step of a compatibility check.
 const STEP_WORK: u64 = 32;
 
-fn share_of_memory(divisor: usize) -> usize {
-    static LIMIT: LazyLock<usize> = LazyLock::new(|| process_limit().unwrap_or(usize::MAX));
-    *LIMIT / divisor
-}
-
 /// Maximum number of requests that parse schemas or build long lists at the same time.
 pub(super) fn workers() -> usize {
-    let is_below_one_gib = share_of_memory(1) < (1 << 30);
+    let is_below_one_gib = process_limit().is_some_and(|limit| limit < 1 << 30);
     if is_below_one_gib { 1 } else { 2 }
 }
 
 /// Maximum memory for one parsed schema or request body.
 fn parsed_bytes_max() -> usize {
-    share_of_memory(8)
+    Share::PARSING.bytes()
 }
 
 /// Maximum memory for the cache of parsed schemas.
 pub(super) fn cache_bytes_max() -> usize {
-    share_of_memory(32).min(512 << 20)
+    Share::PARSED_SCHEMAS.bytes()
 }
 
 /// Maximum memory for the state of one compatibility check.
 pub(super) fn comparison_bytes_max() -> usize {
-    share_of_memory(16)
+    Share::SCHEMA_WORK.bytes()
 }
 
 /// Maximum size of a list in a response.
 pub(super) fn listed_bytes_max() -> usize {
-    share_of_memory(16).min(64 << 20)
+    Share::SCHEMA_WORK.bytes().min(64 << 20)
 }
 
 /// Fails if `bytes`, the estimated memory for parsing a schema, a body or a record, is more than one request may use.
@@ -60,7 +54,7 @@ pub(crate) fn check_parsed_size(bytes: usize) -> Result<(), SchemaError> {
         "parsing it may take {} MiB, but one request may use only an eighth of the broker's memory limit, which is {} \
          MiB; raise the memory limit",
         bytes.div_ceil(1 << 20),
-        share_of_memory(1) >> 20
+        process_limit().unwrap_or(usize::MAX) >> 20
     )))
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use streamkeeper_base::memory::{in_place, items_max};
+use streamkeeper_base::memory::{Share, in_place};
 use streamkeeper_base::types::{Offset, TimestampMs, TopicName, TopicPartition};
 use streamkeeper_runtime::Handle;
 use streamkeeper_runtime::blocking::run_blocking;
@@ -20,14 +20,12 @@ use super::sample::{GroupSample, Sample, TopicSample};
 const READ_TIME: Duration = Duration::from_millis(20);
 /// The approximate memory for one position, in a sample and in two generations of the cache.
 const POSITION_BYTES: usize = 384;
-/// All positions may take the memory limit divided by this.
-const MEMORY_DIVISOR: usize = 64;
 /// The cost of a position, in the units of a sample's weight.
 pub(super) const POSITION_WEIGHT: usize = 4;
 
 /// The maximum number of positions in a sample, in addition to one for each group.
 pub(super) fn positions_max() -> usize {
-    items_max(POSITION_BYTES, MEMORY_DIVISOR).min(100_000)
+    Share::CLIENT_TABLE.items(POSITION_BYTES)
 }
 
 type Key = (TopicPartition, Offset);

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{MetadataImage, TimestampMs, TopicName, TopicPartition};
 use streamkeeper_state::coordinator::stats::{GroupStats, Owner, Uncommitted};
 
@@ -19,8 +19,6 @@ use crate::server::recent_fetches::{FetchClient, PartitionFetch, RecentFetches};
 const FIRST_FETCH_WAIT_MS: i64 = 30_000;
 /// The approximate memory for one start in two samples.
 const START_BYTES: usize = 384;
-/// All starts may take the memory limit divided by this.
-const MEMORY_DIVISOR: usize = 64;
 
 /// The starts of one group.
 pub(super) type Starts = BTreeMap<TopicPartition, Start>;
@@ -67,7 +65,7 @@ impl FirstFetches {
             });
         }
         let previous_sequence = previous.map_or(0, |sample| sample.fetch_sequence);
-        let starts_left = items_max(START_BYTES, MEMORY_DIVISOR).min(100_000);
+        let starts_left = Share::CLIENT_TABLE.items(START_BYTES);
         Self { by_partition, previous_sequence, starts_left, weight }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hyper::Uri;
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -21,10 +21,6 @@ const TTL_BUILD_TIME_FACTOR: u32 = 20;
 const TTL_MAX: Duration = Duration::from_secs(10);
 /// Maximum number of cached views.
 const VIEWS_MAX: usize = 64;
-/// Maximum total size of the cached views, not counting the newest.
-const BYTES_MAX: usize = 16 * 1024 * 1024;
-/// That size is also at most the memory limit divided by this.
-const MEMORY_DIVISOR: usize = 32;
 
 /// The cached views, oldest first.
 #[derive(Default)]
@@ -52,7 +48,7 @@ impl ViewCache {
             return Ok(view.json.clone());
         }
         let json = build.await?;
-        let bytes_max = BYTES_MAX.min(items_max(1, MEMORY_DIVISOR));
+        let bytes_max = Share::WEB_UI.bytes();
         while views.len() >= VIEWS_MAX || views.iter().map(|view| view.json.len()).sum::<usize>() > bytes_max {
             views.pop_front();
         }

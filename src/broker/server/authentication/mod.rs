@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rustls::ServerConfig;
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use streamkeeper_security::Stream;
 use streamkeeper_security::tls::{self, ServerTls};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -35,11 +35,7 @@ use read_ahead::ReadAhead;
 pub(super) use sasl_session::SaslSession;
 use unauthenticated::UnauthenticatedConnections;
 
-/// A TLS connection's read and write buffers each take the memory limit divided by this, within the bounds below. Larger
-/// buffers save system calls, but a paused client keeps them outside the memory budget.
-const TLS_BUFFER_DIVISOR: usize = 8192;
 const TLS_BUFFER_BYTES_MIN: usize = 16 * 1024;
-const TLS_BUFFER_BYTES_MAX: usize = 64 * 1024;
 
 /// Authentication state shared by all listeners.
 #[derive(Default)]
@@ -123,7 +119,7 @@ async fn accept_tls(
         CloseReason::Unauthenticated(reason)
     };
     let (reader, writer) = stream.into_split();
-    let buffer_bytes = items_max(1, TLS_BUFFER_DIVISOR).clamp(TLS_BUFFER_BYTES_MIN, TLS_BUFFER_BYTES_MAX);
+    let buffer_bytes = Share::TLS_BUFFER.bytes().max(TLS_BUFFER_BYTES_MIN);
     let socket = tokio::io::join(ReadAhead::new(reader, buffer_bytes), writer);
     let accepted = tls_handshake(Arc::clone(&tls.config), socket).await;
     let mut stream = accepted.map_err(|error| match tls::describe_failure(&error) {

@@ -19,7 +19,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until};
 
 use super::SaslSession;
-use crate::server::admission::turn_end;
 use crate::server::close_reason::CloseReason;
 use crate::server::context::Context;
 use crate::server::frames::FrameError;
@@ -65,6 +64,11 @@ pub(super) async fn authenticate(
     Err(FAILED)
 }
 
+/// A large frame may keep memory that other clients wait for this long. Its own wait counts too, or the times of paused
+/// clients would add up.
+const STALL_TIME: std::time::Duration = std::time::Duration::from_secs(5);
+const READ_TIME_MIN: std::time::Duration = std::time::Duration::from_millis(250);
+
 async fn read_frame(stream: &mut impl Stream, max: usize, context: &Context) -> Result<Bytes, CloseReason> {
     let prefix = stream.read_i32().await?;
     let len = usize::try_from(prefix).map_err(|_| FrameError::TooShort(prefix))?;
@@ -74,15 +78,14 @@ async fn read_frame(stream: &mut impl Stream, max: usize, context: &Context) -> 
     let reservation = if len > UNRESERVED_FRAME_BYTES { Some(pool.reserve(len).await) } else { None };
     let mut frame = vec![0; len];
     let stalled = async {
-        sleep_until(turn_end(asked_at)).await;
+        sleep_until((asked_at + STALL_TIME).max(Instant::now() + READ_TIME_MIN)).await;
         pool.contended().await;
     };
     tokio::select! {
         biased;
         read = stream.read_exact(&mut frame) => read?,
-        // The log explains a plain `Stalled` with a full spool, which authentication does not use.
         () = stalled, if reservation.is_some() => {
-            return Err(CloseReason::Unauthenticated(CloseReason::Stalled.to_string()));
+            return Err(CloseReason::Unauthenticated("it was too slow while holding memory that other clients need".into()));
         }
     };
     Ok(frame.into())

@@ -33,7 +33,7 @@ use streamkeeper_protocol::errors::error_names;
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError};
 use streamkeeper_runtime::metrics::{RequestMetrics, RequestTimer};
 use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{Expense, Input, Slot, Slowness, Turn};
+use streamkeeper_runtime::{BulkTurn, Input, RequestKind, Slot, Turn};
 use streamkeeper_state::coordinator;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::{Instant, Sleep};
@@ -41,8 +41,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use self::output::Output;
 use super::admission::{
-    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, STALL_TIME,
-    UNRESERVED_FRAME_BYTES,
+    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES,
 };
 use super::authentication::SaslSession;
 use super::close_notice::CloseNotice;
@@ -167,7 +166,6 @@ pub(super) struct Connection<S> {
     in_flight: VecDeque<InFlight>,
     admission: Admission,
     throttle: Throttle,
-    slowness: Slowness,
     /// The next request must wait for earlier requests or for a quota throttle to end, so little more is read.
     is_blocked: bool,
     is_stopping: bool,
@@ -210,7 +208,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             window_bytes: sending::WINDOW_BYTES_MIN,
             admission: Admission::new(memory, stop.clone()),
             throttle: Throttle::default(),
-            slowness: Slowness::default(),
             is_blocked: false,
             is_stopping: false,
             closing: None,
@@ -523,15 +520,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return self.start_directly(request, decode).await;
         }
         let flow = self.flow(request.api.code());
-        let estimate_us = self.slowness.estimate_us(request.elements);
-        let (mut slow_turn, mut turn) = (None, None);
+        let kind = RequestKind { api: request.api, elements: request.elements, connection: self.context.connection };
+        let (mut slow_turn, mut bulk) = (None, None);
         loop {
-            // Slow work is validated one request at a time, and must not keep the room of others meanwhile.
-            let queued_count = if slow_turn.is_some() { 0 } else { request.elements };
-            let room = self.context.shared.append_queue.enter(flow, queued_count).await;
+            // Slow work is validated one request at a time, and must not keep a turn meanwhile.
+            let turn = match slow_turn {
+                None => Some(self.context.handle().turns().take(kind, flow).await),
+                Some(_) => None,
+            };
             // Reserve the slot before decoding, so that the runtime's queue size bounds the number of decoded requests.
             let slot = match self.context.handle().reserve().await {
-                Ok(slot) => slot.holding(room),
+                Ok(slot) => slot,
                 Err(cause) => {
                     return unavailable::outcome(request.api, self.context.version, request.body, cause)
                         .map(Work::Done);
@@ -542,12 +541,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 offload::leave_worker().await;
             }
             self.context.may_be_slow = slow_turn.is_some();
-            let work = match self.submit(request, &decode, slot, estimate_us, turn.take())? {
-                Ok(work) => work,
-                Err(expense) => {
-                    turn = Some(self.context.handle().turns().take(expense, flow).await);
-                    continue;
-                }
+            let Some(work) = self.submit(request, &decode, slot, turn, bulk.take())? else {
+                bulk = Some(Box::pin(self.context.handle().turns().take_bulk(flow)).await);
+                continue;
             };
             slow_turn = None;
             match work {
@@ -583,31 +579,26 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(dispatch::start(&self.context, decoded))
     }
 
-    /// Returns the expense instead if the request has to wait for its turn.
+    /// Returns `None` if the request has to wait for a [`BulkTurn`].
     fn submit(
         &self,
         request: &Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError>,
         slot: Slot,
-        estimate_us: Option<usize>,
-        mut turn: Option<Turn>,
-    ) -> Result<Result<Work, Expense>, WireError> {
+        turn: Option<Turn>,
+        mut bulk: Option<BulkTurn>,
+    ) -> Result<Option<Work>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
-        let predicted = state_cost::expense(&decoded, request.elements);
-        // The append queue limits Produce requests.
-        let slowness = (predicted.is_none() && request.api != ApiKey::Produce).then(|| self.slowness.clone());
-        let measured = slowness.as_ref().and(estimate_us).map(|time_us| Expense::Measured { time_us });
-        if turn.is_none()
-            && let Some(expense) = predicted.or(measured)
-        {
-            let Some(free_turn) = self.context.handle().turns().try_take(expense) else { return Ok(Err(expense)) };
-            turn = Some(free_turn);
+        if bulk.is_none() && state_cost::is_bulk(&decoded, request.elements) {
+            let Some(free) = self.context.handle().turns().try_take_bulk() else { return Ok(None) };
+            bulk = Some(free);
         }
-        let slot = slot.in_turn(turn).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
-        Ok(Ok(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
+        let slot =
+            slot.in_turn(turn, bulk).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
+        Ok(Some(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
             Some(rejection) => Work::respond(rejection),
-            None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy).recording(slowness)),
+            None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy)),
         }))
     }
 
@@ -723,9 +714,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             if let Some(check) = self.admission.crowding_check().filter(|check| *check < frame_deadline) {
                 return Some((check, Event::FrameIsSlow));
             }
-            if let Some(turn_ends) = self.admission.turn_ends().filter(|turn_ends| *turn_ends < frame_deadline) {
-                return Some((turn_ends, Event::Close(CloseReason::Stalled)));
-            }
             return Some((frame_deadline, Event::Close(CloseReason::FrameTimeout)));
         }
         if !self.in_flight.is_empty() {
@@ -737,11 +725,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Gives a client that has reached its deadline more time, if it qualifies. Returns whether it did.
     fn extend_deadline(&mut self, event: &Event) -> bool {
-        match event {
-            Event::Close(CloseReason::FrameTimeout) => self.admission.renew_deadline(self.frames.received_bytes()),
-            Event::Close(CloseReason::Stalled) => self.admission.extend_turn(),
-            _ => false,
-        }
+        matches!(event, Event::Close(CloseReason::FrameTimeout))
+            && self.admission.renew_deadline(self.frames.received_bytes())
     }
 
     /// Polls for a timeout. To avoid a reset on every request, the timer is reset only after it has fired, or if it

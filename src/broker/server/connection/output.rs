@@ -1,16 +1,17 @@
 //! A connection's output buffer: encoded responses and their memory reservations, held until they are written to the
-//! socket or moved to the [spool](crate::server::spool).
+//! socket or moved to a [`Backlog`].
 
 use std::io::{self, IoSlice};
 use std::sync::Arc;
 
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes};
 use streamkeeper_base::memory::{Pool, Reservation};
 use streamkeeper_protocol::{Response, Segments, WireError};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
+use crate::server::backlog::Backlog;
 use crate::server::offload;
-use crate::server::spool::{self, Spool, SpoolFile};
+use crate::server::spool::{self, Spool};
 
 /// Buffered responses are written once they reach this size. A single response larger than this is charged to the
 /// memory budget.
@@ -20,11 +21,11 @@ const KEPT_BYTES: usize = 16 * 1024;
 /// The maximum number of segments in one vectored write.
 const SLICES_MAX: usize = 32;
 
-/// The bytes are sent in the order `chunk`, `file`, `segments`.
+/// The bytes are sent in the order `chunk`, `backlog`, `segments`.
 pub(super) struct Output {
-    /// The part of `file` that is being written.
-    chunk: BytesMut,
-    file: Option<SpoolFile>,
+    /// The part of `backlog` that is being written.
+    chunk: Bytes,
+    backlog: Option<Backlog>,
     segments: Segments,
     /// The reservations for `segments`.
     memory: Vec<Reservation>,
@@ -37,7 +38,7 @@ pub(super) struct Output {
 impl Output {
     pub(super) fn new(pool: Pool) -> Self {
         let segments = Segments::default();
-        Self { chunk: BytesMut::new(), file: None, segments, memory: Vec::new(), total_bytes: 0, pool }
+        Self { chunk: Bytes::new(), backlog: None, segments, memory: Vec::new(), total_bytes: 0, pool }
     }
 
     /// Whether the buffer must be written before more responses are added.
@@ -47,7 +48,7 @@ impl Output {
 
     /// The number of bytes that have not been written.
     pub(super) fn len(&self) -> usize {
-        self.chunk.len() + self.file.as_ref().map_or(0, SpoolFile::len) + self.segments.len()
+        self.chunk.len() + self.backlog.as_ref().map_or(0, Backlog::len) + self.segments.len()
     }
 
     pub(super) fn total_bytes(&self) -> usize {
@@ -90,18 +91,15 @@ impl Output {
         }
     }
 
-    /// Moves the buffered responses to the spool and releases their memory. After an error, the output is still intact.
+    /// Moves the buffered responses to the backlog and releases their memory.
     pub(super) async fn spool(&mut self, spool: &Arc<Spool>) -> io::Result<()> {
-        if !spool.has_space(self.file.as_ref(), self.segments.len()) {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
         offload::leave_worker().await;
         while !self.segments.is_empty() {
             let mut first = [IoSlice::new(&[])];
             self.segments.slices(&mut first);
             let [first] = first;
             let bytes = first.len();
-            spool.append(&mut self.file, &first)?;
+            self.backlog.get_or_insert_default().append(Some(spool), &first)?;
             self.segments.advance(bytes);
         }
         self.segments = Segments::default();
@@ -111,7 +109,7 @@ impl Output {
 
     /// Writes everything. Cancel safe: unwritten bytes stay in the output.
     pub(super) async fn write<S: AsyncWrite + Unpin>(&mut self, stream: &mut S) -> io::Result<()> {
-        if self.file.is_some() {
+        if self.backlog.is_some() {
             // Boxed, because few connections need this future and all would have to store it.
             Box::pin(self.write_spooled(stream)).await?;
         }
@@ -121,7 +119,7 @@ impl Output {
 
     async fn write_spooled<S: AsyncWrite + Unpin>(&mut self, stream: &mut S) -> io::Result<()> {
         let mut turn_bytes = 0;
-        while let Some(file) = &mut self.file {
+        while let Some(backlog) = &mut self.backlog {
             while !self.chunk.is_empty() {
                 let written = check_written(stream.write(&self.chunk).await?)?;
                 self.chunk.advance(written);
@@ -133,13 +131,13 @@ impl Output {
 
             // Closing a large file is long work too.
             offload::leave_worker().await;
-            if file.len() == 0 {
-                self.file = None;
-                self.chunk = BytesMut::new();
+            if backlog.len() == 0 {
+                self.backlog = None;
+                self.chunk = Bytes::new();
                 break;
             }
-            self.chunk.resize(file.len().min(KEPT_BYTES), 0);
-            file.read(&mut self.chunk)?;
+            self.chunk = backlog.peek()?;
+            backlog.skip(self.chunk.len());
             turn_bytes += self.chunk.len();
         }
         Ok(())

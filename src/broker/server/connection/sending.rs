@@ -1,7 +1,7 @@
 //! Sends a connection's responses, and keeps a slow reader from holding memory that other clients need.
 //!
-//! If a client reads slowly and its pool is crowded, the rest of its output moves to the
-//! [spool](crate::server::spool). While the spool is in use, a fetch response is limited to the connection's *window*,
+//! If a client reads slowly and its pool is crowded, the rest of its output moves to a
+//! [backlog](crate::server::backlog). While the spool is in use, a fetch response is limited to the connection's *window*,
 //! which grows only as the client proves to be fast. Slow readers therefore take little of the spool.
 
 use std::future::{Future, poll_fn};
@@ -15,7 +15,7 @@ use streamkeeper_base::memory::{Pool, Purpose, Reservation};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Connection, PATIENCE, STALL_TIME};
+use super::{Connection, PATIENCE};
 use crate::server::close_reason::CloseReason;
 
 /// A client must read its responses within this time plus their transfer time at [`BYTES_PER_SECOND_MIN`].
@@ -55,7 +55,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// The size limit for the records of the next fetch response.
     pub(super) fn fetch_bytes_max(&self) -> usize {
         let spool = &self.context.shared.spool;
-        if spool.file_count() == 0 {
+        if !spool.is_in_use_or_full() {
             return usize::MAX;
         }
         self.window_bytes.min(spool.free_bytes() / SPOOL_SHARE_DIVISOR).max(WINDOW_BYTES_MIN)
@@ -68,7 +68,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     async fn write_slowly(&mut self) -> Result<(), CloseReason> {
         self.output.charge_unreserved();
         let began = Instant::now();
-        let mut progressed_at = began;
         let mut is_spooled = false;
         loop {
             let transfer_time = Duration::from_secs((self.output.total_bytes() / BYTES_PER_SECOND_MIN) as u64);
@@ -86,16 +85,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             }
 
             let sent_bytes = bytes_before - self.output.len();
-            if sent_bytes > 0 {
-                progressed_at = Instant::now();
-            }
             let is_slow = sent_bytes.saturating_mul(CHECKS_AHEAD) <= self.output.len();
-            if !is_slow || !pools.iter().any(Pool::is_crowded) {
-                continue;
-            }
-            is_spooled = self.spool_responses().await.is_ok();
-            if !is_spooled && progressed_at.elapsed() >= STALL_TIME && pools.iter().any(Pool::is_contended) {
-                return Err(CloseReason::Stalled);
+            if is_slow && pools.iter().any(Pool::is_crowded) {
+                self.spool_responses().await?;
+                is_spooled = true;
             }
         }
 

@@ -8,13 +8,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use streamkeeper_base::config::Config;
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use tokio::time::Instant;
 
 /// The approximate memory for one bucket.
 const BUCKET_BYTES: usize = 48;
-/// All buckets may take the memory limit divided by this.
-const MEMORY_DIVISOR: usize = 64;
 const OVERFLOW_KEY: u64 = 0;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum throttle time, regardless of quota and usage.
@@ -23,7 +21,7 @@ const THROTTLE_TIME_MAX: Duration = Duration::from_hours(24);
 /// The maximum number of buckets, needed because clients choose their own ids. At the limit, further clients share one
 /// overflow bucket.
 fn buckets_max() -> usize {
-    items_max(BUCKET_BYTES, MEMORY_DIVISOR).min(100_000)
+    Share::CLIENT_TABLE.items(BUCKET_BYTES).min(100_000)
 }
 
 /// A rate per second, and the key of the bucket that it is charged to.

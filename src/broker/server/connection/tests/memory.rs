@@ -214,30 +214,17 @@ async fn produce_frame_reserves_its_whole_length_while_the_pool_is_mostly_free()
 }
 
 #[tokio::test(start_paused = true)]
-async fn stalled_frame_times_out_and_does_so_sooner_under_contention_without_a_spool() {
-    for (is_contended, seconds) in [(false, 30), (true, 5)] {
-        let mut fixture = small_fixture();
-        if is_contended {
-            fixture.fill_disk();
-        }
-        let started_at = Instant::now();
-        let (sending, task) = send(&fixture, produce(500 * KB)[..300 * KB].to_vec());
-        let _client = sending.await.unwrap();
-        let waiting = is_contended.then(|| send(&fixture, produce(90 * KB)));
-        let close_reason = task.await.unwrap();
-        assert_eq!(started_at.elapsed().as_secs(), seconds);
-        if waiting.is_some() {
-            assert!(matches!(close_reason, CloseReason::Stalled));
-            drop(fixture.inbox.next().await);
-        } else {
-            assert!(matches!(close_reason, CloseReason::FrameTimeout));
-        }
-        assert_eq!(used(&fixture), [0; 3]);
-    }
+async fn stalled_frame_times_out() {
+    let fixture = small_fixture();
+    let started_at = Instant::now();
+    let (sending, task) = send(&fixture, produce(500 * KB)[..300 * KB].to_vec());
+    let _client = sending.await.unwrap();
+    assert!(matches!(task.await.unwrap(), CloseReason::FrameTimeout));
+    assert_eq!((started_at.elapsed().as_secs(), used(&fixture)), (30, [0; 3]));
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_spool_unread_responses_block_further_listings_until_their_client_is_disconnected() {
+async fn without_a_spool_an_unread_response_does_not_block_further_listings() {
     let mut fixture = small_fixture();
     fixture.fill_disk();
     let mut clients = [(); 6].map(|()| connect(&fixture));
@@ -252,14 +239,12 @@ async fn without_a_spool_unread_responses_block_further_listings_until_their_cli
     submissions.remove(0).reply(Ok(Reply::Response(message!(ListGroupsResponse { groups: groups }).into())));
     idle().await;
     submissions.into_iter().for_each(fail);
-    idle().await;
-    assert!(fixture.used(Purpose::Request) > 400 * KB);
-    assert!(fixture.inbox.drain().is_empty());
 
     let started_at = Instant::now();
-    assert!(matches!((&mut clients[0].1).await.unwrap(), CloseReason::Stalled));
-    assert!(started_at.elapsed() <= STALL_TIME);
     assert_eq!(fixture.inbox.next().await.len(), 1);
+    assert!(started_at.elapsed() <= 2 * PATIENCE);
+    let Response::ListGroups(response) = clients[0].0.receive().await.unwrap() else { panic!() };
+    assert_eq!(response.groups.len(), 400);
 }
 
 #[tokio::test(start_paused = true)]

@@ -89,14 +89,18 @@ async fn pipelined_requests_reach_the_runtime_in_order_before_any_reply() {
     assert_eq!(inputs, expected);
 }
 
+/// Its list elements alone fill all turns.
+fn expensive_heartbeat(epoch: i32) -> streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest {
+    let mut request = heartbeat(epoch);
+    request.active_tasks.get_or_insert_default().resize_with(1, Default::default);
+    request.active_tasks.as_mut().unwrap()[0].partitions = vec![0; 1_100];
+    request
+}
+
 #[tokio::test]
 async fn expensive_requests_are_queued_one_at_a_time_and_connections_take_turns() {
     let mut fixture = Fixture::new();
-    let expensive = |epoch| {
-        let mut request = heartbeat(epoch);
-        request.topology.get_or_insert_default();
-        frame(request, 1)
-    };
+    let expensive = |epoch| frame(expensive_heartbeat(epoch), 1);
     let bursts = [
         [expensive(1), expensive(2), expensive(3), frame(heartbeat(4), 1)].concat(),
         expensive(10),
@@ -122,8 +126,7 @@ async fn expensive_request_overtakes_the_many_connections_of_another_client() {
     let mut fixture = Fixture::new();
     let mut clients: Vec<_> = (0..6).map(|_| fixture.connect().0).collect();
     for (client, epoch) in clients.iter_mut().zip(1..) {
-        let mut request = heartbeat(epoch);
-        request.topology.get_or_insert_default();
+        let request = expensive_heartbeat(epoch);
         client.set_client_id(Some(if epoch == 6 { "healthy" } else { "busy" }));
         client.submit(request, 1).await.unwrap();
         settle().await;
@@ -147,14 +150,14 @@ async fn connections_with_slow_requests_take_turns_and_others_overtake_them() {
         counts.push(queued.len());
         let (fast, slow) = queued.split_last().unwrap();
         assert_eq!(describe(fast), "heartbeat 13");
-        fast.record_time(Duration::from_micros(10));
         for input in slow {
             input.record_time(Duration::from_millis(1));
         }
+        fast.record_time(Duration::from_micros(10));
         queued.into_iter().for_each(reply_to_heartbeat);
         settle().await;
     }
-    assert_eq!((counts, fixture.inbox.drain().len()), (vec![13, 13, 9], 4));
+    assert_eq!((counts, fixture.inbox.drain().len()), (vec![13, 13, 3], 2));
 }
 
 #[tokio::test]

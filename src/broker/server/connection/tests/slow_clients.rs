@@ -76,21 +76,29 @@ async fn paused_readers_give_up_their_memory_and_later_get_their_whole_response(
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_spool_a_small_fetch_still_does_not_wait_and_a_large_one_returns_by_max_wait() {
+async fn without_a_spool_paused_readers_give_up_their_memory_too() {
     let fixture = fixture_with_backlog();
     fixture.fill_disk();
-    let _paused = paused_readers(&fixture, 20).await;
+    let mut paused = paused_readers(&fixture, 20).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let (mut healthy, _) = connect(&fixture);
     let started_at = Instant::now();
-    healthy.submit(fetch("live"), 12).await.unwrap();
-    assert_eq!((receive_batches(&mut healthy).await, started_at.elapsed()), (1, Duration::ZERO));
+    for topic in ["live", "backlog"] {
+        healthy.submit(fetch(topic), 12).await.unwrap();
+        assert_eq!((receive_batches(&mut healthy).await, started_at.elapsed()), (1, Duration::ZERO));
+    }
+    assert_eq!((receive_batches(&mut paused[0]).await, spool_files(&fixture)), (1, 0));
+}
 
-    healthy.submit(fetch("backlog"), 12).await.unwrap();
+#[tokio::test(start_paused = true)]
+async fn a_large_fetch_that_gets_no_memory_returns_by_max_wait() {
+    let fixture = fixture_with_backlog();
+    let _all = fixture.pool(Purpose::Fetch).charge(400 * KB);
+    let (mut client, _) = connect(&fixture);
+    client.submit(fetch("backlog"), 12).await.unwrap();
     idle().await;
     fixture.clock.advance(Duration::from_millis(500));
-    assert_eq!(receive_batches(&mut healthy).await, 0);
-    assert!(started_at.elapsed() < Duration::from_millis(500));
+    assert_eq!(receive_batches(&mut client).await, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -217,51 +225,20 @@ async fn pipelined_requests_survive_any_pieces_pauses_and_a_disk_that_fills() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_spool_paused_writers_do_not_hold_up_a_small_produce() {
+async fn without_a_spool_paused_writers_do_not_hold_up_a_healthy_producer() {
     let mut fixture = Fixture::with_budget(32_000_000);
     fixture.topic("orders", 2, &[]);
     fixture.fill_disk();
-    let beginning = produce(60 * KB)[..50 * KB].to_vec();
-    let _paused: Vec<_> = (0..150).map(|_| send(&fixture, beginning.clone())).collect();
-    idle().await;
-    assert!(fixture.pool(Purpose::Produce).is_contended());
-    let started_at = Instant::now();
-    let _healthy = send(&fixture, produce(10));
-    fail(fixture.inbox.next().await.remove(0));
-    assert_eq!(started_at.elapsed(), Duration::ZERO);
-}
-
-#[tokio::test(start_paused = true)]
-async fn without_a_spool_paused_writers_in_the_queue_get_short_turns() {
-    let mut fixture = Fixture::with_budget(32_000_000);
-    fixture.topic("orders", 2, &[]);
-    fixture.fill_disk();
-    let beginning = produce(500 * KB)[..400 * KB].to_vec();
+    let beginning = produce(500 * KB)[..100 * KB].to_vec();
     let _paused: Vec<_> = (0..60).map(|_| send(&fixture, beginning.clone())).collect();
-    idle().await;
+    tokio::time::sleep(2 * PATIENCE).await;
+    assert_eq!(used(&fixture)[1..], [0, 0]);
     let started_at = Instant::now();
-    let _healthy = send(&fixture, produce(500 * KB));
-    fail(fixture.inbox.next().await.remove(0));
-    // Six of them fit into the produce pool at a time.
-    assert!(started_at.elapsed() <= STALL_TIME + 10 * crate::server::admission::TURN_MIN, "{:?}", started_at.elapsed());
-}
-
-#[tokio::test(start_paused = true)]
-async fn paused_writers_leave_the_queue_when_the_spool_has_space_again() {
-    let mut fixture = Fixture::with_budget(32_000_000);
-    fixture.topic("orders", 2, &[]);
-    fixture.fill_disk();
-    let beginning = produce(900 * KB)[..800 * KB].to_vec();
-    let _paused: Vec<_> = (0..50).map(|_| send(&fixture, beginning.clone())).collect();
-    idle().await;
-    assert!(fixture.pool(Purpose::Produce).usage().waiting > 30);
-
-    fixture.free_disk();
-    let started_at = Instant::now();
-    let _healthy = send(&fixture, produce(900 * KB));
-    fail(fixture.inbox.next().await.remove(0));
-    // The clients that already had their memory are disconnected first.
-    assert!(started_at.elapsed() <= STALL_TIME + Duration::from_secs(1), "{:?}", started_at.elapsed());
+    for bytes in [10, 900 * KB] {
+        let _healthy = send(&fixture, produce(bytes));
+        fail(fixture.inbox.next().await.remove(0));
+    }
+    assert_eq!(started_at.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
@@ -354,7 +331,7 @@ async fn unread_assignments_are_built_a_few_at_a_time_and_one_per_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_narrow_produce_request_overtakes_wide_ones_beyond_the_append_queue() {
+async fn a_narrow_produce_request_overtakes_wide_ones_that_wait_for_a_turn() {
     let mut fixture = Fixture::with_budget(500_000_000);
     fixture.topic("orders", 100, &[]);
     let Request::Produce(mut wide) = samples::request(ApiKey::Produce, 9) else { panic!() };
@@ -364,12 +341,9 @@ async fn a_narrow_produce_request_overtakes_wide_ones_beyond_the_append_queue() 
         (partition.index, partition.records) = (index, Some(crate::server::testing::batch(&["x"])));
     }
     let _clients: Vec<_> = (0..5).map(|_| send(&fixture, frame(*wide.clone(), 9).repeat(30))).collect();
-    let mut queued = Vec::new();
-    for _ in 0..50 {
-        idle().await;
-        queued.extend(fixture.inbox.drain());
-    }
-    assert!((8_000..=10_240).contains(&queued.len()), "{} batches are queued", queued.len());
+    idle().await;
     let _narrow = send(&fixture, produce(5));
-    assert_eq!(fixture.inbox.next().await.len(), 1);
+    idle().await;
+    let queued = fixture.inbox.drain().len();
+    assert!((7_001..=8_001).contains(&queued) && queued % 100 == 1, "{queued} batches are queued");
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD, Rng, TimestampMs, topic_names};
 use streamkeeper_storage::log::{Bounds, Watcher};
 
@@ -23,12 +23,8 @@ pub(super) const NO_SESSION: i32 = 0;
 /// The minimum age for eviction. A session that has been unused for longer than this can be evicted by any new session.
 /// A session that was created longer ago than this can be evicted by a larger one.
 const EVICTION_MS: i64 = 120_000;
-/// The maximum number of partitions across all sessions.
-const PARTITIONS_MAX: usize = 500_000;
 /// The approximate memory for one partition of a session.
 const PARTITION_BYTES: usize = 512;
-/// All sessions may take the memory limit divided by this. Their fetches need about as much again.
-const MEMORY_DIVISOR: usize = 16;
 
 /// The session fields and partitions of a Fetch request.
 pub(super) struct SessionRequest {
@@ -145,7 +141,7 @@ impl FetchContext {
 impl FetchSessionCache {
     /// Creates a cache for up to `slots` sessions, whose ids are generated from `seed`.
     pub(in crate::server) fn new(slots: usize, seed: u64) -> Self {
-        Self::bounded(slots, PARTITIONS_MAX.min(items_max(PARTITION_BYTES, MEMORY_DIVISOR)), seed)
+        Self::bounded(slots, Share::FETCH_SESSIONS.items(PARTITION_BYTES), seed)
     }
 
     pub(super) fn bounded(slots: usize, partitions_max: usize, seed: u64) -> Self {

@@ -7,26 +7,22 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::{Arc, LazyLock};
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use parking_lot::Mutex;
-use streamkeeper_base::memory::items_max;
+use streamkeeper_base::memory::Share;
 
-use crate::server::spool::{Spool, SpoolFile};
+use super::spool::{Spool, SpoolFile};
 
 /// The most that is read at a time.
-const CHUNK_BYTES: usize = 32 * 1024;
-/// The overflow's share of the memory limit.
-const OVERFLOW_DIVISOR: usize = 32;
-const OVERFLOW_BYTES_MAX: usize = 256 * 1024 * 1024;
+const CHUNK_BYTES: usize = 16 * 1024;
 
 /// One for the process, like the memory limit.
-static OVERFLOW: LazyLock<Mutex<Overflow>> = LazyLock::new(|| {
-    Mutex::new(Overflow { bytes_max: items_max(1, OVERFLOW_DIVISOR).min(OVERFLOW_BYTES_MAX), ..Overflow::default() })
-});
+static OVERFLOW: LazyLock<Mutex<Overflow>> =
+    LazyLock::new(|| Mutex::new(Overflow { bytes_max: Share::BACKLOGS.bytes(), ..Overflow::default() }));
 
 /// A queue of bytes. Its operations block, so they must run off the worker. They fail once it has been evicted.
 #[derive(Default)]
-pub(super) struct Backlog {
+pub(crate) struct Backlog {
     file: Option<SpoolFile>,
     /// The id in the overflow of the bytes that follow those in `file`.
     overflow_id: Option<u64>,
@@ -34,11 +30,11 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    pub(super) fn append(&mut self, spool: Option<&Arc<Spool>>, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn append(&mut self, spool: Option<&Arc<Spool>>, bytes: &[u8]) -> io::Result<()> {
         if self.overflow_id.is_some() || spool.is_none_or(|spool| spool.append(&mut self.file, bytes).is_err()) {
             let mut overflow = OVERFLOW.lock();
             let id = *self.overflow_id.get_or_insert_with(|| overflow.add_queue());
@@ -49,7 +45,7 @@ impl Backlog {
     }
 
     /// Returns some of the next bytes, and leaves them in the queue, which must not be empty.
-    pub(super) fn peek(&mut self) -> io::Result<Bytes> {
+    pub(crate) fn peek(&mut self) -> io::Result<Bytes> {
         if let Some(file) = self.file.as_mut().filter(|file| file.len() > 0) {
             let mut chunk = vec![0; file.len().min(CHUNK_BYTES)];
             file.peek(&mut chunk)?;
@@ -58,8 +54,22 @@ impl Backlog {
         self.overflow_id.and_then(|id| OVERFLOW.lock().queues.get(&id)?.chunks.front().cloned()).ok_or_else(evicted)
     }
 
+    /// Appends all bytes to `target`, and leaves them in the queue.
+    pub(crate) fn copy_to(&mut self, target: &mut BytesMut) -> io::Result<()> {
+        if let Some(file) = &mut self.file {
+            let start = target.len();
+            target.resize(start + file.len(), 0);
+            file.peek(target.split_at_mut(start).1)?;
+        }
+        if let Some(id) = self.overflow_id {
+            let chunks = OVERFLOW.lock().queues.get(&id).ok_or_else(evicted)?.chunks.clone();
+            chunks.iter().for_each(|chunk| target.extend_from_slice(chunk));
+        }
+        Ok(())
+    }
+
     /// Removes some of the bytes that `peek` has returned.
-    pub(super) fn skip(&mut self, bytes: usize) {
+    pub(crate) fn skip(&mut self, bytes: usize) {
         self.len -= bytes;
         if let Some(file) = self.file.as_mut().filter(|file| file.len() > 0) {
             file.skip(bytes);
@@ -72,7 +82,7 @@ impl Backlog {
 impl Drop for Backlog {
     fn drop(&mut self) {
         if let Some(id) = self.overflow_id {
-            OVERFLOW.lock().queues.remove(&id);
+            OVERFLOW.lock().remove(id);
         }
     }
 }
@@ -81,6 +91,7 @@ impl Drop for Backlog {
 struct Overflow {
     /// A single queue may be larger.
     bytes_max: usize,
+    bytes: usize,
     /// By id, and so by age.
     queues: BTreeMap<u64, Queue>,
     last_id: u64,
@@ -101,19 +112,24 @@ impl Overflow {
 
     /// Evicts the oldest queues as needed. That may include the queue `id`.
     fn append(&mut self, id: u64, bytes: &[u8]) -> io::Result<()> {
-        let mut total = bytes.len() + self.queues.values().map(|queue| queue.bytes).sum::<usize>();
-        while total > self.bytes_max && self.queues.len() > 1 && self.queues.contains_key(&id) {
-            total -= self.queues.pop_first().map_or(0, |(_, oldest)| oldest.bytes);
+        while self.bytes + bytes.len() > self.bytes_max && self.queues.len() > 1 && self.queues.contains_key(&id) {
+            self.bytes -= self.queues.pop_first().map_or(0, |(_, oldest)| oldest.bytes);
         }
         let queue = self.queues.get_mut(&id).ok_or_else(evicted)?;
         queue.chunks.extend(bytes.chunks(CHUNK_BYTES).map(Bytes::copy_from_slice));
         queue.bytes += bytes.len();
+        self.bytes += bytes.len();
         Ok(())
+    }
+
+    fn remove(&mut self, id: u64) {
+        self.bytes -= self.queues.remove(&id).map_or(0, |queue| queue.bytes);
     }
 
     fn skip(&mut self, id: u64, bytes: usize) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         queue.bytes -= bytes;
+        self.bytes -= bytes;
         queue.chunks.front_mut().expect("only peeked bytes are skipped").advance(bytes);
         queue.chunks.pop_front_if(|chunk| chunk.is_empty());
     }
