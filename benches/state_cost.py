@@ -90,9 +90,9 @@ class RejectedError(Exception):
 class Broker:
     """A broker process and a connection to it."""
 
-    def __init__(self, binary: str, directory: str, stack: ExitStack, limit_mib: int | None) -> None:
+    def __init__(self, binary: str, directory: str, stack: ExitStack, limit_mib: int | None, options: tuple[str, ...] = ()) -> None:
         self.command = [binary, "serve", "--data-dir", directory, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]
-        self.command += [f"--override={setting}" for setting in SETTINGS]
+        self.command += [*(f"--override={setting}" for setting in SETTINGS), *options]
         if limit_mib:
             self.command = ["prlimit", f"--data={limit_mib << 20}", *self.command]
         self.stack = stack
@@ -105,7 +105,8 @@ class Broker:
         self.process = self.stack.enter_context(process)
         self.stack.callback(process.kill)
         assert process.stdout
-        self.port = int(json.loads(process.stdout.readline())["bootstrap"].split(":")[1])
+        self.ready: dict[str, str] = json.loads(process.stdout.readline())
+        self.port = int(self.ready["bootstrap"].split(":")[1])
         self.connect()
 
     def connect(self) -> None:

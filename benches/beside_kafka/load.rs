@@ -125,16 +125,22 @@ impl Totals {
 
 /// Divides `frames` into a consecutive share for each connection, which sends its share in a loop for `duration`.
 pub fn run(server: &Server, frames: &[Frame], in_flight: usize, duration: Duration) -> Totals {
+    run_on(CONNECTIONS, server, frames, in_flight, Some(duration))
+}
+
+/// Like [`run`], with this many connections. Without a duration, each frame is sent once.
+pub fn run_on(count: usize, server: &Server, frames: &[Frame], in_flight: usize, duration: Option<Duration>) -> Totals {
     disk::sync();
-    let connections: Vec<_> = (0..CONNECTIONS).map(|_| Connection::open(&server.address)).collect();
+    let connections: Vec<_> = (0..count).map(|_| Connection::open(&server.address)).collect();
 
     let cpu_before = server.cpu_seconds();
     let started = Instant::now();
     let (latencies, received): (Vec<_>, Vec<_>) = thread::scope(|scope| {
         let mut threads = Vec::new();
-        let shares = frames.chunks(frames.len() / CONNECTIONS);
+        let shares = frames.chunks(frames.len() / count);
         for (mut connection, share) in connections.into_iter().zip(shares) {
-            let frames = share.iter().cycle().take_while(move |_| started.elapsed() < duration);
+            let is_due = move |sent| duration.map_or(sent < share.len(), |duration| started.elapsed() < duration);
+            let frames = share.iter().cycle().zip(0..).map_while(move |(frame, sent)| is_due(sent).then_some(frame));
             threads.push(scope.spawn(move || connection.exchange(frames, in_flight)));
         }
         threads.into_iter().map(|thread| thread.join().expect("every request succeeds")).unzip()

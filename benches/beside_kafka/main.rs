@@ -1,5 +1,5 @@
 //! Compares Streamkeeper with Apache Kafka and with the disk's limits on this host, in alternating rounds, and writes
-//! a table and a plot. Needs Linux, Java, Maven, a C compiler and librdkafka (`librdkafka-dev` in Debian).
+//! a table and a plot. Needs Linux, Java, Maven, Go, a C compiler and librdkafka (`librdkafka-dev` in Debian).
 //!
 //! Run `cargo bench --bench beside_kafka [-- OPTIONS WORKLOAD...]`. The brokers keep their data in `TMPDIR`.
 
@@ -36,7 +36,7 @@ use rounds::Bench;
 
 type Workload = (&'static str, fn(&mut Bench));
 
-const WORKLOADS: [Workload; 17] = [
+const WORKLOADS: [Workload; 20] = [
     ("restart", restarts::empty),
     ("java", clients::java),
     ("librdkafka", clients::librdkafka),
@@ -48,6 +48,9 @@ const WORKLOADS: [Workload; 17] = [
     ("consume", consume::from_the_start),
     ("commit-member", groups::member_commits),
     ("commit-admin", groups::admin_commits),
+    ("commit-64", groups::concurrent_commits),
+    ("members", groups::joins_and_leaves),
+    ("ephemeral", groups::ephemeral),
     ("heartbeats", groups::heartbeats),
     ("fetch-offsets", groups::offset_fetches),
     ("idle", idle::sessions),
@@ -68,7 +71,7 @@ struct Options {
     /// A second Streamkeeper binary to compare with
     #[arg(long, value_name = "BINARY")]
     other: Option<PathBuf>,
-    /// Leave out Kafka
+    /// Leave out Kafka and kfake
     #[arg(long)]
     no_kafka: bool,
     /// The number of rounds. Some slow workloads run fewer, as the table states

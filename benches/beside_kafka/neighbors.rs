@@ -269,8 +269,8 @@ fn compare(bench: &mut Bench, description: &str, subjects: &'static [Subject], m
             Aim::None,
             Aim::None,
             Aim::None,
-            Aim::Absolute(2.0),
             Aim::None,
+            Aim::Absolute(1.5),
         ]));
     }
     rows.extend([CONNECTED, REPLACED, READ, WRITTEN, BROKER_CPU].map(|metric| (metric, Aim::None)));

@@ -32,6 +32,7 @@ pub enum Aim {
     None,
     Absolute(f64),
     TimesKafka(f64),
+    TimesKfake(f64),
     TimesDisk(f64),
 }
 
@@ -55,6 +56,7 @@ impl Row {
             Aim::None => None,
             Aim::Absolute(bound) => Some(bound),
             Aim::TimesKafka(factor) => times(factor, Subject::Kafka),
+            Aim::TimesKfake(factor) => times(factor, Subject::Kfake),
             Aim::TimesDisk(factor) => times(factor, Subject::Disk),
         }
     }
@@ -73,6 +75,7 @@ impl Row {
             _ if self.bound().is_none() => "not checked".to_owned(),
             Aim::Absolute(bound) => format!("{sign} {bound}"),
             Aim::TimesKafka(factor) => format!("{sign} {factor} × Kafka"),
+            Aim::TimesKfake(factor) => format!("{sign} {factor} × kfake"),
             Aim::TimesDisk(factor) => format!("{sign} {factor} × disk"),
         };
         if self.misses_aim() { format!("**{text}**") } else { text }
@@ -91,7 +94,7 @@ pub struct Report {
 impl Report {
     pub fn new(options: &Options) -> Self {
         fs::create_dir_all(&options.output).expect("the output directory can be created");
-        let columns: Vec<_> = Subject::ALL.iter().copied().filter(|subject| subject.is_enabled(options)).collect();
+        let columns: Vec<_> = Subject::COLUMNS.iter().copied().filter(|subject| subject.is_enabled(options)).collect();
         let baseline = [Subject::Kafka, Subject::Other].into_iter().find(|subject| columns.contains(subject));
         let baseline = baseline.unwrap_or(Subject::Disk);
 
@@ -144,6 +147,7 @@ fn title(subject: Subject) -> &'static str {
     match subject {
         Subject::Kafka => "Kafka",
         Subject::KafkaWithFsync => "Kafka with fsync",
+        Subject::Kfake => "kfake",
         Subject::Disk => "Disk limit",
         Subject::Other => "Other build",
         Subject::Streamkeeper => "Streamkeeper",

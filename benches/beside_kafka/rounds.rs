@@ -13,6 +13,8 @@ pub enum Subject {
     Kafka,
     /// Kafka with `log.flush.interval.messages=1`.
     KafkaWithFsync,
+    /// franz-go's test broker, which keeps everything in memory.
+    Kfake,
     /// The disk without a broker.
     Disk,
     /// The binary of `--other`.
@@ -21,6 +23,9 @@ pub enum Subject {
 }
 
 impl Subject {
+    pub const COLUMNS: &[Self] =
+        &[Self::Kafka, Self::KafkaWithFsync, Self::Kfake, Self::Disk, Self::Other, Self::Streamkeeper];
+    /// The subjects that write to the disk.
     pub const ALL: &[Self] = &[Self::Kafka, Self::KafkaWithFsync, Self::Disk, Self::Other, Self::Streamkeeper];
     pub const DEFAULT_BROKERS: &[Self] = &[Self::Kafka, Self::Other, Self::Streamkeeper];
 
@@ -30,7 +35,7 @@ impl Subject {
 
     pub fn is_enabled(self, options: &Options) -> bool {
         match self {
-            Self::Kafka | Self::KafkaWithFsync => !options.no_kafka,
+            Self::Kafka | Self::KafkaWithFsync | Self::Kfake => !options.no_kafka,
             Self::Other => options.other.is_some(),
             Self::Disk | Self::Streamkeeper => true,
         }
@@ -64,7 +69,7 @@ pub struct Results(Vec<BTreeMap<Subject, Sample>>);
 impl Results {
     fn medians(&self, metric: Metric) -> BTreeMap<Subject, f64> {
         let mut medians = BTreeMap::new();
-        for &subject in Subject::ALL {
+        for &subject in Subject::COLUMNS {
             let mut values: Vec<f64> = self.0.iter().filter_map(|round| value(round, subject, metric)).collect();
             if values.is_empty() {
                 continue;

@@ -11,6 +11,7 @@ use streamkeeper::client::Client;
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use streamkeeper::protocol::messages::{DeleteTopicsRequest, FindCoordinatorRequest, OffsetFetchRequest};
+use streamkeeper::types::ErrorCode;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -19,7 +20,7 @@ use crate::rounds::Subject;
 use crate::support::kafka::{connect, create_topic};
 use crate::support::send_signal;
 use crate::workloads::{SESSION_SETTINGS, await_topic};
-use crate::{Options, block_on, disk, number_at};
+use crate::{Options, block_on, disk, number_at, output_of};
 
 pub const KAFKA_VERSION: &str = "4.4.0";
 /// The JVM options of Kafka's own start script.
@@ -58,6 +59,14 @@ fn kafka_command(subject: Subject, settings: &[&str], dir: &Path, port: u16) -> 
     if subject == Subject::KafkaWithFsync {
         command.arg("log.flush.interval.messages=1");
     }
+    command
+}
+
+fn kfake_command(dir: &Path, port: u16) -> Command {
+    let (source, binary) = (concat!(env!("CARGO_MANIFEST_DIR"), "/benches/kfake"), dir.join("kfake"));
+    output_of(Command::new("go").args(["build", "-C", source, "-o"]).arg(&binary));
+    let mut command = Command::new(binary);
+    command.arg(format!("-port={port}"));
     command
 }
 
@@ -105,6 +114,7 @@ impl Server {
         let data_dir = TempDir::with_prefix("beside-kafka-").expect("a temporary directory");
         let mut command = match (subject, &options.other) {
             (Subject::Kafka | Subject::KafkaWithFsync, _) => kafka_command(subject, settings, data_dir.path(), port),
+            (Subject::Kfake, _) => kfake_command(data_dir.path(), port),
             (Subject::Other, Some(other)) => streamkeeper_command(other, durability, settings, data_dir.path(), port),
             _ => streamkeeper_command(&options.binary, durability, settings, data_dir.path(), port),
         };
@@ -182,7 +192,8 @@ impl Server {
             return false;
         }
         let Ok(response) = client.call(request, 9).await else { return false };
-        response.groups.iter().all(|group| group.error_code == 0)
+        // kfake returns an error for an unknown group.
+        response.groups.iter().all(|group| [0, ErrorCode::GroupIdNotFound.code()].contains(&group.error_code))
     }
 
     pub fn cpu_seconds(&self) -> f64 {

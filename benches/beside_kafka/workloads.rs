@@ -1,5 +1,5 @@
 //! Builds the requests of each workload and creates the broker state they need. Each workload uses a topic of the same
-//! name.
+//! name, which may have a suffix after a dot.
 
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ pub async fn await_topic(address: &str, topic: &str, partitions: i32) {
 
 async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
     let group = &*format!("{topic}-{number}");
-    match topic {
+    match topic.split_once('.').map_or(topic, |(workload, _)| workload) {
         "heartbeats" => {
             let epoch = join(address, group, topic).await;
             let request = message!(StreamsGroupHeartbeatRequest {
@@ -80,6 +80,7 @@ async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
             let epoch = join(address, group, topic).await;
             (commit_request(group, topic, "one", epoch), 9)
         }
+        "produce-small" => (produce_request(topic, number % USED_PARTITIONS, 1).into(), 9),
         "produce" => (produce_16_kib(topic, number).into(), 9),
         _ => {
             let mut client = connect(address).await;
