@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -99,9 +100,12 @@ class Run:
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"http://{address}{path}", data, {"Content-Type": "application/json"})
         request.method = method
-        with urllib.request.urlopen(request) as response:
-            while response.read(1 << 20):
-                pass
+        try:
+            with urllib.request.urlopen(request) as response:
+                while response.read(1 << 20):
+                    pass
+        except urllib.error.HTTPError as error:
+            sys.exit(f"{line}: {error.read().decode()}")
 
     def route(self, line: str, body: object = None, server: str = "http") -> None:
         self.measure(line, lambda: self.request(line, body, server))
@@ -117,6 +121,8 @@ def fill(run: Run) -> None:
     broker.create_topic("t", 10)
     broker.create_topic("wide", 100)
     broker.create_topic("orders", 4)
+    # This is the slowest step. Later, the periodic sampling of all groups would count for it.
+    run.for_each("register schemas", partial(register_schema, run))
     run.for_each("create topics", broker.create_topic)
     run.for_each("write to each topic", broker.produce)
     run.for_each("commit 100 offsets per group", lambda name: broker.commit(f"simple-{name}", "wide", 100))
@@ -129,12 +135,13 @@ def fill(run: Run) -> None:
     }
     for kind, join in joins.items():
         run.measure(f"join {kind} groups", lambda: [join(f"{kind}-{name}", "") for name in run.names])  # noqa: B023
-        run.for_each(f"join one {kind} group", partial(join, kind))
+        # A share group has at most 200 members.
+        members = run.names[: run.size // 50] if kind == "share" else run.names
+        run.measure(f"join one {kind} group", lambda: [join(kind, name) for name in members])  # noqa: B023
     run.for_each("create ACLs", lambda name: broker.create_acl(name, name))
     run.for_each("create users", broker.upsert_user)
     run.for_each("set quotas", lambda name: broker.alter_quota(name, 1e9))
     run.for_each("create transactional ids", broker.init_producer)
-    run.for_each("register schemas", partial(register_schema, run))
     with open(run.directory / "records", "w") as records:
         for _ in range(100 * run.size):
             records.write(f"{run.random.randrange(run.size)}:{run.random.randbytes(50).hex()}\n")
@@ -183,7 +190,7 @@ def routes(run: Run) -> None:
         "/api/group?id=streams",
         "/api/topics",
         "/api/topic?name=orders",
-        "/api/records?topic=orders",
+        "/api/browse?topic=orders",
         "/api/acls",
         "/api/users",
         "/api/subjects",

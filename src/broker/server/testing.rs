@@ -177,10 +177,6 @@ impl Fixture {
         self.spool_disk.set_min(Some(i64::MAX));
     }
 
-    pub(super) fn free_disk(&self) {
-        self.spool_disk.set_min(Some(0));
-    }
-
     pub(super) fn pool(&self, purpose: Purpose) -> &Pool {
         self.shared.handle.memory().pool(purpose)
     }

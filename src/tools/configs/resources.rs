@@ -1,6 +1,6 @@
 //! The configs of topics, groups, brokers, broker loggers and client metrics subscriptions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_client::admin::{AdminError, ConfigResourceType, ListGroupsOptions};
@@ -17,6 +17,9 @@ use crate::config_names::check_name;
 use crate::error::Failure;
 use crate::style::Style;
 use crate::table::Cell;
+
+/// A response has every config of each resource, which takes about 25 KB.
+const NAMES_PER_REQUEST: usize = 200;
 
 /// The names of the config sources, indexed by wire value.
 const SOURCES: [&str; 9] = [
@@ -71,19 +74,23 @@ pub(super) async fn describe(
         list(session, resource_type).await?.names
     };
 
-    let mut described = session.admin.describe_configs(resource_type, &names).await?;
+    let mut described = BTreeMap::new();
     let mut table = fitted_table(&["TYPE", "NAME", "CONFIG", "SOURCE", "VALUE"]);
-    for name in names {
-        let Some(configs) = described.remove(&name) else { continue };
+    for (index, name) in names.iter().enumerate() {
+        if index % NAMES_PER_REQUEST == 0 {
+            let next: Vec<_> = names.iter().skip(index).take(NAMES_PER_REQUEST).cloned().collect();
+            described = session.admin.describe_configs(resource_type, &next).await?;
+        }
+        let Some(configs) = described.remove(name) else { continue };
         if !prints_table(session) {
-            session.output.notice(heading(entity.entity_type, &name, shows_all));
+            session.output.notice(heading(entity.entity_type, name, shows_all));
         }
         let mut configs = configs?;
-        configs.retain(|config| shows_all || is_set_on(resource_type, &name, config));
+        configs.retain(|config| shows_all || is_set_on(resource_type, name, config));
         configs.sort_by_cached_key(|config| config.name.to_string());
         for config in &configs {
             if prints_table(session) {
-                table.row(row(singular, &name, config));
+                table.row(row(singular, name, config));
             } else {
                 session.output.notice(line(config));
             }

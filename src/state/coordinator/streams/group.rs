@@ -3,10 +3,10 @@
 //! Every field is either a record value or derived from record values, independently of replay order. The group state
 //! (`Stable`, `Reconciling` and so on) is computed and never stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{MemberId, TimestampMs, TopicName};
+use streamkeeper_base::types::{MemberId, ProcessId, TimestampMs, TopicName};
 
 use super::ownership::Ownership;
 use super::reconcile::MemberState;
@@ -48,6 +48,8 @@ pub struct StreamsGroup {
     pub(super) current: BTreeMap<MemberId, StreamsGroupCurrentMemberAssignmentValue>,
     /// The processes that hold each task.
     pub(super) ownership: Ownership,
+    /// The members, ordered by their process.
+    pub(super) by_process: BTreeSet<(ProcessId, MemberId)>,
     /// The static members by instance id.
     pub(super) instances: StaticMembers,
     /// The number of `Stable` members at each member epoch.
@@ -129,6 +131,11 @@ impl StreamsGroup {
 
     pub(in crate::coordinator) fn active_tasks_of(&self, member_id: &MemberId) -> Option<TaskSet> {
         Some(self.current.get(member_id)?.assigned.active.to_set())
+    }
+
+    pub(super) fn members_of(&self, process_id: ProcessId) -> impl Iterator<Item = &MemberId> {
+        let members = self.by_process.range((process_id.clone(), MemberId::from(""))..);
+        members.take_while(move |(other, _)| *other == process_id).map(|(_, member_id)| member_id)
     }
 
     /// The minimum time between two target assignments.

@@ -42,6 +42,7 @@ impl StreamsGroup {
         check_no_orphans(&self.members, &self.member_targets)?;
         check_no_orphans(&self.members, &self.current)?;
         let static_members = self.members.values().filter(|metadata| metadata.instance_id.is_some());
+        require(self.by_process.len() == self.members.len(), "each member is listed under one process")?;
         require(static_members.count() == self.instances.len(), "each instance id belongs to one member")?;
 
         let mut claim_count = 0;

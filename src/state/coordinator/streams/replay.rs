@@ -31,7 +31,11 @@ impl StreamsGroup {
             }
             Record::StreamsGroupMemberMetadata { member, value, .. } => {
                 self.unlink(member);
+                if let Some(old) = self.members.get(member) {
+                    self.by_process.remove(&(old.process_id.clone(), member.clone()));
+                }
                 put(&mut self.members, member, value.as_ref());
+                self.by_process.extend(value.as_ref().map(|new| (new.process_id.clone(), member.clone())));
                 self.link(member);
             }
             Record::StreamsGroupCurrentMemberAssignment { member, value, .. } => {

@@ -165,9 +165,9 @@ pub(super) fn resolve_restarted<'a>(
         return None;
     }
     let process_id = request.process_id.as_deref()?;
-    let (predecessor, _) = members.iter().find(|(member_id, other)| {
-        let is_same_thread = *other.process_id == *process_id && other.client_id == *context.client_id;
-        is_same_thread && other.instance_id.is_none() && view.is_disconnected(member_id)
+    let predecessor = view.group.members_of(process_id.into()).find(|member_id| {
+        let dynamic = members.get(*member_id).filter(|other| other.instance_id.is_none());
+        dynamic.is_some_and(|other| other.client_id == *context.client_id) && view.is_disconnected(member_id)
     })?;
     Some(replace_member(view.group, predecessor, &request.member_id))
 }

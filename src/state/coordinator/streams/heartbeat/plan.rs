@@ -187,11 +187,10 @@ fn predecessors<'a>(
     member: &ResolvedMember<'_>,
     process_id: &ProcessId,
 ) -> Vec<&'a MemberId> {
-    let members = &view.group.members;
     if !member.is_new(view.group) || AssignorKind::of(&view.config) != AssignorKind::Stepwise {
         return Vec::new();
     }
-    members.iter().filter(|(_, other)| other.process_id == *process_id).map(|(member_id, _)| member_id).collect()
+    view.group.members_of(process_id.clone()).collect()
 }
 
 /// Returns the new topology if this heartbeat sets the group's first topology, or if the topics that match its source
