@@ -40,6 +40,7 @@ export interface Groups {
 }
 
 export interface Group {
+  events: string[];
   summary: GroupRow;
   explanation: {
     why: string;

@@ -73,6 +73,15 @@ test('a replica that is being revoked is marked, and not counted in its role', a
   await checkAppearance(page, 'revoked');
 });
 
+test('a member that has left is named by its client and host, also on a new page', async () => {
+  await wire.heartbeat('gone', 'wc-i0', { topology: [{ sources: ['orders'] }] });
+  await wire.heartbeat('gone', 'wc-i0', { epoch: -1 });
+  await page.goto(`${url}#/group?id=gone`);
+  await page.reload();
+  await expectText(page, '.events li', /member left .*client_id=wc-i0 .*host=127\.0\.0\.1/);
+  await checkAppearance(page, 'history');
+});
+
 test('a group shows why it lags, and who has moved its offsets', async () => {
   /** @type {(line: string, input?: string) => unknown} */
   const run = (line, input) => execFileSync(BINARY, [...line.split(' '), '-b', bootstrap], { input, stdio: 'pipe' });

@@ -38,7 +38,8 @@ export function Group({ parameters, features }) {
       <div>
         ${app && instances(app)}
         ${hasLagChart(data.summary) && html`<${Plot} label="Lag" values=${data.summary.trail} />`}
-        ${timeline(data, tracker)} ${changes(data)}
+        ${timeline(data, tracker)} ${eventList('Recent changes', 'changes', data.explanation.changes)}
+        ${eventList('History', 'events', data.events)}
       </div>
     </div>
   `;
@@ -184,16 +185,14 @@ function timeline({ summary, explanation: { decisions } }, tracker) {
   );
 }
 
-/** @type {(group: api.Group) => unknown} */
-function changes({ explanation }) {
-  const items = explanation.changes?.map((change) => html`<li>${change}</li>`);
-  return (
-    items &&
-    card(
-      'Recent changes',
-      html`<ol class="changes">
-        ${items}
-      </ol>`,
-    )
+/** @type {(title: string, kind: string, lines: string[] | undefined) => unknown} */
+function eventList(title, kind, lines) {
+  if (!lines?.length) return null;
+  const items = lines.map((line) => html`<li>${line}</li>`);
+  return card(
+    title,
+    html`<ol class=${kind} tabindex="0">
+      ${items}
+    </ol>`,
   );
 }

@@ -10,6 +10,7 @@ use super::groups::GroupRow;
 use super::listing::{ListQuery, Listing};
 pub use super::streams::StreamsView;
 use streamkeeper_base::types::{CollectMap, TopicName};
+use streamkeeper_runtime::history::Query;
 use streamkeeper_state::coordinator::GroupExplanation;
 use streamkeeper_state::coordinator::stats::GroupDetails;
 
@@ -19,6 +20,8 @@ use crate::http::explain::{Explanation, find_group, is_gateway, report};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample};
+
+const EVENTS_MAX: usize = 50;
 
 pub(in crate::http) const ID: Parameter<String> =
     Parameter::new("id").if_missing("missing parameter 'id': the group id");
@@ -53,6 +56,9 @@ pub struct GroupView {
     #[serde(default)]
     pub uncommitted_partitions: usize,
     pub partitions: Listing<PartitionRow>,
+    /// The group's newest events, newest first, as `streamkeeper history` prints them.
+    #[serde(default)]
+    pub events: Vec<String>,
 }
 
 /// A partition that is assigned to the group or has a committed offset.
@@ -102,6 +108,9 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     if order == PartitionOrder::Lag {
         rows.sort_by_key(|row| Reverse(row.lag));
     }
+    let query = Query { group: Some(id.clone()), limit: EVENTS_MAX, ..Query::default() };
+    // The explanation has a warning if the history cannot be read.
+    let events = crate::http::history::read(handle, query).await.unwrap_or_default();
     let history = ui.sampler.history();
     let summary = GroupRow::of(&group, &history, handle.wall());
     let partitions = list_query
@@ -114,6 +123,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
         lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect_map(),
         uncommitted_partitions,
         partitions,
+        events: events.iter().rev().map(crate::http::history::line).collect(),
     })
 }
 
