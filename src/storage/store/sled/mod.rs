@@ -36,7 +36,6 @@ mod torn_tail;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -54,7 +53,7 @@ use streamkeeper_base::types::{IS_CHECKED_BUILD, Lsn};
 
 use self::database::Database;
 use self::digest::Digest;
-use self::no_unwind::{install_panic_hook, panic_message};
+use self::no_unwind::{catch_silently, install_panic_hook};
 use self::overflow::Overflow;
 use self::page::Page;
 use self::pages::{Edits, Pages};
@@ -389,11 +388,11 @@ fn original_error(error: io::Error) -> io::Error {
 
 /// Calls into sled and converts errors and panics to `StoreError`. sled may panic on corrupt data.
 fn call_sled<T>(dir: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
-    match catch_unwind(AssertUnwindSafe(call)) {
+    match catch_silently(call) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(sled::Error::Io(source))) => Err(StoreError::io("access", dir)(original_error(source))),
         Ok(Err(sled::Error::Corruption { .. })) => Err(corrupt(dir, "a record or its cached location is invalid")),
         Ok(Err(error)) => Err(corrupt(dir, &error.to_string())),
-        Err(panic) => Err(corrupt(dir, panic_message(&*panic))),
+        Err(message) => Err(corrupt(dir, &message)),
     }
 }

@@ -49,14 +49,14 @@ pub(super) fn abort_on_panic<T>(call: impl FnOnce() -> T) -> T {
 }
 
 /// Runs `call`, and returns the message of its panic instead of printing it.
-pub(super) fn catch_silently(call: impl FnOnce()) -> Result<(), String> {
-    IS_SILENT.set(true);
+pub(super) fn catch_silently<T>(call: impl FnOnce() -> T) -> Result<T, String> {
+    let was_silent = IS_SILENT.replace(true);
     let result = catch_unwind(AssertUnwindSafe(call));
-    IS_SILENT.set(false);
+    IS_SILENT.set(was_silent);
     result.map_err(|panic| panic_message(&*panic).to_owned())
 }
 
-pub(super) fn panic_message(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let formatted = panic.downcast_ref::<String>().map(String::as_str);
     let literal = panic.downcast_ref::<&str>().copied();
     formatted.or(literal).unwrap_or("sled panicked")

@@ -158,8 +158,10 @@ fn damage_of(error: &StoreError) -> Option<String> {
         StoreError::MissingStore { path } => Some(format!("{} is missing", path.display())),
         StoreError::Envelope(error) => Some(error.to_string()),
         StoreError::Io { source, .. } => {
-            let is_invalid =
-                matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::InvalidInput | ErrorKind::UnexpectedEof);
+            let is_invalid = matches!(
+                source.kind(),
+                ErrorKind::NotFound | ErrorKind::InvalidData | ErrorKind::InvalidInput | ErrorKind::UnexpectedEof
+            );
             (is_invalid || platform::fs::is_unreadable(source)).then(|| source.to_string())
         }
         _ => None,

@@ -74,6 +74,15 @@ fn missing() -> StoreError {
 }
 
 #[test]
+fn file_that_is_lost_after_an_interrupted_checkpoint_is_rebuilt() {
+    let (_dir, data) = data_dir("test");
+    start(&data).checkpoint(Lsn(5), &put("a", "1")).unwrap();
+    fs::write(data.store_dir().join("unsynced"), "").unwrap();
+    fs::remove_file(data.store_dir().join("1/db")).unwrap();
+    assert_eq!(load(&mut start(&data)), (Lsn(5), Content::from([("a".into(), "1".into())])));
+}
+
+#[test]
 fn format_is_stable() {
     let (_dir, data) = data_dir("test");
     start(&data).checkpoint(Lsn(5), &put("a", "1")).unwrap();
