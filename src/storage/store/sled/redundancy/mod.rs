@@ -62,6 +62,9 @@ impl SledStore {
         let mut redundancy = Redundancy::unwritten(data);
         let end = redundancy.second_copy.check();
         let (damage, end) = match (open(data), end) {
+            (Ok(store), Some(end)) if store.lsn.0 == 0 && end.version.lsn.0 > 0 => {
+                ("it is missing or empty".to_owned(), end)
+            }
             (Ok(store), Some(end)) if store.lsn < end.version.lsn => {
                 (format!("it ends at LSN {} instead of {}", store.lsn, end.version.lsn), end)
             }
@@ -104,7 +107,7 @@ impl SledStore {
             tracing::warn!(
                 dir = %self.dir.display(),
                 "the KV store was damaged ({damage}), and has been rebuilt from its second copy without loss. Check the \
-                 disk. What was left of the old files is kept there as *.damaged, which you can delete"
+                 disk. Any old files are kept there as *.damaged, which you can delete"
             );
             return Ok(());
         }
