@@ -50,6 +50,8 @@ impl Output {
 #[derive(Clone, Copy)]
 enum Stage {
     Running,
+    /// The first process has had SIGTERM. A launcher such as `npm` forwards it, and a second one can abort a shutdown.
+    StoppingLeader(Instant),
     /// The processes have had SIGTERM, and get SIGKILL at this time.
     Stopping(Instant),
     /// Only processes that have redirected their output can be left.
@@ -82,8 +84,8 @@ impl Child {
     pub(super) fn end(&mut self, ending: Ending) {
         match (self.stage, ending) {
             (Stage::Running, Ending::Stop) => {
-                self.group.terminate_or_kill();
-                self.stage = Stage::Stopping(Instant::now() + STOP_GRACE);
+                self.group.terminate_child_or_kill();
+                self.stage = Stage::StoppingLeader(Instant::now() + STOP_GRACE);
             }
             (Stage::Killed(_), _) | (_, Ending::Stop) => {}
             (_, Ending::Kill) => {
@@ -103,6 +105,13 @@ impl Child {
         loop {
             match self.stage {
                 Stage::Running => drop(self.leader.wait().await?),
+                Stage::StoppingLeader(deadline) => {
+                    if timeout_at(deadline, self.leader.wait()).await.is_ok() {
+                        self.group.terminate_or_kill();
+                    }
+                    self.stage = Stage::Stopping(deadline);
+                    continue;
+                }
                 // A wrapper script may exit long before the application has shut down.
                 Stage::Stopping(deadline) => {
                     let exited = futures_util::future::join(self.leader.wait(), self.output_ended.cancelled());

@@ -113,6 +113,11 @@ impl ProcessGroup {
         self.terminate();
     }
 
+    /// Like [`Self::terminate_or_kill`], for the child alone. The child must not have been waited for.
+    pub fn terminate_child_or_kill(&self) {
+        let _ = kill_process(self.0, Signal::TERM);
+    }
+
     pub fn is_running(&self) -> bool {
         test_kill_process_group(self.0).is_ok()
     }

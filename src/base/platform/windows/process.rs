@@ -167,6 +167,11 @@ impl ProcessGroup {
         self.kill();
     }
 
+    /// Kills the descendants too, because they cannot be found after the child's exit.
+    pub fn terminate_child_or_kill(&self) {
+        self.kill();
+    }
+
     pub fn is_running(&self) -> bool {
         !self.child.has_exited()
     }
