@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -45,6 +46,8 @@ type reportedTest struct {
 	name    string
 	test    testing.TB
 	outcome outcome
+	// skips is the number of its subtests that were skipped.
+	skips int
 }
 
 // usersByAddress holds the users of each attached broker, which several Servers may share.
@@ -86,6 +89,9 @@ func (s *Server) leave(t testing.TB, name string) {
 		return
 	}
 	users.reported.outcome = max(users.reported.outcome, outcomeOf(t))
+	if outcomeOf(t) == skipped && name != users.reported.name {
+		users.reported.skips++
+	}
 	if _, isRunning := users.running.Load(users.reported.name); !isRunning && s.parallelTest(t) == "" {
 		s.endTest(t)
 	}
@@ -107,6 +113,9 @@ func (s *Server) parallelTest(t testing.TB) (found string) {
 // deadlock, because it may be paused in t.Parallel until this one is.
 func (s *Server) replaceData(t testing.TB, method string, replace func()) {
 	t.Helper()
+	if !isEnding(t) {
+		skipIfLeftOut(t)
+	}
 	state := s.state()
 	state.users.mutex.Lock()
 	defer state.users.mutex.Unlock()
@@ -149,10 +158,39 @@ func (s *Server) beginTest(t testing.TB) {
 func (s *Server) endTest(t testing.TB) {
 	users := s.state().users
 	route := fmt.Sprintf("%s/tests/%d/end", controlPath, users.reported.id)
-	if _, err := s.send(http.MethodPost, route, fields{"outcome": users.reported.outcome.String()}, &struct{}{}); err != nil {
+	result := fields{"outcome": users.reported.outcome.String()}
+	if users.reported.skips > 0 {
+		result["skipped_subtests"] = users.reported.skips
+	}
+	if _, err := s.send(http.MethodPost, route, result, &struct{}{}); err != nil {
 		t.Log(err)
 	}
 	users.reported = nil
+}
+
+// skipIfLeftOut skips a test that this run of `streamkeeper chaos` does not need. The command's file has "only" or
+// "except", and then one test per line. A needed test also needs its parents and its subtests.
+func skipIfLeftOut(t testing.TB) {
+	t.Helper()
+	directory := os.Getenv("STREAMKEEPER_CHAOS_DIR")
+	if directory == "" {
+		return
+	}
+	selection, err := os.ReadFile(filepath.Join(directory, "selection"))
+	if err != nil {
+		return
+	}
+	lines, name := strings.Split(string(selection), "\n"), fullName(t)
+	isRelated := func(other string) bool {
+		return strings.HasPrefix(other+"/", name+"/") || strings.HasPrefix(name, other+"/")
+	}
+	isNeeded := !slices.Contains(lines[1:], name)
+	if lines[0] == "only" {
+		isNeeded = slices.ContainsFunc(lines[1:], isRelated)
+	}
+	if !isNeeded {
+		t.Skip("this run of streamkeeper chaos has no fault for the test")
+	}
 }
 
 // fullName returns the package and the name of a test.

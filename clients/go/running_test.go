@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -26,10 +28,16 @@ func watchReports(t *testing.T, kafka *Server) func() []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(writer http.ResponseWriter, request *http.Request) {
 		body, _ := io.ReadAll(request.Body)
 		request.Body = io.NopCloser(bytes.NewReader(body))
-		var report struct{ Name, Outcome string }
+		var report struct {
+			Name, Outcome string
+			Skips         int `json:"skipped_subtests"`
+		}
 		if strings.HasPrefix(request.URL.Path, "/test/v1/tests") && json.Unmarshal(body, &report) == nil {
 			mutex.Lock()
 			reports = append(reports, cmp.Or(report.Name, report.Outcome))
+			if report.Skips > 0 {
+				reports = append(reports, fmt.Sprint(report.Skips, " skipped"))
+			}
 			mutex.Unlock()
 		}
 		forward.ServeHTTP(writer, request)
@@ -71,6 +79,41 @@ func TestSubtestsThatResetAreReported(t *testing.T) {
 	expectEqual(t, reports(), []string{
 		"passed", prefix + "/passes", "passed", prefix + "/fails", "failed", prefix + "/skips", "skipped",
 	})
+}
+
+func TestSkippedSubtestsAreCounted(t *testing.T) {
+	kafka := Start(t)
+	reports := watchReports(t, kafka)
+	t.Run("parent", func(t *testing.T) {
+		kafka.Reset(t)
+		t.Run("skips", func(t *testing.T) {
+			kafka.CreateTopic(t, "orders")
+			t.Skip("the parent still passes")
+		})
+	})
+	expectEqual(t, reports()[2:], []string{"passed", "1 skipped"})
+}
+
+func TestASearchLeavesOutTests(t *testing.T) {
+	kafka, directory := Start(t), t.TempDir()
+	t.Setenv("STREAMKEEPER_CHAOS_DIR", directory)
+	var executed []string
+	for _, mode := range []string{"only", "except"} {
+		selection := fmt.Sprintf("%s\n%s/%s/named\n", mode, fullName(t), mode)
+		if err := os.WriteFile(filepath.Join(directory, "selection"), []byte(selection), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Run(mode, func(t *testing.T) {
+			kafka.Reset(t)
+			for _, name := range []string{"named", "named_too"} {
+				t.Run(name, func(t *testing.T) {
+					kafka.Reset(t)
+					executed = append(executed, mode+" "+name)
+				})
+			}
+		})
+	}
+	expectEqual(t, executed, []string{"only named", "except named_too"})
 }
 
 func TestParallelTestsKeepTheirData(t *testing.T) {

@@ -90,6 +90,7 @@ func URL(address string) Option {
 // when the test ends. If the test fails, the server's groups are explained in the test's log.
 func Start(t testing.TB, opts ...Option) *Server {
 	t.Helper()
+	skipIfLeftOut(t)
 	config := options{binary: os.Getenv("STREAMKEEPER_BINARY"), listen: "127.0.0.1:0", url: os.Getenv("STREAMKEEPER_URL")}
 	if seed, isSet := numberVariable(t, "STREAMKEEPER_CHAOS", "a non-negative integer"); isSet {
 		config.chaos = &ChaosOptions{Seed: seed}
@@ -317,7 +318,7 @@ func (s *Server) EndTransaction(t testing.TB, transactionalID string, commit boo
 	s.call(t, http.MethodPost, path, fields{"commit": commit})
 }
 
-// Fault describes a fault to inject. Error, Disconnect and LostAnswer are mutually exclusive. Delay works alone or with any
+// Fault describes a fault to inject. Error, Disconnect and LostResponse are mutually exclusive. Delay works alone or with any
 // of them.
 type Fault struct {
 	// API is the Kafka API name, such as "Produce".
@@ -328,7 +329,11 @@ type Fault struct {
 	Error string `json:"error,omitempty"`
 	// Disconnect closes the connection without processing the request.
 	Disconnect bool `json:"disconnect,omitempty"`
-	// LostAnswer processes the request, then closes the connection without responding.
+	// LostResponse processes the request, then closes the connection without responding.
+	LostResponse bool `json:"lost_response,omitempty"`
+	// LostAnswer is another name for LostResponse.
+	//
+	// Deprecated: Use LostResponse.
 	LostAnswer bool `json:"lost_answer,omitempty"`
 	// Delay is how long to delay the response.
 	Delay time.Duration `json:"-"`

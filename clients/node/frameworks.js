@@ -2,6 +2,7 @@
 
 const { relative, sep } = require('node:path');
 const { describeFailure } = require('./failure.js');
+const { readSelection } = require('./running.js');
 
 /**
  * @import { Hooks } from './index'
@@ -12,6 +13,7 @@ const { describeFailure } = require('./failure.js');
  *   onTestFinished?: (run: () => Promise<void>, limit?: number) => void,
  * }} VitestContext
  * @typedef {{ name: string, fullName?: string, passed: boolean, error?: Error, signal: AbortSignal }} NodeContext
+ * @typedef {{ mode?: string, tasks?: Definition[], children?: Definition[] }} Definition A test, or a block of tests.
  * @typedef {{ name: string, parent?: JestBlock }} JestBlock
  * @typedef {JestBlock & { errors: unknown[], concurrent?: boolean }} JestTest
  * @typedef {(event: { name: string, test: JestTest }) => Promise<void>} JestHandler
@@ -41,10 +43,24 @@ const vitestTest = ({ task }) => {
   return { name: fullName(task.file.filepath, titles), outcome, failures };
 };
 
+/** The tests of node:test that have called `skip` or `todo`. Their context says that they have passed. */
+const skippedContexts = new WeakSet();
+
+/** @param {NodeContext} context */
+const watchSkips = (context) => {
+  for (const method of ['skip', 'todo']) {
+    const original = Reflect.get(context, method);
+    Reflect.set(context, method, (/** @type {unknown[]} */ ...values) => {
+      skippedContexts.add(context);
+      return Reflect.apply(original, context, values);
+    });
+  }
+};
+
 /** @param {NodeContext} context @returns {Test} */
 const nodeTest = (context) => ({
   name: fullName(process.argv[1] ?? '.', [context.fullName ?? context.name]),
-  outcome: () => (context.passed ? 'passed' : 'failed'),
+  outcome: () => (skippedContexts.has(context) ? 'skipped' : context.passed ? 'passed' : 'failed'),
   // node:test wraps what the test has thrown.
   failures: () =>
     context.error ? [describeFailure(context.error.cause ?? context.error, process.argv[1] ?? '.')] : [],
@@ -52,10 +68,10 @@ const nodeTest = (context) => ({
 });
 
 // Jest passes nothing to a hook, and has no public API for the current test or its result.
-/** @returns {JestTest | undefined} */
-const currentJestTest = () => {
+/** @returns {{ currentlyRunningTest?: JestTest, currentDescribeBlock: Definition } | undefined} */
+const jestState = () => {
   const key = Object.getOwnPropertySymbols(globalThis).find(({ description }) => description === 'JEST_STATE_SYMBOL');
-  return key && Reflect.get(globalThis, key).currentlyRunningTest;
+  return key && Reflect.get(globalThis, key);
 };
 
 /** Returns the list of event handlers, which Jest has shared since version 30. @returns {JestHandler[] | undefined} */
@@ -82,6 +98,26 @@ const jestTest = (test) => {
     // Jest runs no `beforeEach` for a concurrent test, so such a test relies on what `beforeAll` has created.
     keepsData: test.concurrent,
   };
+};
+
+/**
+ * Marks the tests that this run of `streamkeeper chaos` does not need as skipped, before any of their hooks run.
+ * @param {Definition | undefined} block a block of Jest or a suite of Vitest
+ */
+const leaveOutTests = (block) => {
+  const isLeftOut = readSelection();
+  if (!block || !isLeftOut) return;
+  const definitions = [block];
+  for (const definition of definitions) {
+    const members = definition.tasks ?? definition.children;
+    if (members) {
+      definitions.push(...members);
+      continue;
+    }
+    const task = /** @type {VitestContext['task'] & JestTest} */ (definition);
+    const { name = '' } = block.tasks ? vitestTest({ task }) : jestTest(task);
+    if (isLeftOut(name)) definition.mode = 'skip';
+  }
 };
 
 /** Follows the tests of one `register` call. Each test ends as late as its framework allows, after the user's hooks. */
@@ -146,6 +182,7 @@ class Adapter {
       return context.onTestFinished !== undefined;
     }
     if (isNodeTest(context)) {
+      watchSkips(context);
       // node:test aborts the signal after the last hook, or at a timeout. It skips `afterEach` after `t.skip()`.
       context.signal.addEventListener('abort', () => {
         const report = (/** @type {unknown} */ error) => void process.stderr.write(`Streamkeeper: ${String(error)}\n`);
@@ -201,7 +238,7 @@ const isNodeTest = (context) => 'passed' in Object(context);
 const identify = (context) => {
   if (isVitest(context)) return { key: context.task, test: vitestTest(context) };
   if (isNodeTest(context)) return { key: context, test: nodeTest(context) };
-  const current = currentJestTest();
+  const current = jestState()?.currentlyRunningTest;
   if (current) return { key: current, test: jestTest(current) };
   // Another framework, or an old node:test, reveals no outcome. Its tests are taken to run one at a time.
   return { key: globalThis, test: { outcome: () => 'passed' } };
@@ -220,8 +257,13 @@ exports.registerHooks = (hooks, fixture, limitMs) => {
   // The hooks of node:test have no time limit.
   const limit = before ? undefined : limitMs;
   const adapter = new Adapter(fixture, limit);
-  beforeAll(() => adapter.beforeAll(), limit);
+  const jestBlock = jestState()?.currentDescribeBlock;
   // Jest would pass a callback to a declared parameter, and Vitest would look for fixtures in it.
+  beforeAll(function () {
+    // The suite is the first argument before Vitest 4.1, and the second one since.
+    leaveOutTests(jestBlock ?? [...arguments].reverse().find((argument) => 'tasks' in Object(argument)));
+    return adapter.beforeAll();
+  }, limit);
   beforeEach(function () {
     return adapter.beforeEach(arguments[0]);
   }, limit);

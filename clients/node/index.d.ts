@@ -262,7 +262,7 @@ export interface GroupOffset {
   lag: number;
 }
 
-/** The options of chaos mode. See docs/chaos.md. */
+/** The options of chaos mode. See docs/faults.md. */
 export interface Chaos {
   seed: number;
   intensity?: 'low' | 'medium' | 'high';
@@ -288,7 +288,7 @@ export interface ChaosReport extends Partial<Chaos> {
 }
 
 /**
- * A fault to inject. `error`, `disconnect` and `lostAnswer` are mutually exclusive. `delayMs` works alone or with any
+ * A fault to inject. `error`, `disconnect` and `lostResponse` are mutually exclusive. `delayMs` works alone or with any
  * of them.
  */
 export interface Fault {
@@ -301,6 +301,8 @@ export interface Fault {
   /** Closes the connection without processing the request. */
   disconnect?: boolean;
   /** Processes the request, then closes the connection without responding. */
+  lostResponse?: boolean;
+  /** @deprecated Use `lostResponse`. */
   lostAnswer?: boolean;
   /** Delays the response by this many milliseconds. */
   delayMs?: number;

@@ -4,7 +4,7 @@
  * as one test, named after the first.
  */
 
-const { appendFileSync } = require('node:fs');
+const { appendFileSync, existsSync, readFileSync } = require('node:fs');
 const { join } = require('node:path');
 const { failureFields } = require('./failure.js');
 
@@ -39,7 +39,7 @@ class RunningTests {
   #withoutBroker = new WeakSet();
   /**
    * The test that the broker knows to be running. It has `failures` only if the broker accepts them.
-   * @type {{ id: number, outcome: Outcome, failures?: Failure[] } | undefined}
+   * @type {{ id: number, outcome: Outcome, skips: number, failures?: Failure[] } | undefined}
    */
   #reported;
   /** Tests begin and end one at a time, so that none starts during a reset. @type {Promise<unknown>} */
@@ -78,7 +78,7 @@ class RunningTests {
       }
       if (test.name === undefined) return;
       const { id, explored } = await this.#broker.report('/test/v1/tests', { name: test.name, language: 'node' });
-      if (id !== undefined) this.#reported = { id, outcome: 'skipped', failures: explored ? [] : undefined };
+      if (id !== undefined) this.#reported = { id, outcome: 'skipped', skips: 0, failures: explored ? [] : undefined };
     });
   }
 
@@ -119,6 +119,7 @@ class RunningTests {
   /** @param {Outcome} outcome */
   #record(outcome) {
     const reported = this.#reported;
+    if (reported && outcome === 'skipped') reported.skips++;
     if (reported && OUTCOMES.indexOf(outcome) > OUTCOMES.indexOf(reported.outcome)) reported.outcome = outcome;
   }
 
@@ -128,7 +129,8 @@ class RunningTests {
     const reported = this.#reported;
     this.#reported = undefined;
     if (!reported) return;
-    const body = { outcome: reported.outcome, ...failureFields(reported.failures ?? []) };
+    const skips = reported.outcome === 'passed' && reported.skips > 0 ? { skipped_subtests: reported.skips } : {};
+    const body = { outcome: reported.outcome, ...skips, ...failureFields(reported.failures ?? []) };
     await this.#broker.report(`/test/v1/tests/${reported.id}/end`, body);
   }
 
@@ -139,5 +141,17 @@ class RunningTests {
     return result;
   }
 }
+
+/**
+ * Returns whether this run of `streamkeeper chaos` leaves out a test, or undefined if it needs all. The command's file
+ * has `only` or `except`, and then one test per line.
+ * @returns {((name: string) => boolean) | undefined}
+ */
+exports.readSelection = () => {
+  const directory = process.env.STREAMKEEPER_CHAOS_DIR;
+  if (!directory || !existsSync(join(directory, 'selection'))) return undefined;
+  const [mode, ...names] = readFileSync(join(directory, 'selection'), 'utf8').split('\n');
+  return (name) => names.includes(name) !== (mode === 'only');
+};
 
 exports.RunningTests = RunningTests;

@@ -36,7 +36,7 @@ public final class RunningTotal {
                     settings.put("bootstrap.servers", arguments[i]);
                     settings.put("state.dir", Files.createTempDirectory("running-total").toString());
                     var streams = new KafkaStreams(topology(), (Properties) settings.clone());
-                    // With group.protocol=streams, a thread can die if its member is fenced. See docs/chaos.md.
+                    // With group.protocol=streams, a thread can die if its member is fenced. See docs/faults.md.
                     streams.setUncaughtExceptionHandler(error -> StreamThreadExceptionResponse.REPLACE_THREAD);
                     streams.start();
                 }

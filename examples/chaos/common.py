@@ -18,7 +18,7 @@ parser.add_argument("--group-protocol", choices=["classic", "consumer"], default
 parser.add_argument("--records", type=int, default=100, help="how many records idempotence.py writes")
 options = parser.parse_args()
 
-# The second setting works around a hang in librdkafka. See "Client problems" in docs/chaos.md.
+# The second setting works around a hang in librdkafka. See "Client problems" in docs/faults.md.
 CONNECTION = {"bootstrap.servers": options.bootstrap, "metadata.recovery.strategy": "none"}
 
 stopping = threading.Event()
@@ -54,7 +54,7 @@ def position_after(message: Message, metadata: str = "") -> TopicPartition:
     return TopicPartition(topic, partition, offset + 1, metadata)
 
 
-def supervise(work: Callable[[Consumer], None]) -> None:
+def supervise(work: Callable[[Consumer], None], overrides: dict[str, int | bool] | None = None) -> None:
     """Runs `work` until SIGTERM. After an error, starts it again with new clients, as a process supervisor would."""
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     settings = {
@@ -63,6 +63,7 @@ def supervise(work: Callable[[Consumer], None]) -> None:
         "group.protocol": options.group_protocol,
         "auto.offset.reset": "earliest",
         "enable.auto.commit": False,
+        **(overrides or {}),
     }
     while not stopping.is_set():
         with closing(Consumer(settings)) as consumer:

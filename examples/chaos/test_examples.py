@@ -2,7 +2,7 @@
 
 This command finds the bug of one example:
 
-    BUG=1 streamkeeper chaos --jobs 4 -- pytest test_examples.py::test_buffered_output
+    BUG=1 streamkeeper chaos --fail-fast -- pytest test_examples.py::test_buffered_output
 
 The Kafka Streams example needs `kafka-streams` and its dependencies in `CLASSPATH`.
 """
@@ -55,6 +55,10 @@ def test_idempotence(streamkeeper: Streamkeeper) -> None:
 
 def test_commit_order(streamkeeper: Streamkeeper) -> None:
     assert set(process(streamkeeper, python("commit_order.py"))) == {1, 2, 3}
+
+
+def test_auto_commit(streamkeeper: Streamkeeper) -> None:
+    assert set(process(streamkeeper, python("auto_commit.py"))) == {1, 2, 3}
 
 
 def test_deduplication(streamkeeper: Streamkeeper) -> None:

@@ -20,35 +20,37 @@ use super::values::parse_duration;
 /// Arguments of `chaos`.
 #[derive(Args, Debug)]
 pub(super) struct ChaosArguments {
-    /// Try no new faults after this time, such as 90s or 30m. Confirming a failure may take as long again, or one minute.
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "10m")]
-    time: Duration,
+    /// Try no new faults after this time, such as 90s or 30m. Confirming a failure may take as long again, or one minute
+    /// [default: no limit].
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    time: Option<Duration>,
     /// Stop searching after this many runs with faults [default: no limit].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     runs: Option<u64>,
-    /// How many seeds of chaos mode to try after the single faults.
-    #[arg(long, value_name = "N", default_value_t = 10)]
-    seeds: u64,
+    /// Stop at the first fault that is confirmed to break a test.
+    #[arg(long)]
+    fail_fast: bool,
+    /// A search tries no seeds, so this accepts only 0.
+    #[arg(long = "seeds", value_name = "N", value_parser = parse_seeds, hide = true)]
+    _seeds: Option<u64>,
     #[arg(
         long,
         value_name = "LIST",
         value_delimiter = ',',
         value_parser = ChaosKind::parse_explored,
         help = "The kinds of faults: error, delay, lost_response, disconnect, crash, fence, abort, revoke, stop_app, \
-            kill_app, coordinator_outage, refuse, final_error. Naming final_error extends it to the producers inside the \
-            test [default: all]"
+            kill_app, coordinator_outage, refuse, final_error [default: all]"
     )]
     kinds: Vec<ChaosKind>,
-    /// Also fail all Produce requests for this long. Set it above the producer's delivery timeout, to find ignored send
-    /// results.
+    /// Also fail all Produce requests for this long. Set it above the producer's delivery timeout.
     #[arg(long, value_name = "DURATION", value_parser = parse_outage)]
     outage: Option<Duration>,
     /// How many runs may be in progress at once. The runs must not share ports or output files.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
     jobs: u16,
-    /// Exit with 3 unless every fault was tried. Use this in CI.
-    #[arg(long)]
-    require_complete: bool,
+    /// Exit with 3 unless every fault was tried, as every search does.
+    #[arg(long = "require-complete", hide = true)]
+    _require_complete: bool,
     /// A file with the findings that are expected, and the clients that get no faults.
     #[arg(long, value_name = "FILE", value_parser = Acceptance::read)]
     accept: Option<Acceptance>,
@@ -72,12 +74,20 @@ pub(super) struct ChaosArguments {
 impl ChaosArguments {
     fn options(&self) -> Options {
         Options {
-            scope: Scope { kinds: self.kinds.clone(), outage: self.outage, seeds: self.seeds, shard: self.shard },
-            time: self.time,
+            scope: Scope { kinds: self.kinds.clone(), outage: self.outage, shard: self.shard },
+            time: self.time.unwrap_or(Duration::MAX),
             runs: self.runs,
             isolates: self.isolate,
+            fails_fast: self.fail_fast,
             acceptance: self.accept.clone().unwrap_or_default(),
         }
+    }
+}
+
+fn parse_seeds(text: &str) -> Result<u64, &'static str> {
+    match text {
+        "0" => Ok(0),
+        _ => Err("a search tries no seeds; remove this option, and run the tests with STREAMKEEPER_CHAOS=SEED"),
     }
 }
 
@@ -115,7 +125,7 @@ async fn explore_and_report(arguments: &ChaosArguments) -> Result<ExitCode, Chao
     let (explorer, stopped) =
         explorer::run(&arguments.command, arguments.jobs, arguments.options(), &mut signals).await?;
 
-    let mut report = Report::new(&explorer, arguments.require_complete);
+    let mut report = Report::new(&explorer);
     let saved = report.save(directory);
     print(report.text())?;
     stopped?;

@@ -89,6 +89,11 @@ fn a_commit_before_the_output_is_safe_is_found() {
     assert_bug_is_found("test_buffered_output", &["--kinds=kill_app", "--runs=2"], "kill_app_after_write");
 }
 
+#[test]
+fn a_commit_that_overtakes_a_fast_handler_is_found() {
+    assert_bug_is_found("test_auto_commit", &["--kinds=kill_app", "--fail-fast"], "Produce#1:kill_app_after_commit");
+}
+
 macro_rules! bugs {
     ($($test:ident: $consequence:literal,)+) => {
         $(mod $test {
@@ -97,13 +102,13 @@ macro_rules! bugs {
             #[test]
             #[ignore = "takes minutes; `.ci/run release` runs it"]
             fn bug_is_found() {
-                assert_bug_is_found(stringify!($test), &["--runs=20", "--jobs=2"], $consequence);
+                assert_bug_is_found(stringify!($test), &["--fail-fast"], $consequence);
             }
 
             #[test]
             #[ignore = "takes minutes; `.ci/run release` runs it"]
             fn fixed_version_passes() {
-                let chaos = [BINARY, "chaos", "--require-complete", "--time=120m", "--jobs=4", "--"];
+                let chaos = [BINARY, "chaos", "--jobs=4", "--"];
                 let (code, report) = Examples::copy(stringify!($test)).run(&chaos, "0");
                 assert_eq!(code, Some(0), "{report}");
             }
@@ -112,6 +117,7 @@ macro_rules! bugs {
 }
 
 bugs! {
+    test_auto_commit: "Resumed after",
     test_buffered_output: "Resumed after",
     test_commit_order: "OffsetCommit#1:kill_app_after_write",
     test_deduplication: "Delivered twice",

@@ -18,4 +18,6 @@ dependencies {
 tasks.test {
     useJUnitPlatform()
     testLogging.events("failed", "standard_error")
+    // Otherwise the configuration cache can repeat an earlier seed.
+    environment("STREAMKEEPER_CHAOS", providers.environmentVariable("STREAMKEEPER_CHAOS").getOrElse(""))
 }

@@ -131,7 +131,7 @@ func TestEndTransactionCommitsOpenTransaction(t *testing.T) {
 func TestProducerRetriesAfterInjectedFaults(t *testing.T) {
 	kafka := streamkeeper.Start(t, streamkeeper.Topic("orders"))
 	kafka.Fault(t, streamkeeper.Fault{API: "Produce", Times: 2, Error: "NOT_LEADER_OR_FOLLOWER"})
-	kafka.Fault(t, streamkeeper.Fault{API: "Produce", LostAnswer: true, Delay: 10 * time.Millisecond})
+	kafka.Fault(t, streamkeeper.Fault{API: "Produce", LostResponse: true, Delay: 10 * time.Millisecond})
 	produce(t, kafka, "once")
 	if left, count := kafka.FaultsLeft(t), endOffset(t, kafka); left != 0 || count != 1 {
 		t.Error(left, count)

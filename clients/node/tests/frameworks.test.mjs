@@ -1,6 +1,9 @@
 /** Runs the tests in failing/ and explored/ with each framework, and checks what the fixture prints and reports. */
 
 import { exec } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'vitest';
 import { describeFailure } from '../failure.js';
 
@@ -10,12 +13,15 @@ const COMMON = [
   ...['teardown > fails', 'failed'],
   ...['concurrent > first', 'failed'],
 ];
-const SUBTESTS = ['skips itself', 'parent', 'parent > produces', 'parent > gets a reset', 'parent with a topic'];
+const SUBTESTS = ['parent', 'parent > produces', 'parent > gets a reset', 'parent with a topic'];
 
 test.concurrent.for([
   { command: 'npx jest --maxConcurrency 2 tests/failing/jest.test.js', more: [] },
   { command: 'npx vitest run --root tests/failing', more: ['is skipped', 'skipped'] },
-  { command: 'node tests/failing/node.test.js', more: SUBTESTS.flatMap((name) => [name, 'passed']) },
+  {
+    command: 'node tests/failing/node.test.js',
+    more: ['skips itself', 'skipped', ...SUBTESTS.flatMap((name) => [name, 'passed'])],
+  },
 ])('$command', { timeout: 120_000 }, async ({ command, more }, { expect }) => {
   const env = { ...process.env, STREAMKEEPER_KEEP: '1' };
   /** @type {string} */
@@ -40,6 +46,22 @@ test.concurrent.for([
   expect(long.failure).toMatch(/[^x]x{6000,7000}\nat .*define\.js:\d+/);
   expect(passes).toEqual({ outcome: 'passed' });
   expect(compares).toEqual({ outcome: 'failed', check, failure: expect.stringMatching(/a book.*\nat /s) });
+});
+
+test.concurrent.for([
+  ['npx jest tests/explored/jest.test.js', 'jest.test.js'],
+  ['npx vitest run --root tests/explored', 'vitest.test.mjs'],
+])('%s runs only the selected test', { timeout: 120_000 }, async ([command, file], { expect, onTestFinished }) => {
+  const directory = mkdtempSync(join(tmpdir(), 'chaos-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'selection'), `only\ntests/explored/${file} > passes\n`);
+  const env = { ...process.env, STREAMKEEPER_CHAOS_DIR: directory };
+  /** @type {[Error | null, string]} */
+  const [error, output] = await new Promise((resolve) =>
+    exec(command, { env }, (error, _, text) => resolve([error, text])),
+  );
+  expect(error).toBeNull();
+  expect(output.match(/^ended: .*$/gm)).toEqual(['ended: {"outcome":"passed"}']);
 });
 
 test('each wrapped error has a line in the check', ({ expect }) => {

@@ -140,3 +140,71 @@ def test_concurrent_tests_keep_their_data() -> None:
         next(first, None)
         with pytest.raises(StreamkeeperError, match="does not exist"):
             server.records(topic)
+
+
+SHOP = """
+import pytest
+from confluent_kafka import Producer
+from streamkeeper import Streamkeeper
+
+def send(server, topic):
+    producer = Producer({"bootstrap.servers": server.bootstrap, "log_level": 0})
+    producer.produce(topic, "tea")
+    producer.flush()
+
+@pytest.fixture(autouse=True)
+def count(request):
+    with open("executed", "a") as executed:
+        print(request.node.name, file=executed)
+"""
+
+
+def search(directory: Path, tests: str) -> subprocess.CompletedProcess[str]:
+    (directory / "test_it.py").write_text(SHOP + tests)
+    command = [sys.executable, "-m", "streamkeeper", "chaos", "--kinds=lost_response", sys.executable, "-m", "pytest"]
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    variables["TMPDIR"] = str(directory)
+    return subprocess.run(command, cwd=directory, env=variables, capture_output=True, text=True)
+
+
+def test_a_search_confirms_a_failure_with_its_test_alone(tmp_path: Path) -> None:
+    tests = """
+def test_without_broker(): pass
+
+def test_flawed(streamkeeper):
+    send(streamkeeper, "orders")
+    assert len(streamkeeper.records("orders")) == 1
+"""
+    run = search(tmp_path, tests)
+    assert run.returncode == 1, run.stdout + run.stderr
+    assert "BROKEN test_it.py::test_flawed" in run.stdout
+    assert (tmp_path / "executed").read_text().count("test_without_broker") == 2
+
+
+def test_a_search_breaks_what_a_module_fixture_writes(tmp_path: Path) -> None:
+    tests = """
+@pytest.fixture(scope="module")
+def shop():
+    with Streamkeeper() as server:
+        send(server, "prices")
+        yield server
+
+def test_prices(shop):
+    assert len(shop.records("prices")) == 1
+"""
+    run = search(tmp_path, tests)
+    assert run.returncode == 1, run.stdout + run.stderr
+    assert "With this fault, test_it.py::test_prices fails" in run.stdout
+
+
+def test_a_subtest_that_a_fault_skips_is_no_pass(tmp_path: Path) -> None:
+    tests = """
+def test_once(streamkeeper, subtests):
+    send(streamkeeper, "orders")
+    with subtests.test("once"):
+        if len(streamkeeper.records("orders")) > 1:
+            pytest.skip()
+"""
+    run = search(tmp_path, tests)
+    assert run.returncode == 3, run.stdout + run.stderr
+    assert "UNDECIDED test_it.py::test_once" in run.stdout

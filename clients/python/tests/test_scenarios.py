@@ -105,7 +105,7 @@ def test_end_transaction_commits_open_transaction(streamkeeper: Streamkeeper) ->
 
 def test_producer_retries_after_injected_faults(streamkeeper: Streamkeeper) -> None:
     streamkeeper.fault("Produce", times=2, error="NOT_LEADER_OR_FOLLOWER")
-    streamkeeper.fault("Produce", lost_answer=True)
+    streamkeeper.fault("Produce", lost_response=True)
     produce(streamkeeper, "once", idempotent=True)
     assert streamkeeper.faults_left() == 0
     assert end_offset(streamkeeper) == 1

@@ -43,6 +43,10 @@ pub fn is_busy(_pid: u32) -> bool {
     false
 }
 
+pub fn has_descendant_at_port(_ancestor: u32, _port: u16) -> Option<bool> {
+    None
+}
+
 pub fn notify_ready() -> Option<io::Error> {
     None
 }

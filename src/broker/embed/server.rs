@@ -250,7 +250,7 @@ impl ServerBuilder {
         self
     }
 
-    /// Injects faults continuously, from the start and again after each reset (see `docs/chaos.md`).
+    /// Injects faults continuously, from the start and again after each reset (see `docs/faults.md`).
     #[must_use]
     pub fn chaos(mut self, chaos: Chaos) -> Self {
         self.chaos = Some(chaos);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use streamkeeper_protocol::Request;
 use streamkeeper_protocol::messages::{FetchRequest, MetadataRequest, MetadataResponse};
 use streamkeeper_runtime::Handle;
 
@@ -15,6 +16,8 @@ pub(crate) struct Context {
     pub(crate) frame_bytes: usize,
     pub(crate) client_id: Arc<str>,
     pub(crate) client_host: Arc<str>,
+    /// The port of the client's end of the connection.
+    pub(crate) client_port: u16,
     /// Identifies the client across its connections.
     pub(crate) client_hash: u64,
     /// The port advertised to the client.
@@ -23,8 +26,32 @@ pub(crate) struct Context {
     pub(crate) connection: Arc<()>,
     /// Set on the listener of an application that a test runs.
     pub(crate) caller: Option<Caller>,
-    /// Whether the client is known to recover from refused connections.
-    pub(crate) tolerates_refusal: bool,
+    pub(crate) software: Software,
+}
+
+/// The client library, as it has named itself on its connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Software {
+    #[default]
+    Unnamed,
+    /// The Java client or librdkafka, which outlast refused connections.
+    Patient,
+    Other,
+}
+
+impl Software {
+    /// Reads the name in an `ApiVersions` request.
+    pub(crate) fn of(request: &Request) -> Self {
+        let Request::ApiVersions(request) = request else { return Self::Unnamed };
+        let name = &request.client_software_name;
+        if ["apache-kafka-java", "rdkafka", "confluent-kafka"].iter().any(|patient| name.contains(patient)) {
+            Self::Patient
+        } else if name.is_empty() {
+            Self::Unnamed
+        } else {
+            Self::Other
+        }
+    }
 }
 
 /// The server's answers that faults need. They change nothing.

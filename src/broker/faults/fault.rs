@@ -155,7 +155,9 @@ impl Fault {
     /// Returns the reason if the fault's options contradict each other or its API.
     pub(super) fn check(&self) -> Result<(), String> {
         if self.is_processed && !matches!(self.effect, Some(FaultEffect::Error(_))) {
-            return Err("processed needs an error; to process a request without responding, use lost_answer".to_owned());
+            return Err(
+                "processed needs an error; to process a request without responding, use lost_response".to_owned()
+            );
         }
         let Selector { topic, partition, group, transactional_id } = &self.selector;
         match self.target {
@@ -164,7 +166,7 @@ impl Fault {
                 Err("a coordinator fault needs either group or transactional_id".to_owned())
             }
             FaultTarget::Coordinator(_) if topic.is_some() || partition.is_some() || self.effect.is_some() => {
-                Err("a coordinator fault cannot have topic, partition, error, disconnect or lost_answer".to_owned())
+                Err("a coordinator fault cannot have topic, partition, error, disconnect or lost_response".to_owned())
             }
             FaultTarget::Coordinator(_) => Ok(()),
         }

@@ -91,6 +91,12 @@ impl InjectedFault {
         Self { handling: Handling::Process(request.clone()), rest: None, response }
     }
 
+    /// A request that is processed, but gets this response unless it fails.
+    pub(super) fn replaced(request: &Request, response: Response) -> Self {
+        let response = ResponseFault::after(Duration::ZERO, Change::Replace(response));
+        Self { handling: Handling::Process(request.clone()), rest: None, response }
+    }
+
     /// A request that gets no response. The kill happens once the request has been handled.
     pub(crate) fn unanswered(handling: Handling, kill: Option<PendingKill>) -> Self {
         Self { handling, rest: None, response: ResponseFault::after(Duration::ZERO, Change::Withhold(kill)) }

@@ -38,8 +38,8 @@ use tokio::time::Instant;
 
 use applications::Applications;
 use chaos::ChaosControl;
-use chaos::exploration::{Language, Observation, TestError, TestOutcome};
-pub(crate) use context::{Context, Handlers};
+use chaos::exploration::{Language, Observation, TestEvent, TestResult};
+pub(crate) use context::{Context, Handlers, Software};
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
 pub(crate) use fault::{FaultEffect, FaultTarget};
@@ -207,6 +207,12 @@ impl Faults {
 
     /// Returns the fault that hits a request, if any.
     pub(crate) async fn intercept(&self, context: &Context, request: Request) -> Option<Hit> {
+        if context.caller.is_none()
+            && self.chaos.is_new_connection(context, request.api())
+            && in_place(true, || self.applications.may_own(context.client_port))
+        {
+            self.chaos.log(TestEvent::Bypassed(context.client_id.to_string()));
+        }
         if let Some(hit) = self.take_matching(context, &request) {
             let is_processed = hit.injected.as_ref().is_none_or(InjectedFault::is_processed);
             self.chaos.log_preempted(context, request.api(), is_processed);
@@ -261,38 +267,53 @@ impl Faults {
         if self.observer.has_faults() {
             in_place(true, || self.observer.check_before_deletion(handle, request));
         }
+        if self.needs_tallies() {
+            in_place(true, || self.observer.tally_before_deletion(handle, request));
+        }
     }
 
-    /// Begins a test, and returns its id.
-    pub(crate) fn begin_test(&self, name: String, language: Option<Language>) -> u64 {
+    /// Begins a test, and returns its id. `handle` is `None` if the broker is down.
+    pub(crate) fn begin_test(&self, name: String, language: Option<Language>, handle: Option<&Handle>) -> u64 {
+        if self.chaos.can_begin_run() {
+            self.end_observation(handle);
+        }
         let begun = self.chaos.begin_test(name, language);
         if begun.is_new_run {
             self.observer.clear();
             self.applications.forget_closed();
+            if let Some(handle) = handle.filter(|_| self.chaos.is_exploring()) {
+                self.observer.start_tallies(handle);
+            }
         }
         begun.id
     }
 
     /// Ends a test. Returns false if no test had this id. `handle` is `None` if the broker is down.
-    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome, error: TestError, handle: Option<&Handle>) -> bool {
-        self.chaos.end_test(id, outcome, error, self.report_for_exploration(handle))
+    pub(crate) fn end_test(&self, id: u64, result: TestResult, handle: Option<&Handle>) -> bool {
+        self.chaos.end_test(id, result, self.report_for_exploration(handle))
     }
 
-    /// Tells `streamkeeper chaos` what the broker observed outside the announced tests.
+    /// Tells `streamkeeper chaos` what the broker has observed outside the announced tests, or in one that has not ended.
     pub(crate) fn end_observation(&self, handle: Option<&Handle>) {
-        self.chaos.log_observed(self.report_for_exploration(handle));
+        if self.chaos.awaits_observation() {
+            self.chaos.log(TestEvent::Observed(self.report_for_exploration(handle)));
+        }
     }
 
     /// The report for `streamkeeper chaos`. It is empty unless that command can use it, because it reads the logs.
     fn report_for_exploration(&self, handle: Option<&Handle>) -> Observation {
-        match handle {
-            Some(handle) if self.chaos.is_exploring() && self.observer.has_faults() => {
-                let mut observed = in_place(true, || self.observer.report(handle, None));
-                observed.text.push_str(&self.applications.output(FINDING_LINES_MAX));
-                observed
-            }
-            _ => Observation::default(),
+        let Some(handle) = handle.filter(|_| self.needs_tallies()) else { return Observation::default() };
+        let mut observed = Observation::default();
+        if self.observer.has_faults() {
+            observed = in_place(true, || self.observer.report(handle, None));
+            observed.text.push_str(&self.applications.output(FINDING_LINES_MAX));
         }
+        Observation { tallies: in_place(true, || self.observer.tallies(handle)), ..observed }
+    }
+
+    /// `streamkeeper chaos` compares the topics after a fault with those of its recording.
+    fn needs_tallies(&self) -> bool {
+        self.chaos.is_recording() || (self.chaos.is_exploring() && self.observer.has_faults())
     }
 
     /// Consumes one occurrence of the first pending fault that matches a request.

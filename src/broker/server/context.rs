@@ -36,6 +36,8 @@ pub(super) struct Context {
     pub(super) client_id: Arc<str>,
     /// The client's address in Kafka's format: `/127.0.0.1`.
     pub(super) client_host: Arc<str>,
+    /// The port of the client's end of the connection, or 0 if it is unknown.
+    pub(super) client_port: u16,
     /// The authenticated principal.
     pub(super) principal: Principal,
     pub(super) connection: ConnectionId,
@@ -74,6 +76,7 @@ impl Context {
             window_bytes: usize::MAX,
             client_id: "".into(),
             client_host,
+            client_port: 0,
             principal: Principal::default(),
             connection: next_connection_id(),
             may_reset_offsets: true,

@@ -272,6 +272,7 @@ impl Fixture {
             waiting_since: Arc::default(),
             fetcher: Arc::clone(&self.fetcher),
             client_host: "/127.0.0.1".into(),
+            client_port: 0,
             principal: streamkeeper_base::types::Principal::default(),
             stop: self.stop.clone(),
             interrupt: None,

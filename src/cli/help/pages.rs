@@ -237,7 +237,7 @@ const MAINTENANCE: &[Page] = &[
 const FAULTS: &[Page] = &[
     page("chaos", "Find the faults that break a test suite").examples(&[
         ("Explore a Python suite", "-- pytest tests/"),
-        ("Explore a Maven suite in CI", "--time 30m --require-complete -- mvn test"),
+        ("Explore a Maven suite in CI", "--fail-fast --report-dir chaos-report -- mvn test"),
     ]),
     page("supervise", "Run a test's application so that chaos can restart it")
         .examples(&[("Run a consumer", "--http 127.0.0.1:9464 -- python3 consumer.py")]),

@@ -62,7 +62,7 @@ pub(crate) struct ServeArguments {
     #[arg(long)]
     pub(super) test_control: bool,
     /// Keep injecting the faults of a real cluster, to test an application. The seed fixes their schedule (see
-    /// docs/chaos.md).
+    /// docs/faults.md).
     #[arg(long, value_name = "SEED")]
     pub(super) chaos: Option<u64>,
     /// How often --chaos injects faults: low, medium or high [default: medium].

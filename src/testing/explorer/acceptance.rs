@@ -6,7 +6,7 @@ use streamkeeper_base::config::{PROPERTIES_BYTES_MAX, check_decoded, properties_
 use streamkeeper_base::types::printable::{printable_json, quoted};
 use streamkeeper_broker::faults::chaos::pattern::NamePattern;
 
-use super::finding::{Cause, HANG};
+use super::finding::{Cause, Finding, HANG};
 
 #[derive(Clone, Debug, Default)]
 pub struct Acceptance {
@@ -77,8 +77,13 @@ impl Entry {
     }
 }
 
+/// One line for each cause of a finding, so that a user can accept its duplicates and not its losses.
+pub(super) fn accepting_lines(finding: &Finding) -> Vec<String> {
+    Vec::from_iter(finding.cases().map(|(_, cause)| accepting_line(cause)).collect::<BTreeSet<_>>())
+}
+
 /// The line that accepts this cause and no other.
-pub(super) fn accepting_line(cause: &Cause) -> String {
+fn accepting_line(cause: &Cause) -> String {
     let field = |name: &str, value: &str| format!("{name}={}", printable_json(&serde_json::json!(value).to_string()));
     let mut words = vec!["accept".to_owned()];
     words.extend(cause.symptoms.iter().cloned());

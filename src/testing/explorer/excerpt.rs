@@ -1,14 +1,29 @@
 //! Selects the lines of a test runner's output that say why a test failed.
 
+use std::collections::BTreeSet;
+
 const LINES_MAX: usize = 24;
+/// What follows a failure: Maven's advice about itself, and a fixture's report, which a finding has already.
+const ENDINGS: [&str; 2] = ["Failed to execute goal", "Streamkeeper after the failed test"];
+/// The Go fixture logs the broker's output from this file.
+const GO_BROKER_LOG: &str = "streamkeeper.go:";
 
 /// Returns the lines from the one that introduces the test's failure. If there is none, returns the last lines.
 pub(super) fn excerpt(output: &str, test: &str) -> Vec<String> {
     let lines: Vec<String> = plain_lines(output).collect();
     let start = start(&lines, test).unwrap_or(lines.len().saturating_sub(LINES_MAX));
-    let selected = lines.into_iter().skip(start).take(LINES_MAX);
-    // Maven follows its failures with advice about itself.
-    selected.take_while(|line| !line.contains("Failed to execute goal")).collect()
+    let selected = lines.into_iter().skip(start).filter(|line| !line.trim_start().starts_with(GO_BROKER_LOG));
+    selected.take(LINES_MAX).take_while(|line| !ENDINGS.iter().any(|ending| line.contains(ending))).collect()
+}
+
+/// The places from which a failed Go test has logged, one per line. Its fixture cannot see which of them have failed.
+pub(super) fn go_check(excerpt: &[String]) -> Option<String> {
+    let places = excerpt.iter().filter_map(|line| {
+        let place = line.split_whitespace().next()?.strip_suffix(':')?;
+        place.split_once("_test.go:")?.1.parse::<u32>().is_ok().then_some(place)
+    });
+    let places = Vec::from_iter(places.collect::<BTreeSet<_>>());
+    (!places.is_empty()).then(|| places.join("\n"))
 }
 
 pub(super) fn first_lines(message: &str) -> Vec<String> {
@@ -88,6 +103,16 @@ mod tests {
         for output in [quiet, verbose] {
             assert_eq!(excerpt(output, "shop TestBills")[1], "Error: Not equal");
         }
+    }
+
+    #[test]
+    fn a_go_test_is_quoted_without_the_fixtures_report_and_its_line_is_the_check() {
+        let output = "--- FAIL: TestBills (0.1s)\n    streamkeeper.go:190: WARN slow\n    bills_test.go:25: got 4 records\n    \
+            fixtures.go:218: Streamkeeper after the failed test:\n        Faults\n--- FAIL: TestOther\n    other_test.go:7: no";
+        let lines = excerpt(output, "shop TestBills");
+        assert_eq!(lines, ["--- FAIL: TestBills (0.1s)", "    bills_test.go:25: got 4 records"]);
+        assert_eq!(go_check(&lines).as_deref(), Some("bills_test.go:25"));
+        assert_eq!(go_check(&lines[..1]), None);
     }
 
     #[test]

@@ -5,29 +5,34 @@ use std::time::Duration;
 
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_broker::faults::chaos::exploration::{RunPlan, TestOutcome, WHOLE_COMMAND};
+use streamkeeper_broker::faults::chaos::table::writes_records;
 use streamkeeper_protocol::ApiKey;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::acceptance::Acceptance;
 use super::error::ChaosError;
-use super::finding::{Failure, Finding};
-use super::run::{Exit, Limit, Process, Runner, SuiteRun, TestLog, is_write};
+use super::finding::{Failure, Finding, Standing};
+use super::run::{Exit, Limit, Process, Runner, SuiteRun, TestLog};
 use super::scope::Scope;
 use super::search::{Attempt, Search, Verdict};
+use super::selection::{Selecting, Selection};
 
 /// How much longer a test may take with faults than without. This is twice a consumer's default session timeout.
 const TIME_FOR_FAULTS: Duration = Duration::from_secs(90);
 /// The least time after the budget in which runs may end, and failures may be confirmed.
 const GRACE_MIN: Duration = Duration::from_mins(1);
-/// Repetition costs two runs to check, so it needs at least this many runs to pay.
-const REPEATED_RUNS_MIN: u8 = 5;
+/// Repeating and selecting tests each cost runs to check, so they need at least this many runs to pay.
+const PAYING_RUNS_MIN: u8 = 5;
 
 #[derive(Clone, Debug)]
 pub struct Options {
     pub scope: Scope,
+    /// [`Duration::MAX`] for no limit.
     pub time: Duration,
     pub runs: Option<u64>,
     pub isolates: bool,
+    pub fails_fast: bool,
     pub acceptance: Acceptance,
 }
 
@@ -39,6 +44,8 @@ pub(super) enum Stop {
     /// A run was still in progress at [`Options::deadline`].
     Deadline,
     Signal,
+    /// See [`Options::fails_fast`].
+    Finding,
 }
 
 /// Whether runs reuse a process.
@@ -61,6 +68,11 @@ pub struct Explorer {
     /// Whether the whole command counts as one test because its tests run concurrently on one broker.
     pub(super) has_overlap: bool,
     pub(super) repetition: Repetition,
+    pub(super) selecting: Selecting,
+    /// The confirmed findings that have not been printed.
+    pub(super) news: Vec<Finding>,
+    /// Cancelled at the first confirmed finding.
+    pub(super) first_finding: CancellationToken,
     pub(super) stop: Option<Stop>,
     pub(super) started: Instant,
     pub(super) limit: Limit,
@@ -68,10 +80,14 @@ pub struct Explorer {
     pub(super) runs: u64,
     /// The number of results that come from a reused process.
     pub(super) repeated_runs: u64,
-    /// The number of runs that have checked for flakiness.
-    pub(super) controls: u32,
+    /// The number of runs that have checked for flakiness, by test.
+    pub(super) controls: BTreeMap<String, u32>,
     /// The number of runs with new faults that have started.
     search_runs: u64,
+    /// How long the recording took.
+    pub(super) recording_time: Duration,
+    /// The shortest run in a new process. If it left out the tests, that is the time to start the command.
+    pub(super) startup_time: Duration,
 }
 
 impl Options {
@@ -86,13 +102,12 @@ impl Explorer {
     pub(super) async fn record(runner: &mut impl Runner, options: Options) -> Result<Self, ChaosError> {
         let started = Instant::now();
         let time_left = || Limit::Total(options.deadline().saturating_sub(started.elapsed()));
-        let mut plan =
-            RunPlan { is_recording: true, spared: options.acceptance.spared(), ..options.scope.blank_plan() };
-        let mut run = runner.run(&plan, Process::New, time_left()).await?;
+        let mut plan = RunPlan { is_recording: true, spared: options.acceptance.spared(), ..RunPlan::default() };
+        let mut run = runner.run(&plan, &Selection::All, Process::New, time_left()).await?;
         let duration = started.elapsed();
         plan.is_one_test = run.exit != Exit::TimedOut && run.tests.values().any(|log| log.has_overlapped);
         if plan.is_one_test {
-            run = runner.run(&plan, Process::New, time_left()).await?;
+            run = runner.run(&plan, &Selection::All, Process::New, time_left()).await?;
         }
 
         let tests = run.tests.iter().filter(|(_, log)| log.outcome != Some(TestOutcome::Skipped));
@@ -101,16 +116,24 @@ impl Explorer {
             recording: SuiteRun::default(),
             has_overlap: plan.is_one_test,
             repetition: Repetition::Off,
+            selecting: Selecting::Off,
+            news: Vec::new(),
+            first_finding: CancellationToken::new(),
             stop: None,
             started,
             limit: Limit::Stall(duration * 3 + TIME_FOR_FAULTS + options.scope.outage.unwrap_or_default()),
             runs: 1 + u64::from(plan.is_one_test),
             repeated_runs: 0,
-            controls: 0,
+            controls: BTreeMap::new(),
             search_runs: 0,
+            recording_time: duration,
+            startup_time: duration,
             options,
         };
         explorer.observe(&run);
+        if explorer.allows_paying_runs() {
+            explorer.selecting = Selecting::Unchecked;
+        }
         if run.can_repeat && explorer.gains_from_repetition(duration) {
             explorer.repetition = Repetition::Unchecked;
         }
@@ -135,10 +158,24 @@ impl Explorer {
     }
 
     fn gains_from_repetition(&self, run_duration: Duration) -> bool {
-        let Options { time, runs, isolates, .. } = self.options;
-        let has_time = time >= run_duration * REPEATED_RUNS_MIN.into();
-        let has_runs = runs.is_none_or(|runs| runs >= REPEATED_RUNS_MIN.into());
-        !isolates && has_time && has_runs && self.remaining_runs() >= REPEATED_RUNS_MIN.into()
+        let has_time = self.options.time >= run_duration * PAYING_RUNS_MIN.into();
+        let has_runs = self.allows_paying_runs() && self.remaining_runs() >= PAYING_RUNS_MIN.into();
+        !self.options.isolates && has_time && has_runs
+    }
+
+    /// Whether starting the command for each run has cost as much as the two runs that check a repetition. A bug may show before that.
+    pub(super) fn is_repetition_due(&self) -> bool {
+        let spent = self.startup_time.saturating_mul(self.search_runs.try_into().unwrap_or(u32::MAX));
+        self.repetition == Repetition::Unchecked && spent >= self.recording_time.saturating_sub(self.startup_time) * 2
+    }
+
+    fn allows_paying_runs(&self) -> bool {
+        self.options.runs.is_none_or(|runs| runs >= PAYING_RUNS_MIN.into())
+    }
+
+    /// Whether new faults may be tried.
+    pub(super) fn has_time(&self) -> bool {
+        self.started.elapsed() < self.options.time
     }
 
     /// Returns the next attempt of each test, or `None` if there is none or the budget is used up.
@@ -149,29 +186,25 @@ impl Explorer {
         // Once the runs are used up, more time would not help.
         if self.options.runs.is_some_and(|runs| self.search_runs >= runs) {
             self.stop = Some(Stop::Runs);
-        } else if self.started.elapsed() >= self.options.time {
+        } else if !self.has_time() {
             self.stop = Some(Stop::Time);
         }
         if self.stop.is_some() {
             return None;
         }
         self.search_runs += 1;
-        Some(
-            self.tests
-                .iter_mut()
-                .filter_map(|(name, search)| Some((name.clone(), search.next_attempt()?)))
-                .collect_map(),
-        )
+        // A broken test waits while the others get their likeliest faults, if runs can leave it out.
+        let defers_broken = self.selecting == Selecting::On && self.tests.values().any(Search::is_promising);
+        let due = self.tests.iter_mut().filter(|(_, search)| !defers_broken || !search.has(Standing::Confirmed));
+        Some(due.filter_map(|(name, search)| Some((name.clone(), search.next_attempt()?))).collect_map())
     }
 
     pub(super) fn plan(&self, attempts: &Attempts) -> RunPlan {
-        let Options { scope, acceptance, .. } = &self.options;
         RunPlan {
             is_recording: attempts.is_empty(),
             is_one_test: self.has_overlap,
-            trials: attempts.iter().map(|(name, attempt)| (name.clone(), attempt.trial(scope))).collect_map(),
-            spared: acceptance.spared(),
-            ..scope.blank_plan()
+            trials: attempts.iter().map(|(name, attempt)| (name.clone(), attempt.fault)).collect_map(),
+            spared: self.options.acceptance.spared(),
         }
     }
 
@@ -180,13 +213,18 @@ impl Explorer {
         for (name, search) in &mut self.tests {
             search.has_passed |= run.outcome(name) == TestOutcome::Passed;
         }
-        if run.tests.values().any(|log| !log.injected.is_empty()) {
+        if run.has_faults() {
             return;
         }
         for test in self.failed_tests(run) {
-            self.search(&test).instability = Some(Failure::of(run, &test, &test));
+            self.search(&test).instability = Some(self.failure(run, &test, &test));
             self.tests.values_mut().for_each(|search| search.retract(&test));
         }
+    }
+
+    /// See [`Failure::of`].
+    pub(super) fn failure(&self, run: &SuiteRun, test: &str, failed_test: &str) -> Failure {
+        Failure::of(run, &self.recording, test, failed_test)
     }
 
     /// The tests that failed in a run, except those that also fail without faults.
@@ -209,39 +247,61 @@ impl Explorer {
     /// Whether a failure kept later tests from running.
     pub(super) fn is_cut_short(&self, run: &SuiteRun) -> bool {
         let mut passed = self.recording.named_tests().filter(|(_, log)| log.outcome == Some(TestOutcome::Passed));
-        run.exit != Exit::Success && passed.any(|(name, _)| run.outcome(name) == TestOutcome::Skipped)
+        let is_missing = |name: &str| run.selection.includes(name) && run.outcome(name) == TestOutcome::Skipped;
+        run.exit != Exit::Success && passed.any(|(name, _)| is_missing(name))
+    }
+
+    /// Whether a run has checked all that a fault in `test` can reach. A fault can turn a check into a skip.
+    pub(super) fn has_result(&self, test: &str, run: &SuiteRun) -> bool {
+        let is_checked = |name: &String| {
+            let recorded = self.recording.tests.get(name).filter(|log| log.outcome == Some(TestOutcome::Passed));
+            let Some(recorded) = recorded.filter(|_| self.is_stable(name)) else { return true };
+            let has_new_skips = run.tests.get(name).is_some_and(|log| log.skipped_subtests > recorded.skipped_subtests);
+            run.outcome(name) != TestOutcome::Skipped && !has_new_skips
+        };
+        let has_run = !self.is_stable(test) || run.outcome(test) != TestOutcome::Skipped;
+        has_run && !self.is_cut_short(run) && self.reach(test).iter().all(is_checked)
     }
 
     /// Whether a run without faults had the brokers, the tests and the kinds of writes of the recording.
     pub(super) fn is_like_recording(&self, run: &SuiteRun) -> bool {
         let writes = |log: &TestLog| -> BTreeSet<ApiKey> {
-            log.applicable.iter().map(|planned| planned.api).filter(|api| is_write(*api)).collect()
+            log.applicable.iter().map(|planned| planned.api).filter(|api| writes_records(*api)).collect()
         };
         let is_alike = |(name, recorded): (&String, &TestLog)| {
             let Some(log) = run.tests.get(name) else { return false };
             log.outcome == recorded.outcome && writes(log).is_superset(&writes(recorded))
         };
-        let mut stable = self.recording.tests.iter().filter(|(name, _)| self.is_stable(name));
-        run.broker_count == self.recording.broker_count && !self.has_failed(run) && stable.all(is_alike)
+        let mut expected =
+            self.recording.tests.iter().filter(|(name, _)| self.is_stable(name) && run.selection.includes(name));
+        let has_brokers = run.selection != Selection::All || run.broker_count == self.recording.broker_count;
+        has_brokers && !self.has_failed(run) && expected.all(is_alike)
     }
 
-    /// Ends the attempts of a run in which no stable test failed.
-    pub(super) fn record_pass(&mut self, attempts: Attempts, run: &SuiteRun) {
-        let is_cut_short = self.is_cut_short(run);
-        for (test, attempt) in attempts {
-            if is_cut_short || run.outcome(&test) == TestOutcome::Skipped {
-                self.search(&test).record_absence(attempt);
-            } else {
-                self.search(&test).record(&test, &attempt, run);
-            }
+    /// Ends an attempt of a run in which no stable test failed.
+    pub(super) fn record_pass(&mut self, test: &str, attempt: Attempt, run: &SuiteRun) {
+        if self.has_result(test, run) {
+            self.search(test).record(test, attempt, run);
+        } else {
+            self.search(test).record_absence(attempt);
         }
     }
 
     /// Adds a finding, unless the failed test has turned out to be flaky.
     pub(super) fn add(&mut self, finding: Finding) {
-        if self.is_stable(&finding.failure.cause.failed_test) {
-            self.search(&finding.failure.test).add(finding);
+        if self.is_stable(&finding.failure.cause.failed_test) && self.search(&finding.failure.test).add(finding.clone())
+        {
+            self.news.push(finding);
+            self.first_finding.cancel();
         }
+    }
+
+    /// The standing of a failure, if it is no problem.
+    pub(super) fn excuse(&self, failure: &Failure) -> Option<Standing> {
+        if failure.is_reported {
+            return Some(Standing::Reported);
+        }
+        self.options.acceptance.accepts(&failure.cause).then_some(Standing::Accepted)
     }
 
     /// A test's search. A test that the recording lacks has no faults to try.

@@ -1,28 +1,41 @@
 //! A test's failure, its cause, and the evidence that faults are to blame.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use serde::Serialize;
 use streamkeeper_broker::faults::chaos::ChaosKind;
 use streamkeeper_broker::faults::chaos::exploration::{Consequence, ConsequenceKind, TestOutcome};
 use streamkeeper_broker::faults::chaos::plan::PlannedFault;
+use streamkeeper_broker::faults::chaos::table::ChaosFault;
 
-use super::excerpt::{excerpt, first_lines};
+use super::excerpt::{excerpt, first_lines, go_check};
 use super::run::{Exit, Injected, SuiteRun, TestLog};
 
 /// The symptom of a test that did not end.
 pub(super) const HANG: &str = "hang";
+/// How the clients spell the error of `final_error`, in lower case.
+const FINAL_ERROR_NAMES: [&str; 7] = [
+    "unknown_server_error",
+    "unknownserverexception",
+    "unknownerror",
+    "unknown broker error",
+    "unexpected error when processing the request",
+    "unexpected server error",
+    "unexpected (unknown?) server error",
+];
 /// The length from which a word in a topic's name can count as random.
 const RANDOM_WORD_BYTES_MIN: usize = 6;
 
 /// A failed test in one run.
 #[derive(Clone, Debug)]
 pub(super) struct Failure {
-    /// The test that got the faults.
+    /// The test that got the fault.
     pub(super) test: String,
-    pub(super) injected: Vec<Injected>,
+    pub(super) injected: Option<Injected>,
     pub(super) cause: Cause,
+    /// See [`Standing::Reported`].
+    pub(super) is_reported: bool,
     /// The broker's account of the faults and their consequences.
     pub(super) observed: String,
     /// The failed test's error, or else the lines of the output that concern it.
@@ -30,27 +43,25 @@ pub(super) struct Failure {
     pub(super) output: Rc<str>,
 }
 
-/// What tells one finding from another.
+/// What a user can accept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Cause {
-    /// This can be a later test than the one that got the faults.
+    /// This can be a later test than the one that got the fault.
     pub(super) failed_test: String,
     /// The place in that test, if its fixture reports it.
     pub(super) check: Option<String>,
-    /// The consequences that the broker saw, such as `stored_twice:orders`. Without any, the faults take their place,
+    /// The consequences that the broker saw, such as `stored_twice:orders`. Without any, the fault takes their place,
     /// such as `OffsetCommit:fence`.
     pub(super) symptoms: BTreeSet<String>,
 }
 
-/// The failures of a test that have one cause.
+/// The failures of a test at one check. If the check is unknown, they have the same symptoms.
 #[derive(Clone, Debug)]
 pub(super) struct Finding {
     pub(super) failure: Failure,
     pub(super) standing: Standing,
-    /// The faults of the further failures.
-    pub(super) others: Vec<Vec<PlannedFault>>,
-    /// The number of faults before shrinking.
-    pub(super) first_fault_count: usize,
+    /// The further failures.
+    pub(super) others: Vec<(PlannedFault, Cause)>,
     pub(super) replays: u32,
     pub(super) failed_replays: u32,
     /// The number of runs without faults that passed.
@@ -61,47 +72,51 @@ pub(super) struct Finding {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Standing {
     Accepted,
+    /// A send failed for good, and its client has raised the error or left its input uncommitted. Nothing restarts a client
+    /// inside the test, so that is all that correct code can do.
+    Reported,
     /// The failure did not recur often enough, or its investigation was interrupted.
     Unconfirmed,
     Confirmed,
 }
 
 impl Failure {
-    /// Describes how `failed_test` failed after the faults in `test`.
-    pub(super) fn of(run: &SuiteRun, test: &str, failed_test: &str) -> Self {
+    /// Describes how `failed_test` failed after the fault in `test`.
+    pub(super) fn of(run: &SuiteRun, recording: &SuiteRun, test: &str, failed_test: &str) -> Self {
         let absent = TestLog::default();
         let log = run.tests.get(test).unwrap_or(&absent);
+        let recorded = recording.tests.get(test).unwrap_or(&absent);
         let failed_log = run.tests.get(failed_test).unwrap_or(&absent);
+        let has_ended = failed_log.outcome == Some(TestOutcome::Failed);
 
-        let mut symptoms: BTreeSet<String> = log.consequences.iter().map(symptom).collect();
-        if symptoms.is_empty() {
-            let faults = log.injected.iter().map(|injected| injected.fault);
-            symptoms.extend(faults.map(fault_symptom));
-        }
-        if run.exit == Exit::TimedOut && failed_log.outcome != Some(TestOutcome::Failed) {
+        let mut symptoms = symptoms(log, recorded);
+        if run.exit == Exit::TimedOut && !has_ended {
             symptoms.insert(HANG.to_owned());
         }
+        let message = failed_log.error.message.as_deref();
+        let quote = message.map_or_else(|| excerpt(&run.output, failed_test), first_lines);
+        let check = failed_log.error.check.clone().or_else(|| go_check(&quote).filter(|_| has_ended));
         Self {
             test: test.to_owned(),
             injected: log.injected.clone(),
-            cause: Cause { failed_test: failed_test.to_owned(), check: failed_log.error.check.clone(), symptoms },
+            cause: Cause { failed_test: failed_test.to_owned(), check, symptoms },
+            is_reported: is_reported(log, recorded, message.unwrap_or(&quote.join("\n"))),
             observed: log.observed.clone(),
-            quote: failed_log.error.message.as_deref().map_or_else(|| excerpt(&run.output, failed_test), first_lines),
+            quote,
             output: Rc::clone(&run.output),
         }
     }
 
-    pub(super) fn faults(&self) -> Vec<PlannedFault> {
-        self.injected.iter().map(|injected| injected.fault).collect()
+    pub(super) fn fault(&self) -> Option<PlannedFault> {
+        self.injected.as_ref().map(|injected| injected.fault)
     }
 }
 
 impl Finding {
-    pub(super) fn new(failure: Failure) -> Self {
+    pub(super) const fn new(failure: Failure) -> Self {
         Self {
             standing: Standing::Unconfirmed,
             others: Vec::new(),
-            first_fault_count: failure.injected.len(),
             replays: 0,
             failed_replays: 0,
             controls: 0,
@@ -109,10 +124,68 @@ impl Finding {
         }
     }
 
-    /// The faults of each failure.
-    pub(super) fn fault_lists(&self) -> impl Iterator<Item = Vec<PlannedFault>> {
-        std::iter::once(self.failure.faults()).chain(self.others.iter().cloned())
+    /// The fault and the cause of each failure.
+    pub(super) fn cases(&self) -> impl Iterator<Item = (PlannedFault, &Cause)> {
+        let first = self.failure.fault().map(|fault| (fault, &self.failure.cause));
+        first.into_iter().chain(self.others.iter().map(|(fault, cause)| (*fault, cause)))
     }
+
+    /// Whether the two are reported as one.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        let (one, another) = (&self.failure.cause, &other.failure.cause);
+        let is_same_place = one.failed_test == another.failed_test && one.check == another.check;
+        let is_same_class = self.standing == other.standing || (self.is_problem() && other.is_problem());
+        is_same_place && is_same_class && (one.check.is_some() || one.symptoms == another.symptoms)
+    }
+
+    /// Whether the finding prevents a pass.
+    pub(super) const fn is_problem(&self) -> bool {
+        matches!(self.standing, Standing::Unconfirmed | Standing::Confirmed)
+    }
+}
+
+fn symptoms(log: &TestLog, recorded: &TestLog) -> BTreeSet<String> {
+    let Some(injected) = &log.injected else { return BTreeSet::new() };
+    let mut symptoms: BTreeSet<String> = log.consequences.iter().map(symptom).collect();
+    if symptoms.is_empty() {
+        symptoms.insert(fault_symptom(injected.fault));
+    }
+    // The broker does not see the records that an application drops, and the other symptoms must not stand for that.
+    let is_loss =
+        |consequence: &Consequence| matches!(consequence.kind, ConsequenceKind::Lost | ConsequenceKind::Skipped);
+    if !log.consequences.iter().any(is_loss) {
+        let counts = record_counts(log);
+        let mut shorter = record_counts(recorded);
+        shorter.retain(|topic, expected| counts.get(topic).unwrap_or(&0) < expected);
+        symptoms.extend(shorter.keys().map(|topic| format!("fewer_records:{topic}")));
+    }
+    symptoms
+}
+
+/// The number of different records by the stable name of their topic.
+fn record_counts(log: &TestLog) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for (topic, tally) in &log.tallies {
+        *counts.entry(stable_name(topic)).or_default() += tally.distinct_count;
+    }
+    counts
+}
+
+/// See [`Standing::Reported`]. `message` is the failed test's error.
+fn is_reported(log: &TestLog, recorded: &TestLog, message: &str) -> bool {
+    let Some(Injected { fault: failed_send @ PlannedFault { fault: ChaosFault::FinalError, .. }, .. }) = log.injected
+    else {
+        return false;
+    };
+    let is_restarted = recorded.faults().any(|it| *it == PlannedFault { fault: ChaosFault::KillApp, ..failed_send });
+    // The fixture's failure report names the error too.
+    let mut lines = message.lines().filter(|line| !line.contains(ChaosFault::FinalError.name())).map(str::to_lowercase);
+    let is_raised = lines.any(|line| FINAL_ERROR_NAMES.iter().any(|name| line.contains(name)));
+
+    let lost = log.consequences.iter().filter(|consequence| consequence.kind == ConsequenceKind::Lost);
+    let outputs: Vec<&String> = lost.map(|consequence| &consequence.topic).collect();
+    let has_pending_input = log.tallies.iter().any(|(topic, tally)| tally.has_uncommitted && !outputs.contains(&topic));
+    !is_restarted && (is_raised || (!outputs.is_empty() && has_pending_input))
 }
 
 fn fault_symptom(PlannedFault { api, fault, .. }: PlannedFault) -> String {
@@ -154,7 +227,59 @@ fn stable_name(topic: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_broker::faults::chaos::exploration::{LogEntry, Observation, Tally, TestError, TestEvent};
+
     use super::*;
+
+    /// `topics` has the number of records in each, and whether some are uncommitted.
+    fn observed(consequence: Option<(ConsequenceKind, &str)>, topics: &[(&str, usize, bool)]) -> TestEvent {
+        let tallies = topics.iter().map(|&(topic, distinct_count, has_uncommitted)| {
+            (topic.to_owned(), Tally { distinct_count, has_uncommitted })
+        });
+        let consequences = consequence.map(|(kind, topic)| Consequence { kind, topic: topic.to_owned() });
+        TestEvent::Observed(Observation {
+            text: String::new(),
+            consequences: consequences.into_iter().collect(),
+            tallies: tallies.collect(),
+        })
+    }
+
+    fn failure(recorded: TestEvent, fault: &str, observed: TestEvent, message: &str) -> Failure {
+        let run_of = |events: Vec<TestEvent>| {
+            let mut run = SuiteRun::default();
+            run.add_broker(events.into_iter().map(|event| LogEntry { test: "bills".to_owned(), event }).collect());
+            run
+        };
+        let injected = TestEvent::Injected { fault: fault.parse().unwrap(), description: String::new() };
+        let error = TestEvent::Error(TestError { message: Some(message.to_owned()), check: None });
+        Failure::of(&run_of(vec![injected, observed, error]), &run_of(vec![recorded]), "bills", "bills")
+    }
+
+    #[test]
+    fn a_shorter_output_is_a_symptom_beside_the_duplicates() {
+        let symptoms = |count| {
+            let recorded = observed(None, &[("input", 4, false), ("output-1798761600", 4, false)]);
+            let topics = [("input", 4, false), ("output-1798761699", count, false)];
+            let observed = observed(Some((ConsequenceKind::DeliveredTwice, "input")), &topics);
+            Vec::from_iter(failure(recorded, "OffsetCommit#1:fence", observed, "").cause.symptoms)
+        };
+        assert_eq!(symptoms(4), ["delivered_twice:input"]);
+        assert_eq!(symptoms(2), ["delivered_twice:input", "fewer_records:output-*"]);
+    }
+
+    #[test]
+    fn a_failed_send_inside_the_test_is_a_bug_only_if_it_was_ignored() {
+        let is_reported = |recorded: &str, uncommitted: &str, message: &str| {
+            let observed = observed(Some((ConsequenceKind::Lost, "output")), &[(uncommitted, 1, true)]);
+            let recorded = TestEvent::Request(vec![recorded.parse().unwrap()]);
+            failure(recorded, "Produce#1:final_error", observed, message).is_reported
+        };
+        let (inside, application) = ("Produce#1:disconnect", "Produce#1:kill_app");
+        assert!(is_reported(inside, "output", "KafkaError{str=\"Unknown broker error\"}"));
+        assert!(is_reported(inside, "input", "timed out"));
+        assert!(!is_reported(inside, "output", "expected 3 records\nProduce#1:final_error (UNKNOWN_SERVER_ERROR)"));
+        assert!(!is_reported(application, "input", "UnknownServerException"));
+    }
 
     #[test]
     fn all_stops_have_one_symptom() {

@@ -2,15 +2,17 @@
 //! failure.
 
 use std::cell::RefCell;
+use std::rc::Rc;
 
 use futures_util::future::try_join_all;
 use streamkeeper_base::types::CollectMap;
 
 use super::error::ChaosError;
 use super::explore::{Attempts, Explorer, Stop};
-use super::finding::{Failure, Finding};
-use super::run::{Process, Runner};
+use super::finding::Finding;
+use super::run::{Process, Runner, SuiteRun, is_write};
 use super::search::{Attempt, Verdict};
+use super::selection::Selection;
 use super::worker::Worker;
 
 /// A test that has never passed is run this often before it counts as failing, and not as flaky.
@@ -23,11 +25,13 @@ pub(super) async fn explore(
     signal: impl Future<Output = ()>,
 ) -> Result<(), ChaosError> {
     let time_left = explorer.borrow().options.deadline().saturating_sub(explorer.borrow().started.elapsed());
+    let (fails_fast, first_finding) = (explorer.borrow().options.fails_fast, explorer.borrow().first_finding.clone());
     let mut workers: Vec<_> = runners.iter_mut().map(|runner| Worker::new(explorer, runner)).collect();
     let stop = tokio::select! {
         biased;
         () = signal => Stop::Signal,
         result = try_join_all(workers.iter_mut().map(Worker::search)) => return result.map(drop),
+        () = first_finding.cancelled(), if fails_fast => Stop::Finding,
         () = tokio::time::sleep(time_left) => Stop::Deadline,
     };
 
@@ -35,7 +39,7 @@ pub(super) async fn explore(
     explorer.stop = Some(stop);
     for Worker { unexplained, suspect, .. } in workers {
         for finding in suspect.into_iter().chain(unexplained.into_values().map(Finding::new)) {
-            if !explorer.options.acceptance.accepts(&finding.failure.cause) {
+            if explorer.excuse(&finding.failure).is_none() {
                 explorer.add(finding);
             }
         }
@@ -46,8 +50,9 @@ pub(super) async fn explore(
 impl<R: Runner> Worker<'_, R> {
     async fn search(&mut self) -> Result<(), ChaosError> {
         while self.has_unproven_failure() {
-            self.run(&Attempts::new(), Process::New).await?;
+            self.run(&Attempts::new(), &Selection::All, Process::New).await?;
         }
+        self.check_selection().await?;
         loop {
             let Some(attempts) = self.explorer.borrow_mut().next_attempts() else { return Ok(()) };
             self.try_attempts(attempts).await?;
@@ -59,28 +64,75 @@ impl<R: Runner> Worker<'_, R> {
         explorer.runs < FAILING_RUNS && explorer.verdicts().any(|verdict| verdict == Verdict::Failing)
     }
 
-    /// One test's fault can break another test. A run with a failure therefore counts only if one test had faults.
+    /// One test's fault can break another test. A failure therefore counts only in a run in which one test had a fault.
     async fn try_attempts(&mut self, attempts: Attempts) -> Result<(), ChaosError> {
-        let mut groups = vec![attempts];
-        while let Some(mut group) = groups.pop() {
-            // A request that repetitions lack may occur in a new process.
+        // Each group has the failed run that it was split from.
+        let mut groups: Vec<(Attempts, Option<Rc<SuiteRun>>)> = vec![(attempts, None)];
+        while let Some((mut group, earlier)) = groups.pop() {
+            if let Some(earlier) = earlier.filter(|_| self.unexplained.is_empty()) {
+                self.record_survivors(&mut group, &earlier);
+            }
+            if group.is_empty() {
+                continue;
+            }
+            // A request that repetitions lack may occur in a new process, and a write may need the other tests.
             let process = if group.values().any(Attempt::is_last_try) { Process::New } else { Process::Reused };
-            let run = self.run(&group, process).await?;
+            let selection = if group.values().any(|attempt| attempt.is_last_try() && is_write(attempt.fault.api)) {
+                Selection::All
+            } else {
+                self.explorer.borrow().select(group.keys().chain(self.unexplained.keys()))
+            };
+            let mut run = self.run(&group, &selection, process).await?;
+            let may_lack_culprit = !self.unexplained.is_empty() && group.keys().any(|test| run.fault(test).is_none());
+            if may_lack_culprit && run.is_repeated && !self.explorer.borrow().has_failed(&run) {
+                run = self.run(&group, &selection, Process::New).await?;
+            }
             let failed_tests = self.explorer.borrow().failed_tests(&run);
             if failed_tests.is_empty() {
-                self.explorer.borrow_mut().record_pass(group, &run);
+                groups.extend(self.record_passes(group, &run).into_iter().map(|group| (group, None)));
             } else if group.len() > 1 {
-                self.unexplained.extend(failed_tests.iter().map(|test| (test.clone(), Failure::of(&run, test, test))));
-                groups.extend(split(group, &failed_tests));
+                let explorer = self.explorer.borrow();
+                self.unexplained
+                    .extend(failed_tests.iter().map(|test| (test.clone(), explorer.failure(&run, test, test))));
+                let run = Rc::new(run);
+                groups.extend(split(group, &failed_tests).into_iter().map(|group| (group, Some(Rc::clone(&run)))));
             } else if let Some((test, attempt)) = group.pop_first() {
                 self.unexplained.retain(|failed_test, _| !failed_tests.contains(failed_test));
                 self.examine(&test, attempt, &run).await?;
             }
         }
         while let Some((_, failure)) = self.unexplained.pop_first() {
-            self.investigate(failure).await?;
+            self.investigate(failure, &Selection::All).await?;
         }
         Ok(())
+    }
+
+    /// Ends and removes the attempts for which a failed run has a result after all.
+    fn record_survivors(&self, attempts: &mut Attempts, run: &SuiteRun) {
+        let mut explorer = self.explorer.borrow_mut();
+        attempts.retain(|test, attempt| {
+            let has_survived = explorer.has_survived(test, run);
+            if has_survived {
+                explorer.record_pass(test, *attempt, run);
+            }
+            !has_survived
+        });
+    }
+
+    /// Ends the attempts of a run without a failure. Returns those that need a run of their own, because another test's
+    /// fault may have caused a skip.
+    fn record_passes(&self, attempts: Attempts, run: &SuiteRun) -> Vec<Attempts> {
+        let mut explorer = self.explorer.borrow_mut();
+        let is_shared = attempts.len() > 1 && !explorer.is_cut_short(run);
+        let mut repeated = Vec::new();
+        for (test, attempt) in attempts {
+            if is_shared && !explorer.has_result(&test, run) {
+                repeated.push(Attempts::from([(test, attempt)]));
+            } else {
+                explorer.record_pass(&test, attempt, run);
+            }
+        }
+        repeated
     }
 }
 

@@ -1,6 +1,6 @@
-//! The explorer behind `streamkeeper chaos`: runs a test suite many times, to find the fewest faults that break each test.
+//! The explorer behind `streamkeeper chaos`: runs a test suite many times, to find the faults that break each test.
 //!
-//! The first run has no faults and records each test's requests. Every later run gives each test its own faults.
+//! The first run has no faults and records each test's requests. Every later run gives each test its own fault.
 
 mod acceptance;
 mod error;
@@ -9,10 +9,12 @@ mod explore;
 mod finding;
 mod investigation;
 mod jobs;
+mod progress;
 mod report;
 mod run;
 mod scope;
 mod search;
+mod selection;
 mod suite;
 mod supervisor;
 #[cfg(test)]
@@ -22,7 +24,6 @@ mod worker;
 use std::cell::RefCell;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
-use std::time::Duration;
 
 pub use acceptance::Acceptance;
 pub use error::ChaosError;
@@ -30,7 +31,6 @@ pub(crate) use explore::Explorer;
 pub use explore::Options;
 pub use report::{NO_VERDICT, Report, ReportDirectory};
 pub use scope::{Scope, Shard};
-use search::Verdict;
 use streamkeeper_base::signals::StopSignals;
 use streamkeeper_base::types::printable::printable_lines;
 use suite::Suite;
@@ -76,30 +76,12 @@ async fn explore(
     let explorer = RefCell::new(explorer);
     tokio::select! {
         result = jobs::explore(&explorer, suites, signals.received()) => result?,
-        () = show_progress(&explorer) => {}
+        () = progress::show(&explorer) => {}
     }
     if io::stderr().is_terminal() {
         notice("\n");
     }
     Ok(explorer.into_inner())
-}
-
-/// Never completes.
-async fn show_progress(explorer: &RefCell<Explorer>) {
-    let is_terminal = io::stderr().is_terminal();
-    loop {
-        let line = progress(&explorer.borrow());
-        notice(&if is_terminal { format!("\r{line:<79}") } else { line + "\n" });
-        tokio::time::sleep(Duration::from_secs(if is_terminal { 1 } else { 10 })).await;
-    }
-}
-
-fn progress(explorer: &Explorer) -> String {
-    let seconds = explorer.started.elapsed().as_secs();
-    let broken = explorer.verdicts().filter(|verdict| *verdict == Verdict::Broken).count();
-    let open = explorer.tests.values().map(|search| search.open_count).max().unwrap_or(0);
-    let (runs, queued) = (explorer.runs, explorer.remaining_runs());
-    format!("{seconds} s: runs {runs}, faults queued {queued}, being examined {open}, broken tests {broken}")
 }
 
 /// Progress is not worth an error if stderr is closed.

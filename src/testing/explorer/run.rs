@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use streamkeeper_broker::faults::chaos::exploration::{
-    Consequence, Language, LogEntry, RunPlan, TestError, TestEvent, TestOutcome, WHOLE_COMMAND,
+    Consequence, Language, LogEntry, RunPlan, Tally, TestError, TestEvent, TestOutcome, WHOLE_COMMAND,
 };
 use streamkeeper_broker::faults::chaos::pattern::NamePattern;
 use streamkeeper_broker::faults::chaos::plan::PlannedFault;
@@ -13,10 +13,17 @@ use streamkeeper_protocol::ApiKey;
 use streamkeeper_protocol::apis::Traffic;
 
 use super::error::ChaosError;
+use super::selection::Selection;
 
 /// Executes runs, one at a time.
 pub(super) trait Runner {
-    async fn run(&mut self, plan: &RunPlan, process: Process, limit: Limit) -> Result<SuiteRun, ChaosError>;
+    async fn run(
+        &mut self,
+        plan: &RunPlan,
+        selection: &Selection,
+        process: Process,
+        limit: Limit,
+    ) -> Result<SuiteRun, ChaosError>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,11 +55,12 @@ pub(super) struct SuiteRun {
     pub(super) exit: Exit,
     /// The command's stdout and stderr.
     pub(super) output: Rc<str>,
-    /// [`WHOLE_COMMAND`] has what happened outside the announced tests.
+    /// [`WHOLE_COMMAND`] has what happened before each broker's first test.
     pub(super) tests: BTreeMap<String, TestLog>,
     pub(super) broker_count: usize,
-    /// The number of requests before, between and after the tests of a broker.
-    pub(super) other_request_count: usize,
+    pub(super) selection: Selection,
+    /// The faults that were left out for clients that may be `KafkaJS`, as `API:FAULT`, by the client's id.
+    pub(super) exempt: BTreeMap<String, BTreeSet<String>>,
     /// The patterns that have spared a client.
     pub(super) spared: BTreeSet<NamePattern>,
     /// Whether the next run can be a repetition. After [`Process::New`], that needs another start.
@@ -66,22 +74,28 @@ pub(super) struct SuiteRun {
 pub(super) struct TestLog {
     pub(super) language: Option<Language>,
     pub(super) has_overlapped: bool,
-    /// Whether a write arrived after one of its subtests. The fixture ends a test when the first of those begins.
-    pub(super) has_late_writes: bool,
+    /// The tests that begin with this one's data, or whose setup counts as part of this one.
+    pub(super) followers: BTreeSet<String>,
     /// The faults that apply to the recorded requests.
     pub(super) applicable: Vec<PlannedFault>,
+    /// Like `applicable`, for the requests before the first test of a broker.
+    pub(super) setup: Vec<PlannedFault>,
     pub(super) request_count: usize,
     /// The number of applications that the test has started, and of those with a request that can get a fault.
     pub(super) application_count: usize,
     pub(super) active_application_count: usize,
+    /// The ids of the clients that may belong to an application, but did not use its address.
+    pub(super) bypassing: BTreeSet<String>,
     /// The APIs with requests that were not recorded, each with the number that were.
     pub(super) truncated: BTreeMap<String, u64>,
     /// The number of requests that the test's own faults have hit, and of those that the broker has processed.
     pub(super) preempted_count: usize,
     pub(super) processed_preempted_count: usize,
-    pub(super) injected: Vec<Injected>,
+    pub(super) injected: Option<Injected>,
     pub(super) observed: String,
     pub(super) consequences: BTreeSet<Consequence>,
+    pub(super) tallies: BTreeMap<String, Tally>,
+    pub(super) skipped_subtests: u32,
     pub(super) error: TestError,
     /// `None` if the test did not end.
     pub(super) outcome: Option<TestOutcome>,
@@ -91,73 +105,103 @@ pub(super) struct TestLog {
 pub(super) struct Injected {
     pub(super) fault: PlannedFault,
     pub(super) description: String,
+    /// Whether the test had ended.
+    pub(super) is_late: bool,
+}
+
+impl TestLog {
+    /// The faults that apply to any recorded request.
+    pub(super) fn faults(&self) -> impl Iterator<Item = &PlannedFault> {
+        self.applicable.iter().chain(&self.setup)
+    }
+
+    /// Adds an event that concerns only this test. `is_setup` is whether it precedes the first test of its broker.
+    fn add(&mut self, event: TestEvent, is_setup: bool, is_late: bool) {
+        let recorded = if is_setup { &mut self.setup } else { &mut self.applicable };
+        match event {
+            TestEvent::Began(language) => self.language = language.or(self.language),
+            TestEvent::Overlapped => self.has_overlapped = true,
+            TestEvent::Request(mut faults) => {
+                // In old API versions, two states of a coordinator have the same error.
+                faults.dedup();
+                self.request_count += usize::from(!faults.is_empty());
+                recorded.extend(faults);
+            }
+            TestEvent::Triggered(faults) => recorded.extend(faults),
+            // Such an application may send its first request during a test.
+            TestEvent::ApplicationStarted if is_setup => {}
+            TestEvent::ApplicationStarted => self.application_count += 1,
+            TestEvent::ApplicationActive => self.active_application_count += 1,
+            TestEvent::Bypassed(client_id) => drop(self.bypassing.insert(client_id)),
+            TestEvent::Truncated { api, limit } => drop(self.truncated.insert(api, limit)),
+            TestEvent::Preempted { is_processed } => {
+                self.preempted_count += 1;
+                self.processed_preempted_count += usize::from(is_processed);
+            }
+            // Each broker of a test follows the same plan.
+            TestEvent::Injected { fault, description } => {
+                self.injected.get_or_insert(Injected { fault, description, is_late });
+            }
+            TestEvent::Observed(observed) => {
+                self.observed.push_str(&observed.text);
+                self.consequences.extend(observed.consequences);
+                for (topic, tally) in observed.tallies {
+                    self.tallies.entry(topic).or_insert(tally);
+                }
+            }
+            TestEvent::SkippedSubtests(count) => self.skipped_subtests = self.skipped_subtests.saturating_add(count),
+            TestEvent::Error(_) | TestEvent::Ended(_) if self.outcome == Some(TestOutcome::Failed) => {}
+            TestEvent::Ended(TestOutcome::Skipped) if self.outcome.is_some() => {}
+            TestEvent::Error(error) => self.error = error,
+            TestEvent::Ended(outcome) => self.outcome = Some(outcome),
+            TestEvent::Reset | TestEvent::Spared(_) | TestEvent::Exempt { .. } => {}
+        }
+    }
 }
 
 impl SuiteRun {
     /// Adds the log of one broker.
     pub(super) fn add_broker(&mut self, entries: Vec<LogEntry>) {
         self.broker_count += 1;
-        self.note_late_writes(&entries);
+        self.link_followers(&entries);
         let has_tests = entries.iter().any(|entry| entry.test != WHOLE_COMMAND);
+        let mut is_late = false;
         for LogEntry { test, event } in entries {
-            let is_between_tests = has_tests && test == WHOLE_COMMAND;
-            let log = self.tests.entry(test).or_default();
-            match event {
-                TestEvent::Began(language) => log.language = language,
-                TestEvent::Overlapped => log.has_overlapped = true,
-                TestEvent::Request(_) | TestEvent::Truncated { .. } | TestEvent::Preempted { .. }
-                    if is_between_tests =>
-                {
-                    self.other_request_count += 1;
+            match &event {
+                TestEvent::Began(language) => {
+                    is_late = false;
+                    // The setup is written in the language of the tests.
+                    let setup = self.tests.entry(WHOLE_COMMAND.to_owned()).or_default();
+                    setup.language = setup.language.or(*language);
                 }
-                TestEvent::Delivery(_) | TestEvent::ApplicationStarted if is_between_tests => {}
-                TestEvent::Delivery(faults) => log.applicable.extend(faults),
-                TestEvent::ApplicationStarted => log.application_count += 1,
-                TestEvent::ApplicationActive => log.active_application_count += 1,
-                TestEvent::Request(mut faults) => {
-                    // In old API versions, two states of a coordinator have the same error.
-                    faults.dedup();
-                    log.request_count += usize::from(!faults.is_empty());
-                    log.applicable.extend(faults);
+                TestEvent::Ended(_) => is_late = true,
+                TestEvent::Spared(pattern) => drop(self.spared.insert(pattern.clone())),
+                TestEvent::Exempt { client_id, faults } => {
+                    let names = faults.iter().map(|planned| format!("{}:{}", planned.api.name(), planned.fault.name()));
+                    self.exempt.entry(client_id.clone()).or_default().extend(names);
                 }
-                TestEvent::Truncated { api, limit } => {
-                    log.truncated.insert(api, limit);
-                }
-                TestEvent::Preempted { is_processed } => {
-                    log.preempted_count += 1;
-                    log.processed_preempted_count += usize::from(is_processed);
-                }
-                TestEvent::Spared(pattern) => {
-                    self.spared.insert(pattern);
-                }
-                TestEvent::Injected { fault, description } => {
-                    // Each broker of a test follows the same plan, and a plan has one fault for each request.
-                    if !log.injected.iter().any(|other| other.fault.has_same_request(&fault)) {
-                        log.injected.push(Injected { fault, description });
-                    }
-                }
-                TestEvent::Observed(text) => log.observed.push_str(&text),
-                TestEvent::Consequences(consequences) => log.consequences.extend(consequences),
-                TestEvent::Error(_) | TestEvent::Ended(_) if log.outcome == Some(TestOutcome::Failed) => {}
-                TestEvent::Ended(TestOutcome::Skipped) if log.outcome.is_some() => {}
-                TestEvent::Error(error) => log.error = error,
-                TestEvent::Ended(outcome) => log.outcome = Some(outcome),
+                _ => {}
             }
+            let is_setup = has_tests && test == WHOLE_COMMAND;
+            self.tests.entry(test).or_default().add(event, is_setup, is_late);
         }
     }
 
-    fn note_late_writes(&mut self, entries: &[LogEntry]) {
-        // The latest test, after its parents.
-        let mut nesting: Vec<&str> = Vec::new();
-        for LogEntry { test, event } in entries {
-            if matches!(event, TestEvent::Began(_)) {
-                nesting.retain(|parent| is_subtest(test, parent));
-                nesting.push(test);
-            } else if let (TestEvent::Request(faults), [.., parent, _]) = (event, nesting.as_slice())
-                && test == WHOLE_COMMAND
-                && faults.iter().any(|planned| is_write(planned.api))
-            {
-                self.tests.entry((*parent).to_owned()).or_default().has_late_writes = true;
+    /// A test follows the previous one on its broker, unless there was a reset and no request between them.
+    fn link_followers(&mut self, entries: &[LogEntry]) {
+        let mut previous: Option<&String> = None;
+        let (mut was_reset, mut had_request) = (false, false);
+        for LogEntry { test, event } in entries.iter().filter(|entry| entry.test != WHOLE_COMMAND) {
+            match event {
+                TestEvent::Began(_) => {
+                    if let Some(previous) = previous.replace(test).filter(|_| had_request || !was_reset) {
+                        self.tests.entry(previous.clone()).or_default().followers.insert(test.clone());
+                    }
+                }
+                TestEvent::Ended(_) => (was_reset, had_request) = (false, false),
+                TestEvent::Reset => was_reset = true,
+                TestEvent::Request(_) => had_request = true,
+                _ => {}
             }
         }
     }
@@ -203,16 +247,14 @@ impl SuiteRun {
         self.tests.iter().filter(|(name, _)| *name != WHOLE_COMMAND)
     }
 
-    /// The faults that were injected into a test.
-    pub(super) fn faults(&self, test: &str) -> Vec<PlannedFault> {
-        self.tests.get(test).iter().flat_map(|log| &log.injected).map(|injected| injected.fault).collect()
+    /// The fault that was injected into a test.
+    pub(super) fn fault(&self, test: &str) -> Option<PlannedFault> {
+        Some(self.tests.get(test)?.injected.as_ref()?.fault)
     }
-}
 
-/// Go and `node:test` name a subtest after its parent.
-fn is_subtest(test: &str, parent: &str) -> bool {
-    parent != WHOLE_COMMAND
-        && test.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/') || rest.starts_with(" > "))
+    pub(super) fn has_faults(&self) -> bool {
+        self.tests.values().any(|log| log.injected.is_some())
+    }
 }
 
 /// Whether an API's requests change state, and are sent because of what the test does.
@@ -248,21 +290,18 @@ mod tests {
     }
 
     #[test]
-    fn a_write_after_a_subtest_is_noted_for_the_parent() {
-        let is_noted = |second_test: &str, fault: &str| {
-            let entry = |test: &str, event| LogEntry { test: test.to_owned(), event };
+    fn a_test_follows_another_unless_only_a_reset_is_between_them() {
+        let follows = |between: Vec<TestEvent>| {
+            let first = [TestEvent::Began(None), TestEvent::Reset, TestEvent::Ended(TestOutcome::Passed)];
+            let first = first.into_iter().chain(between).map(|event| LogEntry { test: "bills".to_owned(), event });
+            let second = LogEntry { test: "orders".to_owned(), event: TestEvent::Began(None) };
             let mut run = SuiteRun::default();
-            run.add_broker(vec![
-                entry("bills", TestEvent::Began(None)),
-                entry(second_test, TestEvent::Began(None)),
-                entry(WHOLE_COMMAND, TestEvent::Request(vec![fault.parse().unwrap()])),
-            ]);
-            run.tests["bills"].has_late_writes
+            run.add_broker(first.chain([second]).collect());
+            run.tests["bills"].followers.contains("orders")
         };
-        assert!(is_noted("bills/one", "Produce#1:disconnect"));
-        assert!(is_noted("bills > one", "Produce#1:disconnect"));
-        assert!(!is_noted("bills/one", "Fetch#1:disconnect"));
-        assert!(!is_noted("bills twice", "Produce#1:disconnect"));
+        assert!(follows(Vec::new()));
+        assert!(follows(vec![TestEvent::Request(Vec::new()), TestEvent::Reset]));
+        assert!(!follows(vec![TestEvent::Reset]));
     }
 
     #[test]

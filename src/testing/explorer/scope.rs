@@ -6,16 +6,14 @@ use std::time::Duration;
 
 use streamkeeper_base::types::Rng;
 use streamkeeper_broker::faults::chaos::ChaosKind;
-use streamkeeper_broker::faults::chaos::exploration::RunPlan;
-use streamkeeper_broker::faults::chaos::plan::{ChaosFault, PlannedFault};
-use streamkeeper_protocol::ApiKey;
+use streamkeeper_broker::faults::chaos::plan::PlannedFault;
+use streamkeeper_broker::faults::chaos::table::ChaosFault;
 
 #[derive(Clone, Debug)]
 pub struct Scope {
     /// The kinds that the user has named. Empty for all.
     pub kinds: Vec<ChaosKind>,
     pub outage: Option<Duration>,
-    pub seeds: u64,
     pub shard: Shard,
 }
 
@@ -32,22 +30,16 @@ impl Scope {
         self.kinds.is_empty() || self.kinds.contains(&kind)
     }
 
-    pub(super) fn seeded_kinds(&self) -> Vec<ChaosKind> {
-        ChaosKind::ALL.iter().copied().filter(|kind| self.includes(*kind)).collect()
-    }
-
-    /// What the plans of all runs have in common.
-    pub(super) fn blank_plan(&self) -> RunPlan {
-        RunPlan { fails_any_producer: self.kinds.contains(&ChaosKind::FinalError), ..RunPlan::default() }
-    }
-
-    /// The single faults to try in all shards, in their order.
-    pub(super) fn singles(&self, recorded: &[PlannedFault]) -> Vec<PlannedFault> {
-        let mut singles: Vec<PlannedFault> = recorded.iter().filter_map(|planned| self.admit(*planned)).collect();
-        singles.sort_by_cached_key(|planned| (rank(planned), planned.request, planned.to_string()));
+    /// The faults to try in all shards. The likeliest come first, and each is tried once before any is repeated at a later
+    /// request.
+    pub(super) fn order<'a>(&self, recorded: impl Iterator<Item = &'a PlannedFault>) -> Vec<PlannedFault> {
+        let mut faults: Vec<PlannedFault> = recorded.filter_map(|planned| self.admit(*planned)).collect();
+        faults.sort_by_cached_key(|planned| {
+            (planned.fault.promise(planned.api), planned.request, planned.fault.position(), planned.to_string())
+        });
         // A test with several brokers has recorded some faults more than once.
-        singles.dedup();
-        singles
+        faults.dedup();
+        faults
     }
 
     /// Returns a recorded fault as it is to be tried, or `None` if it is out of scope.
@@ -85,33 +77,6 @@ impl fmt::Display for Shard {
     }
 }
 
-/// Orders the faults, so that those which most often lose or duplicate records come first.
-fn rank(planned: &PlannedFault) -> u8 {
-    use ChaosFault::{
-        Abort, AtRead, CoordinatorOutage, Crash, Delay, Disconnect, Error, ErrorAfterWrite, Fence, FinalError, KillApp,
-        KillAppAfterWrite, LostResponse, Outage, Refuse, Revoke, StopApp,
-    };
-
-    let is_commit = matches!(
-        planned.api,
-        ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::ShareAcknowledge
-    );
-    let is_produce = planned.api == ApiKey::Produce;
-    match planned.fault {
-        Outage(_) | Abort | FinalError | Revoke(_) => 0,
-        StopApp | KillApp | KillAppAfterWrite if is_produce || is_commit => 0,
-        LostResponse if is_produce => 0,
-        Fence if is_commit => 0,
-        // A restart at a read follows those at writes, whose replays depend less on timing.
-        Fence | CoordinatorOutage(_) | AtRead(_) => 1,
-        Error(_) | ErrorAfterWrite(_) | LostResponse if is_produce || is_commit => 1,
-        Disconnect | Crash(_) if is_produce || is_commit => 2,
-        Error(_) | ErrorAfterWrite(_) | LostResponse | StopApp | KillApp | KillAppAfterWrite | Refuse(_) => 3,
-        Disconnect | Crash(_) => 4,
-        Delay(_) => 5,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,17 +87,25 @@ mod tests {
             "Fetch#1:delay=1s",
             "Produce#2:lost_response",
             "Metadata#1:disconnect",
+            "Produce#3:disconnect",
+            "OffsetCommit#1:fence",
             "Produce#1:outage=0s",
             "Produce#1:lost_response",
             "Fetch#1:delay=1s",
         ];
         let singles = |kinds: &[ChaosKind], outage| {
-            let scope = Scope { kinds: kinds.to_vec(), outage, seeds: 0, shard: Shard { number: 1, count: 1 } };
-            let singles = scope.singles(&recorded.map(|text| text.parse().unwrap()));
+            let scope = Scope { kinds: kinds.to_vec(), outage, shard: Shard { number: 1, count: 1 } };
+            let singles = scope.order(recorded.map(|text| text.parse().unwrap()).iter());
             singles.iter().map(ToString::to_string).collect::<Vec<_>>()
         };
-        let all =
-            ["Produce#1:lost_response", "Produce#2:lost_response", "Metadata#1:disconnect", "Fetch#1:delay=1000ms"];
+        let all = [
+            "Produce#1:lost_response",
+            "OffsetCommit#1:fence",
+            "Produce#2:lost_response",
+            "Produce#3:disconnect",
+            "Metadata#1:disconnect",
+            "Fetch#1:delay=1000ms",
+        ];
         assert_eq!(singles(ChaosKind::ALL, None), all);
         let selected = ["Produce#1:outage=3000ms", "Fetch#1:delay=1000ms"];
         assert_eq!(singles(&[ChaosKind::Delay], Some(Duration::from_secs(3))), selected);

@@ -9,7 +9,8 @@
 //! | `passed-N`, `failed-N` | Fixture | Round N has ended, and its brokers have stopped. |
 //! | `next-N` | This module | The plan for the round after N is in place. |
 //!
-//! A fixture can also name the tests whose failure no broker knows, one per line of `other-failures`.
+//! A fixture can also name the tests whose failure no broker knows, one per line of `other-failures`. If the file
+//! `selection` exists, the fixture leaves out tests as [`Selection::text`] says.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -23,10 +24,12 @@ use tokio::time::Instant;
 
 use super::error::ChaosError;
 use super::run::{Exit, Limit, Process, Runner, SuiteRun};
+use super::selection::Selection;
 use super::supervisor::{OUTPUT_FILE, POLL_INTERVAL, Supervisor};
 
 const RUNNER_PREFIX: &str = "runner-";
 const OTHER_FAILURES_FILE: &str = "other-failures";
+const SELECTION_FILE: &str = "selection";
 const REPEAT_FILE: &str = "repeat";
 /// Only a command that names one of these is repeated. A script may check more after its test framework has ended.
 const FRAMEWORK_PROGRAMS: [&str; 5] = ["pytest", "mvn", "mvnw", "gradle", "gradlew"];
@@ -81,14 +84,20 @@ impl<'a> Suite<'a> {
 }
 
 impl Runner for Suite<'_> {
-    async fn run(&mut self, plan: &RunPlan, process: Process, limit: Limit) -> Result<SuiteRun, ChaosError> {
+    async fn run(
+        &mut self,
+        plan: &RunPlan,
+        selection: &Selection,
+        process: Process,
+        limit: Limit,
+    ) -> Result<SuiteRun, ChaosError> {
         let names_framework = self.names_framework();
         let is_reusable = |execution: &&mut Execution| execution.is_waiting && execution.round < ROUNDS_MAX;
         match self.execution.as_mut().filter(is_reusable) {
-            Some(execution) if process == Process::Reused => execution.repeat(plan)?,
+            Some(execution) if process == Process::Reused => execution.repeat(plan, selection)?,
             _ => {
                 self.stop().await?;
-                self.execution = Some(Execution::start(self.command, plan, process)?);
+                self.execution = Some(Execution::start(self.command, plan, selection, process)?);
             }
         }
         let execution = self.execution.as_mut().expect("it was reused or started");
@@ -113,10 +122,10 @@ impl Runner for Suite<'_> {
 }
 
 impl Execution {
-    fn start(command: &[OsString], plan: &RunPlan, process: Process) -> io::Result<Self> {
+    fn start(command: &[OsString], plan: &RunPlan, selection: &Selection, process: Process) -> io::Result<Self> {
         let directory = tempfile::Builder::new().prefix("streamkeeper-chaos-").tempdir()?;
         let path = std::path::absolute(directory.path())?;
-        fs::write(path.join(PLAN_FILE), serde_json::to_vec(plan)?)?;
+        write_plan(&path, plan, selection)?;
         if process == Process::Reused {
             File::create(path.join(REPEAT_FILE))?;
         }
@@ -129,9 +138,9 @@ impl Execution {
         })
     }
 
-    fn repeat(&mut self, plan: &RunPlan) -> io::Result<()> {
+    fn repeat(&mut self, plan: &RunPlan, selection: &Selection) -> io::Result<()> {
         self.files(LOG_PREFIX)?.iter().try_for_each(fs::remove_file)?;
-        fs::write(self.path(PLAN_FILE), serde_json::to_vec(plan)?)?;
+        write_plan(self.directory.path(), plan, selection)?;
         File::create(self.signal("next"))?;
         self.round += 1;
         self.is_waiting = false;
@@ -210,5 +219,15 @@ impl Execution {
 
     fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
+    }
+}
+
+fn write_plan(directory: &Path, plan: &RunPlan, selection: &Selection) -> io::Result<()> {
+    fs::write(directory.join(PLAN_FILE), serde_json::to_vec(plan)?)?;
+    let path = directory.join(SELECTION_FILE);
+    match selection.text() {
+        Some(text) => fs::write(path, text),
+        None if path.exists() => fs::remove_file(path),
+        None => Ok(()),
     }
 }

@@ -113,9 +113,12 @@ fn spawn(command: &mut Command, directory: &Path) -> io::Result<(Child, ProcessG
     // Without this flag, `go test` prints a cached result instead of running the tests.
     let mut go_flags = configured_go_flags(command.as_std().get_program());
     go_flags.push(" -count=1");
+    // Gradle's configuration cache can store the environment of the tests, with the directory of an earlier run.
+    let mut gradle_options = std::env::var_os("GRADLE_OPTS").unwrap_or_default();
+    gradle_options.push(" -Dorg.gradle.configuration-cache=false");
 
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
-    command.env(DIRECTORY_VARIABLE, directory).env("GOFLAGS", go_flags);
+    command.env(DIRECTORY_VARIABLE, directory).env("GOFLAGS", go_flags).env("GRADLE_OPTS", gradle_options);
     command.env_remove("STREAMKEEPER_CHAOS").env_remove("STREAMKEEPER_KEEP");
     ProcessGroup::spawn(command)
 }

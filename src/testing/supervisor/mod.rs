@@ -80,7 +80,11 @@ async fn supervise(options: &Options) -> Result<(), SuperviseError> {
     let token = std::env::var("STREAMKEEPER_HTTP_TOKEN").ok().filter(|token| !token.is_empty());
     let broker = Connection { address: options.http.clone(), token };
     let program = options.command.first().and_then(|program| Path::new(program).file_name()).unwrap_or_default();
-    let body = json!({ "name": program.to_string_lossy(), "restart_on_failure": options.restart_on_failure });
+    let body = json!({
+        "name": program.to_string_lossy(),
+        "supervisor_pid": std::process::id(),
+        "restart_on_failure": options.restart_on_failure,
+    });
     let registration = broker.parsed(Method::POST, "/test/v1/applications", &body).await?;
     let supervisor = Supervisor { options, broker, registration, output: Output::default() };
 

@@ -53,12 +53,12 @@ impl Outcome {
 #[test]
 fn an_outage_finds_an_ignored_send_result() {
     let ignored_send = format!("{SEND} --timeout 3000 || true");
-    let outcome = explore("--outage 1m --jobs 2 --kinds fence --seeds 0", &[START, &ignored_send, CHECK], &[]);
+    let outcome = explore("--outage 1m --jobs 2 --kinds fence", &[START, &ignored_send, CHECK], &[]);
     outcome.assert(
         1,
         &[
             "BROKEN the whole command",
-            "The test fails with 1 fault:",
+            "The test fails with this fault:",
             "It failed again in 2 of 2 replays, and passed 4 runs without faults.",
             r#"POST /test/v1/chaos/replay {"faults":"Produce#1:outage=60000ms"}"#,
         ],
@@ -67,19 +67,17 @@ fn an_outage_finds_an_ignored_send_result() {
 
 #[test]
 fn an_incomplete_search_says_what_was_covered_and_what_was_not() {
-    let outcome = explore("--runs 1 --kinds lost_response", &[START, SEND, CHECK], &[]);
+    let outcome = explore("--runs 1 --kinds lost_response", &[START, SEND, SEND], &[]);
     outcome.assert(
-        0,
+        3,
         &[
             "INCOMPLETE the whole command",
             "By API: Produce 1.",
             "because the limit of --runs was reached",
             "The kinds that --kinds omits: error, delay, disconnect, crash, fence, abort, revoke,",
-            "set --outage",
             "1 incomplete (2 runs",
         ],
     );
-    explore("--runs 1 --require-complete", &[START, SEND], &[]).assert(3, &["INCOMPLETE"]);
     explore("--kinds lost_response --seeds 0 --require-complete", &[START, SEND], &[])
         .assert(0, &["PASSED", " requests.\n  By API"]);
 }
@@ -93,7 +91,7 @@ fn a_test_that_also_fails_without_faults_is_flaky() {
 
 #[test]
 fn a_search_that_injects_nothing_is_no_pass() {
-    explore("--kinds abort --seeds 0", &[START, SEND], &[]).assert(3, &["UNDECIDED", "Injected 0 of 0"]);
+    explore("--kinds abort", &[START, SEND], &[]).assert(3, &["UNDECIDED", "Injected 0 of 0"]);
 }
 
 #[test]
@@ -103,6 +101,7 @@ fn a_suite_that_cannot_be_explored_gets_the_reason() {
     explore("", &[START], &[]).assert(1, &["no Kafka client sent a request"]);
     explore("", &["true"], &[("STREAMKEEPER_URL", "http://127.0.0.1:1")]).assert(1, &["STREAMKEEPER_URL is set"]);
     explore("--outage 11m", &["true"], &[]).assert(2, &["from 1ms to 10m"]);
+    explore("--seeds 10", &["true"], &[]).assert(2, &["STREAMKEEPER_CHAOS=SEED"]);
     explore("--shard 0/2", &["true"], &[]).assert(2, &["K from 1 to N"]);
     explore("--accept missing.txt", &["true"], &[]).assert(2, &["missing.txt"]);
     explore("missing-program", &["true"], &[]).assert(1, &["cannot run \"missing-program\""]);
@@ -110,7 +109,7 @@ fn a_suite_that_cannot_be_explored_gets_the_reason() {
 
 #[test]
 fn a_finding_is_reported_for_ci_and_accepted_with_its_line() {
-    let options = "--outage 1m --kinds fence --seeds 0 --report-dir out";
+    let options = "--outage 1m --kinds fence --report-dir out";
     let send = format!("{SEND} --timeout 3000 || {{ echo '<lost> & gone'; false; }}");
     let broken = explore(options, &[START, &send], &[]);
     broken.assert(1, &["BROKEN"]);
@@ -127,7 +126,7 @@ fn a_finding_is_reported_for_ci_and_accepted_with_its_line() {
     let file = broken.dir.path().join("accepted");
     let accepting = |text: &str| {
         fs::write(&file, text).expect("the file is written");
-        explore(&format!("{options} --require-complete --accept {}", file.display()), &[START, &send], &[])
+        explore(&format!("{options} --accept {}", file.display()), &[START, &send], &[])
     };
     let accepted = accepting(&format!("\u{feff}{line}\r\naccept lost:audit\r\nspare checker"));
     accepted.assert(0, &["ACCEPTED the whole command", "Line 2 matched no failure", "Line 3 spared no client"]);
@@ -158,17 +157,68 @@ fn a_signal_ends_the_suite_and_leaves_no_files() {
 }
 
 #[test]
-fn a_final_error_hits_the_clients_of_a_test_only_if_it_is_named() {
-    let script = [START, &format!("{SEND} || true"), CHECK];
-    explore("--kinds final_error", &script, &[]).assert(1, &["Produce#1:final_error", "Never retried"]);
-    explore("--runs 1", &script, &[]).assert(0, &["Name final_error in --kinds"]);
+fn an_ignored_send_result_is_found_by_default_and_a_raised_error_is_no_bug() {
+    let ignored = [START, &format!("{SEND} 2>/dev/null || true"), CHECK];
+    let parts = ["Produce#1:final_error", "Never retried", "--fail-fast ended the search"];
+    explore("--fail-fast", &ignored, &[]).assert(1, &parts);
+    explore("--kinds final_error", &[START, SEND], &[]).assert(0, &["PASSED", "without ignoring the failed send"]);
+}
+
+#[test]
+fn a_finding_is_printed_while_the_search_continues() {
+    let outcome = explore("--kinds final_error,delay --runs 2", &[START, &format!("{SEND} 2>/dev/null")], &[]);
+    outcome.assert(1, &["Injected 2 of"]);
+    assert!(outcome.stderr.contains("BROKEN the whole command"), "{}", outcome.stderr);
+}
+
+#[test]
+fn a_write_before_or_after_the_tests_gets_faults() {
+    let test = r#"
+        http=$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')
+        post() {
+            bash -c 'exec 3<>"/dev/tcp/${0%:*}/${0##*:}"
+                printf "POST /test/v1/$1 HTTP/1.0\r\nHost: $0\r\nContent-Length: ${#2}\r\n\r\n$2" >&3
+                cat <&3' "$http" "$@"
+        }
+        post tests '{"name":"bills"}'
+        post tests/1/end '{"outcome":"passed"}'
+    "#;
+    let send = format!("{SEND} 2>/dev/null");
+    explore("--kinds final_error", &[START, &send, test, CHECK], &[]).assert(1, &["BROKEN the rest of the command"]);
+    explore("--kinds final_error", &[START, test, &send, CHECK], &[])
+        .assert(1, &["BROKEN bills", "after the end of the test"]);
+}
+
+#[test]
+fn only_the_clients_of_an_application_must_use_its_address() {
+    let search = |address: &str| {
+        let script = format!(
+            r#"
+            http=$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')
+            echo "$bootstrap" >"address-$$"
+            send='echo a | "$0" produce orders -b "$1"; echo b | "$0" produce orders -b {address}; touch "$3"; sleep 600'
+            {{ until [ -e "sent-$$" ]; do sleep 0.05; done; {SEND} >/dev/null; }} |
+                "$0" supervise --http "$http" -- sh -c "$send" "$0" "$bootstrap" "address-$$" "sent-$$"
+            "#
+        );
+        explore("--kinds lost_response", &[START, &script], &[])
+    };
+    search(r#""$(cat "$2")""#).assert(3, &["INCOMPLETE", "did not use its application's address"]);
+    // Other systems do not tell which process a connection belongs to.
+    search(r#""$1""#).assert(if cfg!(target_os = "linux") { 0 } else { 3 }, &["Produce 3"]);
+}
+
+#[test]
+fn gradle_runs_without_its_configuration_cache() {
+    let outcome = explore("", &[r#"echo "$GRADLE_OPTS" >options"#], &[("GRADLE_OPTS", "-Xmx1g")]);
+    assert_eq!(outcome.file("options"), "-Xmx1g -Dorg.gradle.configuration-cache=false\n");
 }
 
 #[test]
 fn an_application_that_does_not_use_its_address_leaves_the_search_incomplete() {
     let idle = r#"true | "$0" supervise --http "$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')" -- sleep 600"#;
-    let outcome = explore("--kinds kill_app,lost_response --seeds 0 --require-complete", &[START, idle, SEND], &[]);
-    outcome.assert(3, &["INCOMPLETE", "An application was never restarted", "does not send to its own address"]);
+    let outcome = explore("--kinds kill_app,lost_response", &[START, idle, SEND], &[]);
+    outcome.assert(3, &["INCOMPLETE", "An application was never restarted"]);
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use streamkeeper::protocol::messages::ApiVersionsRequest;
+use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper::protocol::messages::{ApiVersionsRequest, MetadataRequest};
 use streamkeeper::protocol::{ApiKey, message};
 use streamkeeper::types::ErrorCode;
 use streamkeeper::{Config, Fault, Fixture, GroupWait, NewApplication, NewTopic, Server};
@@ -140,6 +141,57 @@ async fn a_stop_waits_for_the_children_of_a_wrapper() {
     printed(&kafka, "ready").await;
     assert_eq!(application.stop().await.unwrap(), 143);
     assert_eq!(kafka.records("orders").await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn a_stop_leaves_the_signal_to_a_launcher_that_forwards_it() {
+    let kafka = start().await;
+    let child = "(trap 'echo got TERM' TERM; trap 'exit 7' USR1; echo ready; while :; do sleep 0.05; done) &";
+    let launcher = format!("trap 'sleep 0.3; kill -USR1 $!; wait $!; exit $?' TERM; {child} wait");
+    let application = kafka.run_application(script(&kafka, &launcher)).await.unwrap();
+    printed(&kafka, "ready").await;
+    assert_eq!(application.stop().await.unwrap(), 7);
+    assert!(!kafka.explain().await.unwrap().contains("got TERM"));
+}
+
+#[tokio::test]
+async fn a_withheld_send_is_lost_with_the_kill_after_the_next_commit() {
+    let kafka = start().await;
+    kafka.replay_chaos("Produce#1:kill_app_after_commit").await.unwrap();
+    let _application = kafka.run_application(script(&kafka, "echo at $1; sleep 600")).await.unwrap();
+    let address = printed(&kafka, "at ").await;
+    drop(Member::join(&address, "billing", "member", "orders").await);
+    let mut producer = connect(&address).await;
+    let send = producer.send(produce_request("orders", 0, 1), 9);
+    assert!(tokio::time::timeout(Duration::from_millis(500), send).await.is_err());
+    assert!(!kafka.explain().await.unwrap().contains("[streamkeeper: killing]"));
+
+    let mut consumer = connect(&address).await;
+    tokio::select! {
+        _ = printed(&kafka, "[streamkeeper: killing") => {}
+        // The kill may precede the response.
+        () = async {
+            try_commit_offsets(&mut consumer, "audit", "orders", &[1]).await;
+            tokio::time::sleep(Duration::from_secs(3)).await;
+        } => panic!("the commit did not trigger the kill"),
+    }
+    assert_eq!(kafka.offsets("audit").await.unwrap()[0].committed, Some(1));
+    assert!(kafka.records("orders").await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn a_topic_is_unknown_to_the_request_that_creates_it() {
+    let kafka = start().await;
+    kafka.replay_chaos("Metadata#1:unknown_topic").await.unwrap();
+    let mut client = connect(kafka.bootstrap()).await;
+    let mut errors = Vec::new();
+    for (name, allow_auto_topic_creation) in [("orders", true), ("bills", true), ("bills", false)] {
+        let topics = Some(vec![message!(MetadataRequestTopic { name: Some(name.into()) })]);
+        let request =
+            message!(MetadataRequest { topics: topics, allow_auto_topic_creation: allow_auto_topic_creation });
+        errors.push(call!(client, Metadata 12, request).topics[0].error_code);
+    }
+    assert_eq!(errors, [0, ErrorCode::UnknownTopicOrPartition.code(), 0]);
 }
 
 #[tokio::test]

@@ -30,8 +30,7 @@ fn assert_passed(what: &str, output: &Output) -> String {
 fn assert_passes_exploration(application: &Command) {
     let check = check(application, 3);
     let mut chaos = Command::new(STREAMKEEPER);
-    chaos.args(["chaos", "--time", "120m", "--jobs", &JOBS.to_string(), "--seeds", &seeds().count().to_string()]);
-    chaos.args(["--require-complete", "--"]).arg(check.get_program()).args(check.get_args());
+    chaos.args(["chaos", "--jobs", &JOBS.to_string(), "--"]).arg(check.get_program()).args(check.get_args());
     println!("{}", assert_passed("the exploration", &chaos.output().expect("the command starts")));
 }
 

@@ -15,8 +15,8 @@ use crate::support::{Launcher, Process, http};
 
 const PAGES: &[&str] = &[
     "README.md",
-    "docs/chaos.md",
     "docs/draft-dialect.md",
+    "docs/faults.md",
     "docs/groups.md",
     "docs/topology-changes.md",
     "docs/operations.md",

@@ -367,7 +367,7 @@ class Streamkeeper:
         error: str | None = None,
         delay: float = 0,
         disconnect: bool = False,
-        lost_answer: bool = False,
+        lost_response: bool = False,
         client_id: str | None = None,
         processed: bool = False,
         coordinator: Literal["moved", "loading"] | None = None,
@@ -375,10 +375,11 @@ class Streamkeeper:
         partition: int | None = None,
         group: str | None = None,
         transactional_id: str | None = None,
+        lost_answer: bool = False,
     ) -> int:
         """Inject a fault into the next requests to an API, and return its id.
 
-        `error`, `disconnect` and `lost_answer` are mutually exclusive. `delay` works alone or with any of them.
+        `error`, `disconnect` and `lost_response` are mutually exclusive. `delay` works alone or with any of them.
 
         Args:
             api: The Kafka API name, such as "Produce".
@@ -386,7 +387,7 @@ class Streamkeeper:
             error: Return this Kafka error, such as "NOT_LEADER_OR_FOLLOWER", without processing the request.
             delay: Delay the response by this many seconds.
             disconnect: Close the connection without processing the request.
-            lost_answer: Process the request, then close the connection without responding.
+            lost_response: Process the request, then close the connection without responding.
             client_id: Affect only requests with this `client.id`.
             processed: Process the request, but return `error` nevertheless.
             coordinator: Instead of `api` and `error`, report the coordinator of `group` or `transactional_id` as moved
@@ -395,8 +396,10 @@ class Streamkeeper:
             partition: Affect only this partition of `topic`.
             group: Affect only this group.
             transactional_id: Affect only this transactional id.
+            lost_answer: The deprecated name of `lost_response`.
         """
-        options: dict[str, object] = {"error": error, "disconnect": disconnect, "lost_answer": lost_answer}
+        options: dict[str, object] = {"error": error, "disconnect": disconnect}
+        options |= {"lost_response": lost_response or lost_answer}
         options |= {"delay_ms": round(delay * 1000), "client_id": client_id, "processed": processed}
         fields = {field: value for field, value in options.items() if value}
         fields |= {"api": api, "times": times, "coordinator": coordinator, "topic": topic, "partition": partition}

@@ -51,6 +51,7 @@ class TestReporter:
         self._id: int | None = None
         self._outcome: Outcome = "skipped"
         self._failures: list[Failure] = []
+        self._skips = 0
         self.before_stop: Callable[[], None] | None = None
         """The current test's last chance to record a failure."""
 
@@ -63,14 +64,15 @@ class TestReporter:
         """Begin a test."""
         with self._lock:
             if self._running == 0:
-                self._outcome, self._failures = "skipped", []
+                self._outcome, self._failures, self._skips = "skipped", [], 0
                 self._id = self._post("/test/v1/tests", {"name": name, "language": "python"}).get("id")
             self._running += 1
 
     def record(self, outcome: Outcome, failure: Failure | None = None) -> None:
-        """Record the outcome of a test's setup, call or teardown."""
+        """Record the outcome of a test's setup, call, teardown or subtest."""
         with self._lock:
             self._outcome = max(self._outcome, outcome, key=OUTCOMES.index)
+            self._skips += outcome == "skipped"
             if failure is not None:
                 self._failures.append(failure)
 
@@ -96,7 +98,9 @@ class TestReporter:
         test, self._id = self._id, None
         if test is None:
             return
-        fields = failure_fields(self._failures) if self._failures else {}
+        fields: dict[str, object] = {**failure_fields(self._failures)} if self._failures else {}
+        if self._skips and self._outcome == "passed":
+            fields["skipped_subtests"] = self._skips
         # A broker that is gone has already failed the test, or will fail the next one.
         with suppress(StreamkeeperError):
             self._post(f"/test/v1/tests/{test}/end", {"outcome": self._outcome, **fields})

@@ -123,6 +123,30 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     getattr(early_config, "_inicache", {})["verbosity_assertions"] = "2"
 
 
+def _leave_out_tests(items: list[pytest.Item]) -> None:
+    """Keep the tests that `streamkeeper chaos` needs. Its file has `only` or `except`, and then one test per line."""
+    directory = os.environ.get("STREAMKEEPER_CHAOS_DIR")
+    if not directory or "PYTEST_CURRENT_TEST" in os.environ:
+        return
+    with suppress(FileNotFoundError):
+        mode, *lines = Path(directory, "selection").read_text(encoding="utf-8").split("\n")
+        names = set(lines)
+        items[:] = [item for item in items if (item.nodeid in names) == (mode == "only")]
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Select the tests of an xdist worker, which reports them before its loop begins."""
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        _leave_out_tests(items)
+
+
+def pytest_runtestloop(session: pytest.Session) -> None:
+    """Select the tests after `Repeater` has forked, because each round has its own selection."""
+    if "PYTEST_XDIST_WORKER" not in os.environ:
+        _leave_out_tests(session.items)
+
+
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Begin the test on the servers that are already running, before its other fixtures use them."""
     test = _tests[item] = _Test(item)

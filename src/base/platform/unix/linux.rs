@@ -13,6 +13,7 @@ use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 
 pub(crate) use super::linux_memory::memory_limit;
+pub use super::linux_sockets::has_descendant_at_port;
 use crate::platform::Usage;
 
 const ALLOCATION_STEP_BYTES: usize = 1 << 20;

@@ -3,6 +3,8 @@
 pub mod fs;
 #[cfg(target_os = "linux")]
 mod linux_memory;
+#[cfg(target_os = "linux")]
+mod linux_sockets;
 pub mod permissions;
 pub mod process;
 pub mod signals;

@@ -75,6 +75,8 @@ pub(crate) struct Application {
     /// In quotes.
     pub(in crate::faults) name: String,
     pub(super) port: u16,
+    /// The id of the process that starts the application.
+    pub(super) supervisor_pid: Option<u32>,
     restarts_on_failure: bool,
     state: watch::Sender<State>,
 }
@@ -96,7 +98,7 @@ struct State {
 }
 
 impl Application {
-    pub(super) fn new(name: &str, port: u16, restarts_on_failure: bool) -> Self {
+    pub(super) fn new(name: &str, port: u16, supervisor_pid: Option<u32>, restarts_on_failure: bool) -> Self {
         let state = watch::Sender::new(State {
             phase: Phase::Running,
             process: Arc::default(),
@@ -109,7 +111,7 @@ impl Application {
             failure_count: 0,
             output: VecDeque::new(),
         });
-        Self { name: quoted(name), port, restarts_on_failure, state }
+        Self { name: quoted(name), port, supervisor_pid, restarts_on_failure, state }
     }
 
     /// Ends the process for the test, and returns its exit code.
@@ -234,6 +236,10 @@ impl Application {
 
     pub(super) fn restart_end(&self) -> Instant {
         self.state.borrow().restart_end
+    }
+
+    pub(super) fn has_exited(&self) -> bool {
+        self.state.borrow().exit_code().is_some()
     }
 
     pub(in crate::faults) fn is_stopping(&self) -> bool {

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use streamkeeper_protocol::{Request, Response};
+use streamkeeper_protocol::{ApiKey, Request, Response};
 use streamkeeper_runtime::Handle;
 use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::io::AsyncRead;
@@ -19,6 +20,8 @@ use crate::faults::membership::Membership;
 
 /// The members and the transactional ids that are followed. Further ones expire by their timeouts.
 const OWNED_MAX: usize = 1_000;
+/// How long a withheld send waits for a commit. Clients commit automatically every 5 s by default.
+const COMMIT_WAIT: Duration = Duration::from_secs(6);
 
 /// The process at the other end of a connection.
 #[derive(Clone, Debug)]
@@ -27,7 +30,7 @@ pub(crate) struct Caller {
     pub(super) process: Arc<Process>,
 }
 
-/// Kills a frozen process when it is dropped.
+/// Kills a process when it is dropped.
 pub(crate) struct PendingKill(Caller);
 
 impl Drop for PendingKill {
@@ -51,8 +54,14 @@ impl Caller {
         self.process.connections.token()
     }
 
-    pub(crate) fn is_frozen(&self) -> bool {
-        self.process.is_frozen.load(Ordering::SeqCst)
+    /// Whether a request of this API gets neither processed nor a response, because the process is about to be killed.
+    pub(crate) fn is_withheld(&self, api: ApiKey) -> bool {
+        let Process { is_frozen, are_sends_withheld, .. } = &*self.process;
+        is_frozen.load(Ordering::SeqCst) || (api == ApiKey::Produce && are_sends_withheld.load(Ordering::SeqCst))
+    }
+
+    pub(in crate::faults) fn has_joined_group(&self) -> bool {
+        !self.process.members.lock().is_empty()
     }
 
     /// Completes when the connection must no longer be served.
@@ -79,6 +88,19 @@ impl Caller {
         })
     }
 
+    /// Withholds the sends of the process, and kills and restarts it after its next commit. A correct application does not
+    /// commit while a send is pending, so the wait is limited. Returns `None` if the process is ending already.
+    pub(in crate::faults) fn kill_after_commit(&self) -> Option<()> {
+        self.begin_restart().then(|| {
+            self.process.are_sends_withheld.store(true, Ordering::SeqCst);
+            let kill = PendingKill(self.clone());
+            tokio::spawn(async move {
+                let _ = tokio::time::timeout(COMMIT_WAIT, kill.0.process.committed.cancelled()).await;
+                drop(kill);
+            });
+        })
+    }
+
     /// Begins a stop with a restart. The result completes once the process has its signal. Returns `None` if the process is
     /// ending already.
     pub(in crate::faults) fn stop(&self) -> Option<BoxFuture<'static, ()>> {
@@ -100,6 +122,10 @@ impl Caller {
         }
         match request {
             Request::Fetch(_) | Request::ShareFetch(_) => Work::running(self.clone().follow_fetch(work)),
+            Request::OffsetCommit(_) if self.is_withheld(ApiKey::Produce) => {
+                let committed = self.process.committed.clone();
+                Work::running(work.outcome().inspect(move |_| committed.cancel()))
+            }
             Request::InitProducerId(request) => {
                 if let Some(id) = request.transactional_id.as_deref() {
                     own(&self.process.transactional_ids, id.into());

@@ -14,6 +14,7 @@ use std::task::{Context, Poll};
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 use streamkeeper_base::platform::net::{self, ListenSocket};
+use streamkeeper_base::platform::system::has_descendant_at_port;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
@@ -43,11 +44,16 @@ struct Entries {
 
 impl Applications {
     /// Opens the listener of a new application. Returns the application's id and the listener's address.
-    pub(crate) async fn open(&self, name: &str, restarts_on_failure: bool) -> Result<(u64, String), String> {
+    pub(crate) async fn open(
+        &self,
+        name: &str,
+        supervisor_pid: Option<u32>,
+        restarts_on_failure: bool,
+    ) -> Result<(u64, String), String> {
         let cannot_listen = |error| format!("cannot listen on {HOST} for the application: {error}");
         let socket = net::listen(HOST, 0).await.map_err(cannot_listen)?;
         let port = socket.local_addr().map_err(cannot_listen)?.port();
-        let application = Application::new(name, port, restarts_on_failure);
+        let application = Application::new(name, port, supervisor_pid, restarts_on_failure);
 
         let mut entries = self.entries.lock();
         if entries.open.len() == APPLICATIONS_MAX {
@@ -82,6 +88,13 @@ impl Applications {
 
     pub(super) fn all_open(&self) -> Vec<Arc<Application>> {
         self.entries.lock().open.values().map(|(application, _)| Arc::clone(application)).collect()
+    }
+
+    /// Whether the client at this port can be one of a running application. Blocks while it asks the system.
+    pub(super) fn may_own(&self, client_port: u16) -> bool {
+        let running = self.all_open().into_iter().filter(|application| !application.has_exited());
+        let mut supervisors = running.map(|application| application.supervisor_pid);
+        supervisors.any(|pid| pid.and_then(|pid| has_descendant_at_port(pid, client_port)).unwrap_or(true))
     }
 
     /// When the last restart ended. If one is in progress, this is in the future.

@@ -19,6 +19,10 @@ const DISCONNECT_WAIT: Duration = Duration::from_secs(5);
 pub(super) struct Process {
     /// No further request is processed.
     pub(super) is_frozen: AtomicBool,
+    /// No further Produce request is processed.
+    pub(super) are_sends_withheld: AtomicBool,
+    /// Cancelled once a commit has been processed while sends are withheld.
+    pub(super) committed: CancellationToken,
     /// No further response is sent.
     pub(super) cut_off: CancellationToken,
     pub(super) released: CancellationToken,

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 
 use streamkeeper_protocol::{ApiKey, Request};
 
+use super::catalog::{self, Sender};
 use super::exploration::{
-    Exploration, Language, Observation, TestError, TestEvent, TestOutcome, Trial, WHOLE_COMMAND, recorded_max,
+    Exploration, Language, Observation, TestEvent, TestOutcome, TestResult, WHOLE_COMMAND, is_sent_while_idle,
+    recorded_max,
 };
-use super::options::{Chaos, ChaosIntensity};
-use super::plan::{ChaosFault, PlannedFault, Replay};
+use super::options::Chaos;
+use super::plan::{PlannedFault, Replay};
 use super::report::ChaosState;
 use super::run::Run;
-use super::{catalog, deployment};
+use super::table::{FAULTS, Trigger};
 use crate::faults::context::Context;
 
 /// The maximum number of tests that can run at once. A further test displaces the oldest.
@@ -35,6 +37,10 @@ pub(super) struct Controller {
     tests: BTreeMap<u64, String>,
     /// Set if `streamkeeper chaos` directs this broker. Its plan then takes the place of any seed.
     exploration: Option<Exploration>,
+    /// In an exploration, the test that has ended last. Its plan continues until the next test begins.
+    ended_test: Option<String>,
+    /// Whether a fault was injected since that test ended.
+    has_late_fault: bool,
 }
 
 impl Controller {
@@ -68,6 +74,7 @@ impl Controller {
 
     /// Returns to the broker's own chaos options after a reset. A plan continues, because it covers a whole test.
     pub(super) fn reset(&mut self, chaos: Option<Chaos>) {
+        self.log_if_recording(TestEvent::Reset);
         let has_plan = self.run.as_ref().is_some_and(|run| !run.is_seeded());
         if self.exploration.is_some() || (has_plan && !self.tests.is_empty()) {
             self.set_paused(false);
@@ -116,6 +123,7 @@ impl Controller {
         }
         if is_alone {
             self.run = Some(self.run_for_test(&name));
+            self.ended_test = None;
         }
         if self.tests.len() == TESTS_MAX {
             self.tests.pop_first();
@@ -124,30 +132,55 @@ impl Controller {
         BegunTest { id, is_new_run: is_alone }
     }
 
-    /// Ends a test and its plan. Returns false if no test had this id.
-    pub(super) fn end_test(&mut self, id: u64, outcome: TestOutcome, error: TestError, observed: Observation) -> bool {
+    /// Ends a test, and its plan unless that belongs to an exploration. Returns false if no test had this id.
+    pub(super) fn end_test(&mut self, id: u64, result: TestResult, observed: Observation) -> bool {
         let Some(name) = self.tests.remove(&id) else { return (1..=self.last_test_id).contains(&id) };
         if let Some(exploration) = &mut self.exploration {
-            for event in observed.into_events() {
-                exploration.log(&name, event);
+            exploration.log(&name, TestEvent::Observed(observed));
+            exploration.log(&name, TestEvent::SkippedSubtests(result.skipped_subtests));
+            if result.outcome == TestOutcome::Failed {
+                exploration.log(&name, TestEvent::Error(result.error));
             }
-            if outcome == TestOutcome::Failed {
-                exploration.log(&name, TestEvent::Error(error));
-            }
-            exploration.log(&name, TestEvent::Ended(outcome));
+            exploration.log(&name, TestEvent::Ended(result.outcome));
         }
-        if self.tests.is_empty() {
-            self.run = match &self.exploration {
-                Some(_) => Some(Run::planned(Vec::new())),
-                None => self.run.take().filter(Run::is_seeded).or_else(|| self.replaced_seed.take().map(Run::seeded)),
-            };
+        if !self.tests.is_empty() {
+            return true;
+        }
+        if self.is_exploring() {
+            self.ended_test = Some(name);
+            self.has_late_fault = false;
+            self.run.iter_mut().for_each(Run::end_outages);
+            self.set_paused(false);
+        } else {
+            self.run = self.run.take().filter(Run::is_seeded).or_else(|| self.replaced_seed.take().map(Run::seeded));
         }
         true
     }
 
-    /// Whether a client's requests get no faults. That includes an application that the test is stopping.
-    pub(super) fn spares(&mut self, context: &Context) -> bool {
-        if context.caller.as_ref().is_some_and(|caller| caller.application.is_stopping()) {
+    /// Whether an explored test has ended, and the next one has not begun.
+    pub(super) const fn is_between_tests(&self) -> bool {
+        self.ended_test.is_some()
+    }
+
+    /// Whether `streamkeeper chaos` lacks an account of what has happened so far.
+    pub(super) const fn awaits_observation(&self) -> bool {
+        self.is_exploring() && (!self.is_between_tests() || self.has_late_fault)
+    }
+
+    /// Whether the requests from now on can belong to another test than those so far.
+    pub(super) fn can_begin_run(&self) -> bool {
+        self.tests.is_empty() && !self.is_one_test()
+    }
+
+    /// Whether a request is left to chance. Between tests, the number of idle requests depends only on timing.
+    pub(super) fn ignores(&self, api: ApiKey) -> bool {
+        self.is_between_tests() && is_sent_while_idle(api)
+    }
+
+    /// Whether a client's request gets no faults. Of an application that the test is stopping, only sends get any,
+    /// because a closing consumer does not retry.
+    pub(super) fn spares(&mut self, context: &Context, api: ApiKey) -> bool {
+        if api != ApiKey::Produce && context.caller.as_ref().is_some_and(|caller| caller.application.is_stopping()) {
             return true;
         }
         let explored = self.exploration.iter().flat_map(|exploration| &exploration.plan.spared);
@@ -160,7 +193,7 @@ impl Controller {
     }
 
     /// Logs the faults that apply to a request, if `streamkeeper chaos` is recording.
-    pub(super) fn record(&mut self, request: &Request, context: &Context, number: u64) {
+    pub(super) fn record(&mut self, request: &Request, context: &Context, sender: &Sender<'_>, number: u64) {
         if !self.is_recording() {
             return;
         }
@@ -171,29 +204,32 @@ impl Controller {
         let api = request.api();
         let limit = recorded_max(api);
         if number <= limit {
-            let faults = catalog::explored_faults(request, context.version)
-                .into_iter()
-                .chain(self.unseeded_faults(request, context, number));
-            self.log(TestEvent::Request(faults.map(|fault| PlannedFault { api, request: number, fault }).collect()));
+            let explored = catalog::explored_faults(request, number, sender);
+            let plan = |faults: Vec<_>| faults.into_iter().map(|fault| PlannedFault { api, request: number, fault });
+            self.log(TestEvent::Request(plan(explored.faults).collect()));
+            if !explored.exempt.is_empty() {
+                let client_id = context.client_id.to_string();
+                self.log(TestEvent::Exempt { client_id, faults: plan(explored.exempt).collect() });
+            }
         } else if number == limit + 1 {
             self.log(TestEvent::Truncated { api: api.name().to_owned(), limit });
         }
     }
 
-    fn unseeded_faults(&self, request: &Request, context: &Context, number: u64) -> Vec<ChaosFault> {
-        let (Some(exploration), Some(run)) = (&self.exploration, &self.run) else { return Vec::new() };
-        let may_fail = exploration.plan.fails_any_producer || context.caller.is_some();
-        let mut faults = deployment::explored_faults(request, number, context, run.may_refuse);
-        faults.retain(|fault| may_fail || *fault != ChaosFault::FinalError);
-        faults
+    /// Counts and records a trigger other than [`Trigger::Request`]. Returns its fault, which stays in the plan.
+    pub(super) fn count(&mut self, trigger: Trigger, api: ApiKey) -> Option<PlannedFault> {
+        let (number, planned) = self.run.as_mut()?.count(trigger, api);
+        if number <= recorded_max(api) {
+            let rows = FAULTS.iter().filter(|row| row.trigger == trigger);
+            let faults = rows.map(|row| PlannedFault { api, request: number, fault: row.fault });
+            self.log_if_recording(TestEvent::Triggered(faults.collect()));
+        }
+        planned
     }
 
-    /// Like [`Self::record`], for the faults that count only the fetches that return records.
-    pub(super) fn record_delivery(&mut self, api: ApiKey, number: u64, faults: &[ChaosFault]) {
-        if number <= recorded_max(api) {
-            let faults = faults.iter().map(|&fault| PlannedFault { api, request: number, fault });
-            self.log_if_recording(TestEvent::Delivery(faults.collect()));
-        }
+    pub(super) fn log_injected(&mut self, fault: PlannedFault, description: String) {
+        self.has_late_fault = self.is_between_tests();
+        self.log(TestEvent::Injected { fault, description });
     }
 
     pub(super) fn log_if_recording(&mut self, event: TestEvent) {
@@ -202,10 +238,10 @@ impl Controller {
         }
     }
 
-    /// Logs an event of the oldest running test, if `streamkeeper chaos` directs this broker.
+    /// Logs an event of the oldest running test, or else of the last one, if `streamkeeper chaos` directs this broker.
     pub(super) fn log(&mut self, event: TestEvent) {
         if let Some(exploration) = &mut self.exploration {
-            let test = self.tests.values().next().map_or(WHOLE_COMMAND, String::as_str);
+            let test = self.tests.values().next().or(self.ended_test.as_ref()).map_or(WHOLE_COMMAND, String::as_str);
             exploration.log(test, event);
         }
     }
@@ -232,11 +268,5 @@ impl Controller {
 }
 
 fn explored_run(exploration: &Exploration, test: &str) -> Run {
-    match exploration.plan.trials.get(test) {
-        None => Run::planned(Vec::new()),
-        Some(Trial::Faults(plan)) => Run::planned(plan.clone()),
-        Some(Trial::Seed { seed, kinds }) => {
-            Run::seeded(Chaos::new(*seed).intensity(ChaosIntensity::High).kinds(kinds.iter().copied()))
-        }
-    }
+    Run::planned(Vec::from_iter(exploration.plan.trials.get(test).copied()))
 }

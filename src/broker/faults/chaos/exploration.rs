@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use streamkeeper_protocol::ApiKey;
 use streamkeeper_protocol::apis::Traffic;
 
-use super::options::ChaosKind;
 use super::pattern::NamePattern;
 use super::plan::PlannedFault;
 
@@ -22,7 +21,7 @@ pub const DIRECTORY_VARIABLE: &str = "STREAMKEEPER_CHAOS_DIR";
 pub const PLAN_FILE: &str = "plan.json";
 /// The start of the name of each broker's log.
 pub const LOG_PREFIX: &str = "broker-";
-/// The name of the test that gets the requests outside all announced tests.
+/// The name of the test that gets a broker's requests before its first announced test.
 pub const WHOLE_COMMAND: &str = "";
 
 /// The faults for one run of the test suite.
@@ -32,21 +31,11 @@ pub struct RunPlan {
     pub is_recording: bool,
     /// Count all requests towards [`WHOLE_COMMAND`], even if tests are announced.
     pub is_one_test: bool,
-    /// The faults by the name of the test. The other tests get none.
-    pub trials: BTreeMap<String, Trial>,
+    /// The fault by the name of the test. The other tests get none.
+    pub trials: BTreeMap<String, PlannedFault>,
     /// The ids of the clients whose requests are not counted, and get no faults.
     #[serde(default)]
     pub spared: Vec<NamePattern>,
-    /// Record `final_error` also for the clients that nothing would restart. A correct one may then fail its test.
-    #[serde(default)]
-    pub fails_any_producer: bool,
-}
-
-/// The faults for one run of one test.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub enum Trial {
-    Faults(Vec<PlannedFault>),
-    Seed { seed: u64, kinds: Vec<ChaosKind> },
 }
 
 /// The language of a test's fixture.
@@ -95,18 +84,32 @@ pub enum ConsequenceKind {
     Skipped,
 }
 
-/// The broker's account of a test's faults.
-#[derive(Debug, Default)]
-pub(crate) struct Observation {
-    pub(crate) text: String,
+/// The broker's account of a test.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub struct Observation {
+    /// The faults and their consequences.
+    pub text: String,
     /// Empty if the broker could not check all records.
-    pub(crate) consequences: BTreeSet<Consequence>,
+    pub consequences: BTreeSet<Consequence>,
+    /// By the name of the topic.
+    pub tallies: BTreeMap<String, Tally>,
 }
 
-impl Observation {
-    pub(super) fn into_events(self) -> [TestEvent; 2] {
-        [TestEvent::Observed(self.text), TestEvent::Consequences(self.consequences)]
-    }
+/// The state in which a test has left a topic.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
+pub struct Tally {
+    /// The number of different records that were stored during the test.
+    pub distinct_count: usize,
+    /// Whether a group has received records that it has not committed.
+    pub has_uncommitted: bool,
+}
+
+/// A fixture's account of how a test ended.
+#[derive(Debug)]
+pub(crate) struct TestResult {
+    pub(crate) outcome: TestOutcome,
+    pub(crate) error: TestError,
+    pub(crate) skipped_subtests: u32,
 }
 
 /// One line of a broker's log.
@@ -123,8 +126,17 @@ pub enum TestEvent {
     Overlapped,
     /// A request arrived to which these faults apply.
     Request(Vec<PlannedFault>),
-    /// A fetch returned records to a member or an application, so that these faults apply.
-    Delivery(Vec<PlannedFault>),
+    /// A request has returned records or created a topic, so that these further faults apply.
+    Triggered(Vec<PlannedFault>),
+    /// These faults are left out for a client that may be `KafkaJS`.
+    Exempt {
+        client_id: String,
+        faults: Vec<PlannedFault>,
+    },
+    /// The client with this id may belong to an application, but has connected to the broker's main address.
+    Bypassed(String),
+    /// All data was deleted.
+    Reset,
     /// The test has started an application.
     ApplicationStarted,
     /// An application has sent its first request that can get a fault.
@@ -144,10 +156,11 @@ pub enum TestEvent {
         fault: PlannedFault,
         description: String,
     },
-    /// The broker's account of the faults and their consequences.
-    Observed(String),
-    Consequences(BTreeSet<Consequence>),
+    Observed(Observation),
+    /// The number of subtests that have skipped their checks.
+    SkippedSubtests(u32),
     Error(TestError),
+    /// The requests until the next test begins still count as this test's.
     Ended(TestOutcome),
 }
 

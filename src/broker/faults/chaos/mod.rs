@@ -1,12 +1,12 @@
-//! Chaos mode: injects the faults of a real cluster, by a plan or on a schedule that a seed fixes (see `docs/chaos.md`).
+//! Chaos mode: injects the faults of a real cluster, by a plan or on a schedule that a seed fixes (see `docs/faults.md`).
 //!
 //! Every fault is triggered by a request. Even a short test therefore gets faults, and they hit the active clients.
 //! This module only requests a crash. The server's host executes it.
 
 mod catalog;
 mod controller;
-mod deployment;
 pub mod exploration;
+mod exposure;
 mod options;
 pub mod pattern;
 pub mod plan;
@@ -15,6 +15,7 @@ mod report;
 mod retries;
 mod run;
 mod schedule;
+pub mod table;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -26,23 +27,24 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 pub(crate) use catalog::Downtime;
-use catalog::{Action, Effect};
+use catalog::{Action, Effect, Sender};
 use controller::{BegunTest, Controller};
-pub(crate) use deployment::tolerates_refusal;
-use exploration::{DIRECTORY_VARIABLE, Exploration, Language, Observation, TestError, TestEvent, TestOutcome};
+use exploration::{DIRECTORY_VARIABLE, Exploration, Language, Observation, TestEvent, TestResult};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
-use plan::{ChaosFault, PlannedFault, Replay, RevokeTime};
+use plan::{PlannedFault, Replay};
 pub(super) use reads::follow_read;
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 use streamkeeper_base::types::GroupId;
 use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated, quoted};
 use streamkeeper_protocol::{ApiKey, Request};
+use table::{ChaosFault, Trigger};
 
 use super::fault::Fault;
 use super::injected::{Handling, Hit, InjectedFault};
 use super::observer::Observer;
-use crate::faults::context::Context;
+use super::revocation::RevokeTime;
+use crate::faults::context::{Context, Software};
 
 /// How long the request that triggers a crash keeps its connection open, so that the client does not reconnect before
 /// the crash. If the crash waits for a rebalance, the client must be able to take part in it.
@@ -135,26 +137,52 @@ impl ChaosControl {
         self.update(|controller| controller.begin_test(name, language))
     }
 
-    pub(super) fn end_test(&self, id: u64, outcome: TestOutcome, error: TestError, observed: Observation) -> bool {
-        self.update(|controller| controller.end_test(id, outcome, error, observed))
+    pub(super) fn end_test(&self, id: u64, result: TestResult, observed: Observation) -> bool {
+        self.update(|controller| controller.end_test(id, result, observed))
     }
 
-    /// Passes the account of the faults and their consequences to `streamkeeper chaos`.
-    pub(super) fn log_observed(&self, observed: Observation) {
-        for event in observed.into_events() {
-            self.controller.lock().log(event);
+    /// See [`Controller::awaits_observation`].
+    pub(super) fn awaits_observation(&self) -> bool {
+        self.controller.lock().awaits_observation()
+    }
+
+    /// See [`Controller::can_begin_run`].
+    pub(super) fn can_begin_run(&self) -> bool {
+        self.controller.lock().can_begin_run()
+    }
+
+    /// Whether `streamkeeper chaos` records the requests.
+    pub(super) fn is_recording(&self) -> bool {
+        self.controller.lock().is_recording()
+    }
+
+    /// Passes an event of the current test to `streamkeeper chaos`.
+    pub(super) fn log(&self, event: TestEvent) {
+        self.controller.lock().log(event);
+    }
+
+    /// Tells `streamkeeper chaos` that the test has started an application. One that starts between tests may send its
+    /// first request in the next.
+    pub(crate) fn log_application(&self) {
+        let mut controller = self.controller.lock();
+        if !controller.is_between_tests() {
+            controller.log_if_recording(TestEvent::ApplicationStarted);
         }
     }
 
-    /// Tells `streamkeeper chaos` that the test has started an application.
-    pub(crate) fn log_application(&self) {
-        self.controller.lock().log_if_recording(TestEvent::ApplicationStarted);
+    /// Whether this is the first recorded request on its connection in this test.
+    pub(super) fn is_new_connection(&self, context: &Context, api: ApiKey) -> bool {
+        let mut controller = self.controller.lock();
+        if !controller.is_recording() || !self.covers(api) || controller.spares(context, api) {
+            return false;
+        }
+        controller.run.as_mut().is_some_and(|run| run.checked_connections.insert(context.client_port))
     }
 
     /// Tells `streamkeeper chaos` that a fault of the test has hit a request that would otherwise be counted.
     pub(super) fn log_preempted(&self, context: &Context, api: ApiKey, is_processed: bool) {
         let mut controller = self.controller.lock();
-        if controller.is_recording() && self.covers(api) && !controller.spares(context) {
+        if controller.is_recording() && self.covers(api) && !controller.spares(context, api) {
             controller.log(TestEvent::Preempted { is_processed });
         }
     }
@@ -230,11 +258,7 @@ impl ChaosControl {
         is_running.then_some(FETCH_WAIT_MS_MAX)
     }
 
-    fn extend_setup(&self, action: Option<&Action>) {
-        let response_delay = match action {
-            Some(Action { fault: ChaosFault::Delay(delay), .. }) => *delay,
-            _ => Duration::ZERO,
-        };
+    fn extend_setup(&self, response_delay: Duration) {
         let mut end = self.setup_end.lock();
         *end = (*end).max(Some(Instant::now() + response_delay + SETUP_GAP));
     }
@@ -276,6 +300,14 @@ impl ChaosControl {
                             if is_processed { Handling::Process(request.clone()) } else { Handling::Discard };
                         Some(InjectedFault::unanswered(handling, Some(context.caller.as_ref()?.freeze()?)))
                     }
+                    Effect::KillAppAfterCommit => {
+                        context.caller.as_ref()?.kill_after_commit()?;
+                        Some(InjectedFault::unanswered(Handling::Discard, None))
+                    }
+                    Effect::StaleMetadata => {
+                        let Request::Metadata(metadata) = request else { return None };
+                        Some(InjectedFault::replaced(request, context.handlers.metadata(metadata).into()))
+                    }
                     Effect::Inject(fault) => inject(fault),
                     Effect::Crash(_) => inject(Fault::of(request.api()).lost_response().delay(CRASH_WAIT)),
                     Effect::Expire(timer) => {
@@ -300,33 +332,43 @@ impl ChaosControl {
         if !self.covers(api) {
             return None;
         }
-        controller.run.as_mut()?.may_refuse &= context.tolerates_refusal;
-        if controller.spares(context) {
-            if catalog::is_setup(api) {
-                self.extend_setup(None);
-            }
+        let run = controller.run.as_mut()?;
+        run.may_refuse &= context.software == Software::Patient;
+        let sender = Sender::of(context, run.may_refuse);
+        if catalog::is_setup(api) {
+            self.extend_setup(Duration::ZERO);
+        }
+        if controller.spares(context, api) {
             return None;
         }
-        let number = controller.run.as_mut()?.count(api);
-        controller.record(request, context, number);
+        let mut due = None;
+        if !controller.ignores(api) {
+            let (number, planned) = controller.run.as_mut()?.count(Trigger::Request, api);
+            controller.record(request, context, &sender, number);
+            let run = controller.run.as_mut()?;
+            if let Some(fault) = run.outage(request) {
+                return Some(Due::Outage(fault));
+            }
+            due = planned.or_else(|| run.draw(request, &sender, number));
+        }
+        if catalog::creates_topic(request, context) {
+            due = due.or(controller.count(Trigger::Creation, api));
+        }
 
+        let planned = due?;
         let run = controller.run.as_mut()?;
-        if let Some(fault) = run.outage(request) {
-            return Some(Due::Outage(fault));
+        let Action { effect, detail } = run.begin(planned, request, &sender)?;
+        if let ChaosFault::Delay(delay) = planned.fault
+            && catalog::is_setup(api)
+        {
+            self.extend_setup(delay);
         }
-        let action = run.take_fault(request, context, number);
-        if catalog::is_setup(api) {
-            self.extend_setup(action.as_ref());
-        }
-        let Action { fault, effect, detail } = action?;
         if let Effect::Crash(downtime) = effect {
             if self.crash.borrow().is_some() {
                 return None;
             }
             self.crash.send_replace(Some(downtime));
         }
-
-        let planned = PlannedFault { api, request: number, fault };
         Some(Due::New { planned, effect, event: new_event(run, planned, context, detail) })
     }
 
@@ -339,21 +381,20 @@ impl ChaosControl {
         partitions: &BTreeSet<i32>,
     ) -> Option<(RevokeTime, ChaosEvent)> {
         let mut controller = self.controller.lock();
-        if !self.is_active() || controller.spares(context) {
+        if !self.is_active() || controller.spares(context, ApiKey::Fetch) {
             return None;
         }
-        let (number, time) = controller.run.as_mut()?.count_delivery();
-        let revocations = [RevokeTime::BeforeFetch, RevokeTime::AfterFetch].map(ChaosFault::Revoke);
-        controller.record_delivery(ApiKey::Fetch, number, &revocations);
+        let planned = controller.count(Trigger::Delivery, ApiKey::Fetch)?;
+        controller.run.as_mut()?.take(planned);
 
-        let time = time?;
+        let time =
+            if planned.fault == ChaosFault::RevokeBefore { RevokeTime::BeforeFetch } else { RevokeTime::AfterFetch };
         let groups = groups.iter().map(|group| quoted(group)).collect::<Vec<_>>().join(" and ");
         let numbers = format!("{:?}", Vec::from_iter(partitions));
         let numbers = abbreviated(&numbers, EXCERPT_BYTES_MAX);
         let order = if time == RevokeTime::BeforeFetch { "before" } else { "after" };
         // The test may end before the member's next heartbeat, so the revocation may never happen.
         let detail = format!("scheduled a revocation of partitions {numbers} in group {groups} {order} records arrive");
-        let planned = PlannedFault { api: ApiKey::Fetch, request: number, fault: ChaosFault::Revoke(time) };
         let event = new_event(controller.run.as_ref()?, planned, context, detail);
         drop(controller);
         self.record(planned, &event);
@@ -367,7 +408,7 @@ impl ChaosControl {
         run.report.record(event.clone());
         run.reaction_end = Some(Instant::now() + REACTION_TIME);
         let description = format!("{} (client {:?})", event.detail, event.client_id);
-        controller.log(TestEvent::Injected { fault, description });
+        controller.log_injected(fault, description);
     }
 }
 

@@ -7,9 +7,8 @@ use std::time::Duration;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
-use super::options::ChaosKind;
 use super::pattern::NamePattern;
-pub(crate) use crate::faults::revocation::RevokeTime;
+use super::table::{ChaosFault, FAULTS};
 use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use streamkeeper_base::types::{ErrorCode, units};
 use streamkeeper_protocol::ApiKey;
@@ -23,106 +22,12 @@ const SPARE_PREFIX: &str = "spare=";
 /// The characters that are percent-encoded in such a word, so that it needs no escaping in any language.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*');
 
-/// What chaos mode does to a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ChaosFault {
-    /// The request fails and is not processed.
-    Error(ErrorCode),
-    /// The request is processed. Kafka returns such an error if replication fails after the leader's append.
-    ErrorAfterWrite(ErrorCode),
-    /// This Produce request and all later ones fail with a retriable error, for this long.
-    Outage(Duration),
-    Delay(Duration),
-    LostResponse,
-    Disconnect,
-    /// The broker crashes while it processes the request, and stays down for this long.
-    Crash(Duration),
-    Fence,
-    Abort,
-    /// Its number counts only the fetches that return records to a member.
-    Revoke(RevokeTime),
-    StopApp,
-    /// The request is not processed.
-    KillApp,
-    KillAppAfterWrite,
-    /// Its number counts only the fetches that return records to an application.
-    AtRead(ReadFault),
-    /// The commit is stored. It and its retries fail for this long.
-    CoordinatorOutage(Duration),
-    /// Like `Crash`, and connections are refused.
-    Refuse(Duration),
-    FinalError,
-}
-
-/// How an application is restarted, relative to a response with records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadFault {
-    StopBefore,
-    StopAfter,
-    KillAfter,
-}
-
-impl ReadFault {
-    pub(super) const ALL: [Self; 3] = [Self::StopBefore, Self::StopAfter, Self::KillAfter];
-}
-
-impl ChaosFault {
-    const WITHOUT_ARGUMENT: [Self; 13] = [
-        Self::LostResponse,
-        Self::Disconnect,
-        Self::Fence,
-        Self::Abort,
-        Self::Revoke(RevokeTime::BeforeFetch),
-        Self::Revoke(RevokeTime::AfterFetch),
-        Self::StopApp,
-        Self::KillApp,
-        Self::KillAppAfterWrite,
-        Self::AtRead(ReadFault::StopBefore),
-        Self::AtRead(ReadFault::StopAfter),
-        Self::AtRead(ReadFault::KillAfter),
-        Self::FinalError,
-    ];
-
-    pub const fn kind(self) -> ChaosKind {
-        match self {
-            Self::Error(_) | Self::ErrorAfterWrite(_) | Self::Outage(_) => ChaosKind::Error,
-            Self::Delay(_) => ChaosKind::Delay,
-            Self::LostResponse => ChaosKind::LostResponse,
-            Self::Disconnect => ChaosKind::Disconnect,
-            Self::Crash(_) => ChaosKind::Crash,
-            Self::Fence => ChaosKind::Fence,
-            Self::Abort => ChaosKind::Abort,
-            Self::Revoke(_) => ChaosKind::Revoke,
-            Self::StopApp | Self::AtRead(ReadFault::StopBefore | ReadFault::StopAfter) => ChaosKind::StopApp,
-            Self::KillApp | Self::KillAppAfterWrite | Self::AtRead(ReadFault::KillAfter) => ChaosKind::KillApp,
-            Self::CoordinatorOutage(_) => ChaosKind::CoordinatorOutage,
-            Self::Refuse(_) => ChaosKind::Refuse,
-            Self::FinalError => ChaosKind::FinalError,
-        }
-    }
-
-    /// The name in the text form.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::ErrorAfterWrite(_) => "error_after_write",
-            Self::Outage(_) => "outage",
-            Self::Revoke(RevokeTime::BeforeFetch) => "revoke_before",
-            Self::Revoke(RevokeTime::AfterFetch) => "revoke_after",
-            Self::KillAppAfterWrite => "kill_app_after_write",
-            Self::AtRead(ReadFault::StopBefore) => "stop_app_before_read",
-            Self::AtRead(ReadFault::StopAfter) => "stop_app_after_read",
-            Self::AtRead(ReadFault::KillAfter) => "kill_app_after_read",
-            _ => self.kind().name(),
-        }
-    }
-}
-
 /// A fault at one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct PlannedFault {
     pub api: ApiKey,
-    /// The number of the request among those of its API, from 1.
+    /// The number of the request among those of its API that can trigger the fault, from 1.
     pub request: u64,
     pub fault: ChaosFault,
 }
@@ -175,27 +80,22 @@ impl PlannedFault {
         self.api == api && self.request == request
     }
 
-    /// Revocations and restarts at a read each number the fetches in their own way.
     pub fn has_same_request(&self, other: &Self) -> bool {
-        let numbering = |fault| (matches!(fault, ChaosFault::Revoke(_)), matches!(fault, ChaosFault::AtRead(_)));
-        self.is_at(other.api, other.request) && numbering(self.fault) == numbering(other.fault)
+        self.is_at(other.api, other.request) && self.fault.row().trigger == other.fault.row().trigger
     }
 }
 
 impl fmt::Display for PlannedFault {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}#{}:{}", self.api.name(), self.request, self.fault.name())?;
-        match self.fault {
-            ChaosFault::Error(error) | ChaosFault::ErrorAfterWrite(error) => write!(out, "={}", error.name()),
-            ChaosFault::Outage(length)
-            | ChaosFault::Delay(length)
-            | ChaosFault::Crash(length)
-            | ChaosFault::CoordinatorOutage(length)
-            | ChaosFault::Refuse(length) => {
-                write!(out, "={}ms", length.as_millis())
-            }
-            _ => Ok(()),
+        let mut fault = self.fault;
+        if let Some(error) = fault.error_mut() {
+            write!(out, "={}", error.name())?;
         }
+        if let Some(length) = fault.length_mut() {
+            write!(out, "={}ms", length.as_millis())?;
+        }
+        Ok(())
     }
 }
 
@@ -232,14 +132,8 @@ fn parse_planned(text: &str) -> Result<PlannedFault, String> {
         return Err("the number of the request must be 1 or more".to_owned());
     };
     let fault = parse_fault(fault)?;
-    let allowed: &[ApiKey] = match fault {
-        ChaosFault::Outage(_) | ChaosFault::FinalError => &[ApiKey::Produce],
-        ChaosFault::Revoke(_) => &[ApiKey::Fetch],
-        ChaosFault::AtRead(_) => &[ApiKey::Fetch, ApiKey::ShareFetch],
-        ChaosFault::CoordinatorOutage(_) => &[ApiKey::OffsetCommit],
-        _ => &[api],
-    };
-    if !allowed.contains(&api) {
+    let allowed = fault.row().apis;
+    if !allowed.is_empty() && !allowed.contains(&api) {
         let names: Vec<&str> = allowed.iter().copied().map(ApiKey::name).collect();
         return Err(format!("{} applies only to {} requests", fault.name(), names.join(" and ")));
     }
@@ -255,34 +149,30 @@ fn parse_api(name: &str) -> Result<ApiKey, String> {
 }
 
 fn parse_fault(text: &str) -> Result<ChaosFault, String> {
-    const EXPECTED: &str = "the fault must be one of error=NAME, error_after_write=NAME, outage=TIME, delay=TIME, \
-        crash=TIME, refuse=TIME, coordinator_outage=TIME";
-
-    match text.split_once('=') {
-        Some(("error", name)) => parse_error(name).map(ChaosFault::Error),
-        Some(("error_after_write", name)) => parse_error(name).map(ChaosFault::ErrorAfterWrite),
-        Some(("outage", time)) => parse_time(time).map(ChaosFault::Outage),
-        Some(("delay", time)) => parse_time(time).map(ChaosFault::Delay),
-        Some(("crash", time)) => parse_time(time).map(ChaosFault::Crash),
-        Some(("refuse", time)) => parse_time(time).map(ChaosFault::Refuse),
-        Some(("coordinator_outage", time)) => parse_time(time).map(ChaosFault::CoordinatorOutage),
-        _ => {
-            let fault = ChaosFault::WITHOUT_ARGUMENT.into_iter().find(|fault| fault.name() == text);
-            fault
-                .ok_or_else(|| format!("{EXPECTED}, {}", ChaosFault::WITHOUT_ARGUMENT.map(ChaosFault::name).join(", ")))
-        }
+    let (name, argument) = text.split_once('=').map_or((text, None), |(name, argument)| (name, Some(argument)));
+    let Some(mut fault) = FAULTS.iter().find(|row| row.name == name).map(|row| row.fault) else {
+        let names: Vec<&str> = FAULTS.iter().map(|row| row.name).collect();
+        return Err(format!("the fault must be one of {}", names.join(", ")));
+    };
+    if let Some(error) = fault.error_mut() {
+        *error = parse_error(argument.unwrap_or_default())?;
+    } else if let Some(length) = fault.length_mut() {
+        *length = parse_time(argument.unwrap_or_default())?;
+    } else if argument.is_some() {
+        return Err(format!("{name} takes no value"));
     }
+    Ok(fault)
 }
 
 fn parse_error(name: &str) -> Result<ErrorCode, String> {
     let error = ErrorCode::ALL.iter().copied().find(|error| error.name() == name && !error.is_none());
-    error.ok_or_else(|| "expected the name of a Kafka error, such as NOT_LEADER_OR_FOLLOWER".to_owned())
+    error.ok_or_else(|| "expected the name of a Kafka error, such as error=NOT_LEADER_OR_FOLLOWER".to_owned())
 }
 
 fn parse_time(text: &str) -> Result<Duration, String> {
     match units::duration_ms(text).map(Duration::from_millis) {
         Some(time) if time <= DURATION_MAX => Ok(time),
-        _ => Err("expected a time of at most 10 minutes, such as 200ms or 5s".to_owned()),
+        _ => Err("expected a time of at most 10 minutes, such as =200ms or =5s".to_owned()),
     }
 }
 
@@ -297,9 +187,11 @@ mod tests {
             OffsetCommit#1:fence EndTxn#2:abort Fetch#1:revoke_before Fetch#4:revoke_after Fetch#5:stop_app \
             Fetch#9:stop_app_before_read Fetch#1:stop_app_after_read ShareFetch#1:kill_app_after_read \
             Fetch#6:kill_app EndTxn#3:kill_app_after_write OffsetCommit#2:coordinator_outage=2000ms \
-            Fetch#7:refuse=1000ms Produce#4:final_error spare=my%20%22*";
+            Fetch#7:refuse=1000ms Produce#4:final_error Produce#5:kill_app_after_commit Metadata#9:unknown_topic \
+            spare=my%20%22*";
         let replay = parse_plan(text).unwrap();
         assert_eq!(replay.to_string(), text);
+        assert!(FAULTS.iter().all(|row| replay.faults.iter().any(|planned| planned.fault.name() == row.name)));
         assert!(replay.spared[0].matches("my \"test\""));
         assert_eq!(parse_plan(" Produce#3:outage=5s,\n"), parse_plan("Produce#3:outage=5000ms"));
     }
@@ -312,6 +204,8 @@ mod tests {
             ("Produce#0:fence", "1 or more"),
             ("CreateTopics#1:disconnect", "the API must be one of Produce, Fetch"),
             ("Produce#1:explode", "the fault must be one of"),
+            ("Produce#1:fence=1s", "fence takes no value"),
+            ("Produce#1:delay", "such as =200ms"),
             ("Produce#1:error=NONE", "the name of a Kafka error"),
             ("Produce#1:delay=601s", "at most 10 minutes"),
             ("Fetch#1:outage=1s", "only to Produce requests"),

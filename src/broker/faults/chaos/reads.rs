@@ -9,7 +9,8 @@ use streamkeeper_protocol::ApiKey;
 use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::time::{Instant, sleep};
 
-use super::plan::{ChaosFault, PlannedFault, ReadFault};
+use super::plan::PlannedFault;
+use super::table::{ChaosFault, Trigger};
 use super::{REACTION_TIME, new_event};
 use crate::faults::Faults;
 use crate::faults::applications::has_records;
@@ -22,7 +23,7 @@ pub(in crate::faults) async fn follow_read(faults: Arc<Faults>, context: Context
     if outcome.response_mut().is_some_and(|response| has_records(response))
         && let Some(planned) = count(&faults, &context, api)
     {
-        if planned.fault == ChaosFault::AtRead(ReadFault::StopBefore) {
+        if planned.fault == ChaosFault::StopAppBeforeRead {
             restart(&faults, &context, planned).await;
         } else {
             tokio::spawn(async move {
@@ -37,11 +38,10 @@ pub(in crate::faults) async fn follow_read(faults: Arc<Faults>, context: Context
 /// Counts a read, and returns its fault.
 fn count(faults: &Faults, context: &Context, api: ApiKey) -> Option<PlannedFault> {
     let mut controller = faults.chaos.controller.lock();
-    if !controller.is_active() || controller.spares(context) {
+    if !controller.is_active() || controller.spares(context, api) {
         return None;
     }
-    let (number, planned) = controller.run.as_mut()?.count_read(api);
-    controller.record_delivery(api, number, &ReadFault::ALL.map(ChaosFault::AtRead));
+    let planned = controller.count(Trigger::Read, api);
     if planned.is_some() {
         // The test's own stop must wait for the fault.
         controller.run.as_mut()?.reaction_end = Some(Instant::now() + REACTION_TIME);
@@ -52,20 +52,21 @@ fn count(faults: &Faults, context: &Context, api: ApiKey) -> Option<PlannedFault
 /// Returns `None` if the process or the test has ended since the read, or if chaos was paused.
 async fn restart(faults: &Faults, context: &Context, planned: PlannedFault) -> Option<()> {
     let caller = context.caller.as_ref()?;
-    let ChaosFault::AtRead(fault) = planned.fault else { return None };
     let (event, signaled) = {
         let mut controller = faults.chaos.controller.lock();
         let run = controller.run.as_mut().filter(|_| faults.chaos.is_active())?;
-        let index = run.plan.iter().position(|other| *other == planned)?;
-        let (verb, signaled) = if fault == ReadFault::KillAfter {
+        if !run.plan.contains(&planned) {
+            return None;
+        }
+        let (verb, signaled) = if planned.fault == ChaosFault::KillAppAfterRead {
             drop(caller.freeze()?);
             ("killed", None)
         } else {
             ("stopped", Some(caller.stop()?))
         };
-        run.plan.remove(index);
+        run.take(planned);
         let name = &caller.application.name;
-        let order = if fault == ReadFault::StopBefore { "before" } else { "after" };
+        let order = if planned.fault == ChaosFault::StopAppBeforeRead { "before" } else { "after" };
         let detail = format!("{verb} application {name} just {order} records were sent to it, and restarted it");
         (new_event(run, planned, context, detail), signaled)
     };

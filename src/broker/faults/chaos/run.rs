@@ -6,28 +6,25 @@ use std::time::Duration;
 use streamkeeper_protocol::{ApiKey, Request};
 use tokio::time::Instant;
 
-use super::catalog::{self, Action};
-use super::deployment;
+use super::catalog::{self, Action, Sender};
 use super::options::Chaos;
 use super::pattern::NamePattern;
-use super::plan::{ChaosFault, PLANNED_MAX, PlannedFault, Replay, RevokeTime};
+use super::plan::{PLANNED_MAX, PlannedFault, Replay};
 use super::report::{ChaosReport, ChaosState};
 use super::schedule::Schedule;
-use crate::faults::context::Context;
+use super::table::{ChaosFault, Trigger};
 use crate::faults::fault::Fault;
 
 #[derive(Debug)]
 pub(super) struct Run {
     started: Instant,
-    requests: BTreeMap<ApiKey, u64>,
-    /// The number of fetches that have returned records to a member.
-    deliveries: u64,
-    /// The number of fetches that have returned records to an application.
-    reads: BTreeMap<ApiKey, u64>,
+    counts: BTreeMap<(Trigger, ApiKey), u64>,
     /// Whether all clients so far recover from refused connections.
     pub(super) may_refuse: bool,
     /// The ports of the applications that have sent a request.
     pub(super) active_applications: BTreeSet<u16>,
+    /// The clients' ports of the connections that were checked for bypassing their application's address.
+    pub(super) checked_connections: BTreeSet<u16>,
     /// The commit at which the latest coordinator outage began, and the end of that outage.
     pub(super) coordinator_outage: Option<(Request, Instant)>,
     schedule: Option<Schedule>,
@@ -50,11 +47,10 @@ impl Run {
     pub(super) fn counting() -> Self {
         Self {
             started: Instant::now(),
-            requests: BTreeMap::new(),
-            deliveries: 0,
-            reads: BTreeMap::new(),
+            counts: BTreeMap::new(),
             may_refuse: true,
             active_applications: BTreeSet::new(),
+            checked_connections: BTreeSet::new(),
             coordinator_outage: None,
             schedule: None,
             plan: Vec::new(),
@@ -84,11 +80,7 @@ impl Run {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
         for planned in &faults {
-            let count = match planned.fault {
-                ChaosFault::Revoke(_) => Some(&self.deliveries),
-                ChaosFault::AtRead(_) => self.reads.get(&planned.api),
-                _ => self.requests.get(&planned.api),
-            };
+            let count = self.counts.get(&(planned.fault.row().trigger, planned.api));
             if count.is_some_and(|count| *count >= planned.request) {
                 return Err(format!("the request for {planned} has already arrived; replay before the clients start"));
             }
@@ -117,32 +109,23 @@ impl Run {
         ChaosReport { skipped, planned, ..self.report.clone() }
     }
 
-    /// Counts a request and returns its number.
-    pub(super) fn count(&mut self, api: ApiKey) -> u64 {
-        let count = self.requests.entry(api).or_default();
+    /// Counts a trigger. Returns its number, and its fault, which stays in the plan.
+    pub(super) fn count(&mut self, trigger: Trigger, api: ApiKey) -> (u64, Option<PlannedFault>) {
+        let count = self.counts.entry((trigger, api)).or_default();
         *count += 1;
-        *count
-    }
-
-    /// Counts a fetch that returns records to a member. Returns its number, and its revocation if it has one.
-    pub(super) fn count_delivery(&mut self) -> (u64, Option<RevokeTime>) {
-        self.deliveries += 1;
-        let index = self
-            .plan
-            .iter()
-            .position(|planned| planned.request == self.deliveries && matches!(planned.fault, ChaosFault::Revoke(_)));
-        match index.map(|index| self.plan.remove(index).fault) {
-            Some(ChaosFault::Revoke(time)) => (self.deliveries, Some(time)),
-            _ => (self.deliveries, None),
-        }
-    }
-
-    /// Counts a fetch that returns records to an application. Returns its number, and its fault, which stays in the plan.
-    pub(super) fn count_read(&mut self, api: ApiKey) -> (u64, Option<PlannedFault>) {
-        let count = self.reads.entry(api).or_default();
-        *count += 1;
-        let mut faults = self.plan.iter().filter(|planned| matches!(planned.fault, ChaosFault::AtRead(_)));
+        let mut faults = self.plan.iter().filter(|planned| planned.fault.row().trigger == trigger);
         (*count, faults.find(|planned| planned.is_at(api, *count)).copied())
+    }
+
+    /// Removes a fault from the plan.
+    pub(super) fn take(&mut self, planned: PlannedFault) {
+        self.plan.retain(|other| *other != planned);
+    }
+
+    /// Ends the outages, which belong to a test.
+    pub(super) fn end_outages(&mut self) {
+        self.outage_end = None;
+        self.coordinator_outage = None;
     }
 
     /// Returns how a request fails because of an outage that began earlier.
@@ -152,26 +135,21 @@ impl Run {
             return self.outage_end.filter(|end| now < *end).and_then(|_| catalog::outage(request));
         }
         let (first, _) = self.coordinator_outage.as_ref().filter(|(_, end)| now < *end)?;
-        deployment::coordinator_outage(first, request)
+        catalog::coordinator_outage(first, request)
     }
 
-    /// Returns the fault for the request with this number, if it has one.
-    pub(super) fn take_fault(&mut self, request: &Request, context: &Context, number: u64) -> Option<Action> {
-        let (now, version) = (self.elapsed(), context.version);
-        if let Some(schedule) = &mut self.schedule {
-            let fault = schedule.fault(request, version, number, now)?;
-            return catalog::action(fault, request, version);
-        }
+    /// Returns the fault that a seed gives the request with this number.
+    pub(super) fn draw(&mut self, request: &Request, sender: &Sender<'_>, number: u64) -> Option<PlannedFault> {
+        let now = self.elapsed();
+        let fault = self.schedule.as_mut()?.fault(request, sender, number, now)?;
+        Some(PlannedFault { api: request.api(), request: number, fault })
+    }
 
-        let index = self.plan.iter().position(|planned| {
-            planned.is_at(request.api(), number)
-                && !matches!(planned.fault, ChaosFault::Revoke(_) | ChaosFault::AtRead(_))
-        })?;
-        let fault = self.plan.get(index)?.fault;
-        let action = catalog::action(fault, request, version)
-            .or_else(|| deployment::action(fault, request, context, self.may_refuse))?;
-        self.plan.remove(index);
-        match fault {
+    /// Begins a fault. Returns `None` if it does not apply to the request.
+    pub(super) fn begin(&mut self, planned: PlannedFault, request: &Request, sender: &Sender<'_>) -> Option<Action> {
+        let action = catalog::action(planned.fault, request, sender)?;
+        self.take(planned);
+        match planned.fault {
             ChaosFault::Outage(length) => self.outage_end = Some(Instant::now() + length),
             ChaosFault::CoordinatorOutage(length) => {
                 self.coordinator_outage = Some((request.clone(), Instant::now() + length));

@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use streamkeeper_base::types::Rng;
+use streamkeeper_protocol::apis::Traffic;
 use streamkeeper_protocol::{ApiKey, Request};
 
-use super::catalog;
+use super::catalog::{self, Sender};
 use super::options::{Chaos, ChaosKind};
-use super::plan::ChaosFault;
 use super::retries::RetryBudget;
+use super::table::ChaosFault;
 
 /// The period in which a [`RateLimit`] allows its steady number of faults.
 const PERIOD: Duration = Duration::from_mins(1);
@@ -57,7 +58,13 @@ impl Schedule {
     }
 
     /// Returns the fault for the request with this number, if it has one. `now` is the time since chaos started.
-    pub(super) fn fault(&mut self, request: &Request, version: i16, number: u64, now: Duration) -> Option<ChaosFault> {
+    pub(super) fn fault(
+        &mut self,
+        request: &Request,
+        sender: &Sender<'_>,
+        number: u64,
+        now: Duration,
+    ) -> Option<ChaosFault> {
         let api = request.api();
 
         // Hash the seed first, so that consecutive seeds do not give shifted copies of one schedule.
@@ -68,11 +75,11 @@ impl Schedule {
         for &kind in ChaosKind::ALL.iter().rev() {
             let roll = rng.next_u64() % 1_000;
             let choice = rng.next_u64();
-            let chance = self.options.intensity.scale(catalog::chance_per_mille(kind, api));
+            let chance = self.options.intensity.scale(chance_per_mille(kind, api));
             if roll >= u64::from(chance) || !self.options.kinds.contains(&kind) {
                 continue;
             }
-            let Some(fault) = pick(&catalog::faults(kind, request, version), choice) else { continue };
+            let Some(fault) = pick(&catalog::seeded_faults(kind, request, sender), choice) else { continue };
             if self.retries.allows(kind, api, number, now) && self.take_token(kind, api, now) {
                 self.retries.spend(kind, api, number, now);
                 return Some(fault);
@@ -97,6 +104,22 @@ impl Schedule {
         }
         has_token
     }
+}
+
+/// The chance that a request is scheduled for a kind of fault at medium intensity.
+fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
+    let chance = match kind {
+        ChaosKind::Error => 120,
+        ChaosKind::Delay | ChaosKind::Abort => 60,
+        ChaosKind::LostResponse | ChaosKind::Fence => 80,
+        ChaosKind::Disconnect => 20,
+        ChaosKind::Crash => 12,
+        _ => 0,
+    };
+    // Periodic requests get fewer faults. Even idle clients send them, so at the full chance they would use up the rate
+    // limits before a test's writes arrive.
+    let is_periodic = api.traffic().is_some_and(Traffic::is_periodic);
+    if is_periodic { chance / 4 } else { chance }
 }
 
 /// Selects one of the faults by a random `choice`. Returns `None` if there are none.

@@ -16,6 +16,7 @@ mod request;
 mod retries;
 mod scan;
 mod sends;
+mod tallies;
 mod transactions;
 mod units;
 
@@ -35,11 +36,12 @@ pub(super) use request::Partitions;
 pub(crate) use request::{ObservedConnection, ObservedRequest};
 use sends::Sends;
 use streamkeeper_base::types::printable::quoted;
-use streamkeeper_base::types::{GroupId, Offset, TopicId, TopicPartition};
+use streamkeeper_base::types::{GroupId, Offset, TopicId, TopicName, TopicPartition};
 use streamkeeper_protocol::batch::BatchHeader;
 use streamkeeper_protocol::messages::DeleteTopicsRequest;
 use streamkeeper_protocol::{ApiKey, Request, topic_id};
 use streamkeeper_runtime::Handle;
+use tallies::Tallies;
 use transactions::{Producer, Transactions};
 use units::Tick;
 
@@ -69,6 +71,8 @@ struct History {
     transactions: Transactions,
     /// Has only topics with findings, so the limits of the notes bound it.
     deleted: BTreeMap<TopicId, DeletedTopic>,
+    /// Filled only for `streamkeeper chaos`.
+    tallies: Tallies,
 }
 
 impl History {
@@ -175,15 +179,8 @@ impl Observer {
 
     /// Checks the topics while their logs still exist. Tests often delete their topics before they end.
     pub(super) fn check_before_deletion(&self, handle: &Handle, request: &DeleteTopicsRequest) {
-        let image = handle.image();
-        let names = request.topics.iter().filter_map(|topic| topic.name.as_ref()).chain(&request.topic_names);
-        let by_name = names.filter_map(|name| image.topic(name));
-        let by_id = request.topics.iter().filter_map(|topic| image.topic_by_id(topic_id(topic.topic_id)));
-        let mut topics = BTreeMap::new();
-        topics.extend(by_name.chain(by_id).map(|topic| (topic.id, topic.name.clone())));
-
         let notes = self.history.lock().notes();
-        for (id, name) in topics {
+        for (id, name) in topics_to_delete(handle, request) {
             let findings = Findings::of(&notes, handle, &BTreeSet::from([id]), None);
             let deleted = &mut self.history.lock().deleted;
             if findings.is_empty() {
@@ -209,4 +206,15 @@ impl Observer {
     fn tick(&self) -> Tick {
         Tick(self.last_tick.fetch_add(1, Ordering::Relaxed) + 1)
     }
+}
+
+fn topics_to_delete(handle: &Handle, request: &DeleteTopicsRequest) -> BTreeMap<TopicId, TopicName> {
+    let image = handle.image();
+    let names = request.topics.iter().filter_map(|topic| topic.name.as_ref()).chain(&request.topic_names);
+    let by_name = names.filter_map(|name| image.topic(name));
+    let by_id = request.topics.iter().filter_map(|topic| image.topic_by_id(topic_id(topic.topic_id)));
+    let mut topics = BTreeMap::new();
+    topics.extend(by_name.chain(by_id).map(|topic| (topic.id, topic.name.clone())));
+
+    topics
 }

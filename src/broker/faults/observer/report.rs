@@ -77,7 +77,11 @@ impl Observer {
         }
         let mut lines = fault_lines(&faults, &consequences, &found.unclear);
         lines.extend(limits.into_iter().map(str::to_owned));
-        Observation { text: lines.iter().map(|line| printable(line) + "\n").collect(), consequences: kinds }
+        Observation {
+            text: lines.iter().map(|line| printable(line) + "\n").collect(),
+            consequences: kinds,
+            ..Observation::default()
+        }
     }
 
     fn snapshot(&self) -> Snapshot {

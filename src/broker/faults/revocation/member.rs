@@ -21,7 +21,7 @@ const PLAIN_ASSIGNORS: &[&str] = &["range", "roundrobin", "sticky", "cooperative
 
 /// When a member loses its partitions, relative to the records of a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RevokeTime {
+pub(crate) enum RevokeTime {
     BeforeFetch,
     AfterFetch,
 }

@@ -23,6 +23,7 @@ pub(in crate::http) const ID: Parameter<u64> =
 #[serde(deny_unknown_fields)]
 struct OpenBody {
     name: String,
+    supervisor_pid: Option<u32>,
     #[serde(default)]
     restart_on_failure: bool,
 }
@@ -35,9 +36,10 @@ struct EventsBody {
 }
 
 pub(in crate::http) async fn open(call: &Call<'_>) -> HttpResult {
-    let OpenBody { name, restart_on_failure } = call.body.parse()?;
+    let OpenBody { name, supervisor_pid, restart_on_failure } = call.body.parse()?;
     let control = enabled(call.context)?;
-    let (id, bootstrap) = control.faults.applications.open(&name, restart_on_failure).await.map_err(conflict)?;
+    let (id, bootstrap) =
+        control.faults.applications.open(&name, supervisor_pid, restart_on_failure).await.map_err(conflict)?;
     control.faults.chaos.log_application();
     Ok(ok(&json!({ "id": id, "bootstrap": bootstrap, "replaces": control.bootstrap })))
 }

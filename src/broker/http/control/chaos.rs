@@ -5,7 +5,7 @@ use serde_json::json;
 use streamkeeper_base::types::printable::abbreviated;
 
 use super::enabled;
-use crate::faults::chaos::exploration::{Language, TestError, TestOutcome};
+use crate::faults::chaos::exploration::{Language, TestError, TestOutcome, TestResult};
 use crate::faults::chaos::plan::parse_plan;
 use crate::faults::chaos::{Chaos, ChaosIntensity, ChaosKind};
 use crate::http::body::NoFields;
@@ -46,6 +46,8 @@ struct EndBody {
     outcome: TestOutcome,
     failure: Option<String>,
     check: Option<String>,
+    #[serde(default)]
+    skipped_subtests: u32,
 }
 
 pub(in crate::http) fn report(call: &Call<'_>) -> HttpResult {
@@ -97,20 +99,25 @@ pub(in crate::http) fn begin_test(call: &Call<'_>) -> HttpResult {
     }
     let name = abbreviated(&name, NAME_BYTES_MAX).into_owned();
     let faults = &enabled(call.context)?.faults;
-    let id = faults.begin_test(name, language);
+    let running = call.running().ok();
+    let id = faults.begin_test(name, language, running.as_ref().map(|running| &running.handle));
     Ok(ok(&json!({ "id": id, "explored": faults.chaos.is_exploring() })))
 }
 
 pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
     let id = call.get(&TEST_ID)?;
-    let EndBody { outcome, failure, check } = call.body.parse()?;
+    let EndBody { outcome, failure, check, skipped_subtests } = call.body.parse()?;
     let error = TestError {
         message: failure.map(|text| abbreviated(&text, FAILURE_BYTES_MAX).into_owned()),
         check: check.map(|text| abbreviated(&text, FAILURE_BYTES_MAX).into_owned()),
     };
     let faults = &enabled(call.context)?.faults;
     let running = call.running().ok();
-    if !faults.end_test(id, outcome, error, running.as_ref().map(|running| &running.handle)) {
+    if !faults.end_test(
+        id,
+        TestResult { outcome, error, skipped_subtests },
+        running.as_ref().map(|running| &running.handle),
+    ) {
         return Err(HttpError::not_found(format!("test {id} does not exist")));
     }
     faults.settle().await;

@@ -48,8 +48,8 @@ struct FaultRequest {
     #[serde(default)]
     disconnect: bool,
     /// Process the request, but close the connection before the response is sent.
-    #[serde(default, alias = "lost_response")]
-    lost_answer: bool,
+    #[serde(default, alias = "lost_answer")]
+    lost_response: bool,
 }
 
 /// The response that lists all active faults.
@@ -186,9 +186,9 @@ impl FaultRequest {
     /// determines the error.
     fn effect(&self) -> Result<Option<FaultEffect>, HttpError> {
         let effect_count =
-            usize::from(self.error.is_some()) + usize::from(self.disconnect) + usize::from(self.lost_answer);
+            usize::from(self.error.is_some()) + usize::from(self.disconnect) + usize::from(self.lost_response);
         if effect_count > 1 {
-            return Err(HttpError::bad_request("error, disconnect and lost_answer are mutually exclusive"));
+            return Err(HttpError::bad_request("error, disconnect and lost_response are mutually exclusive"));
         }
 
         if let Some(name) = &self.error {
@@ -197,7 +197,7 @@ impl FaultRequest {
             Ok(Some(FaultEffect::Error(code)))
         } else if self.disconnect {
             Ok(Some(FaultEffect::Disconnect))
-        } else if self.lost_answer {
+        } else if self.lost_response {
             Ok(Some(FaultEffect::LostResponse))
         } else {
             Ok(None)
@@ -213,7 +213,7 @@ impl FaultRequest {
         let delay = bounded_duration("delay_ms", self.delay_ms, DELAY_MAX)?;
         let effect = self.effect()?;
         if effect.is_none() && delay.is_zero() && self.coordinator.is_none() {
-            return Err(HttpError::bad_request("a fault needs one of error, delay_ms, disconnect or lost_answer"));
+            return Err(HttpError::bad_request("a fault needs one of error, delay_ms, disconnect or lost_response"));
         }
         let times = self.times.unwrap_or(1);
         if times == 0 {

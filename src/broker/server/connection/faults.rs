@@ -8,8 +8,7 @@ use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Connection, Starting};
-use crate::faults::applications::Caller;
-use crate::faults::{self, Handling, Hit, InjectedFault, chaos};
+use crate::faults::{self, Handling, Hit, InjectedFault, Software};
 use crate::server::close_reason::CloseReason;
 use crate::server::context::Context;
 use crate::server::handlers::{fetch, metadata};
@@ -18,7 +17,7 @@ use crate::server::handlers::{fetch, metadata};
 #[derive(Default)]
 pub(super) struct UnderTest {
     life: Arc<()>,
-    tolerates_refusal: bool,
+    software: Software,
 }
 
 impl faults::Handlers for Context {
@@ -39,7 +38,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     ) -> Result<Work, WireError> {
         let api = request.api;
         if api == ApiKey::ApiVersions {
-            self.under_test.tolerates_refusal = chaos::tolerates_refusal(&decode()?);
+            self.under_test.software = Software::of(&decode()?);
         }
         let context = self.fault_context();
         if let Some(connection) = &self.observed {
@@ -47,7 +46,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
 
         let faults = &self.context.shared.faults;
-        let hit = if self.context.caller.as_ref().is_some_and(Caller::is_frozen) {
+        let hit = if self.context.caller.as_ref().is_some_and(|caller| caller.is_withheld(api)) {
             Some(Hit { id: None, injected: Some(InjectedFault::unanswered(Handling::Discard, None)) })
         } else if faults.has_any(api) {
             let decoded = decode()?;
@@ -73,11 +72,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             frame_bytes: context.frame_bytes,
             client_id: Arc::clone(&context.client_id),
             client_host: Arc::clone(&context.client_host),
+            client_port: context.client_port,
             client_hash: context.client_hash(),
             port: context.endpoint.port,
             connection: Arc::clone(&self.under_test.life),
             caller: context.caller.clone(),
-            tolerates_refusal: self.under_test.tolerates_refusal,
+            software: self.under_test.software,
         }
     }
 

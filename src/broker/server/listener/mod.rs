@@ -255,7 +255,8 @@ async fn serve_connection(
     let _ = client.stream.set_nodelay(true);
     let gauge = ConnectionGauge::new(Arc::clone(&shared), Arc::clone(&security));
 
-    let mut context = Context { caller, ..Context::new(Arc::clone(&shared), endpoint, host(ip), stop) };
+    let client_port = client.stream.peer_addr().map_or(0, |address| address.port());
+    let mut context = Context { client_port, caller, ..Context::new(Arc::clone(&shared), endpoint, host(ip), stop) };
     let authenticating = shared.auth.offload.run(async move {
         let result = authentication::authenticate(client, &security, &mut context).await;
         (result, context)

@@ -6,10 +6,10 @@ use std::{fs, io};
 use serde_json::{Value, json};
 use streamkeeper_base::types::printable::{printable_json, printable_lines};
 
-use super::{Report, TestReport, verdict_name};
-use crate::explorer::acceptance::accepting_line;
+use super::{Report, TestReport, exit_code_of, verdict_name};
+use crate::explorer::acceptance::accepting_lines;
 use crate::explorer::error::ChaosError;
-use crate::explorer::finding::{Failure, Finding, Standing};
+use crate::explorer::finding::{Failure, Finding};
 use crate::explorer::search::Verdict;
 
 const JUNIT_FILE: &str = "junit.xml";
@@ -66,7 +66,7 @@ impl<'a> Report<'a> {
     fn failures(&self) -> Vec<&'a Failure> {
         let mut failures = Vec::new();
         for TestReport { search, .. } in &self.tests {
-            let findings = search.findings.iter().filter(|finding| finding.standing != Standing::Accepted);
+            let findings = search.findings.iter().filter(|finding| finding.is_problem());
             failures.extend(search.instability.iter().chain(findings.map(|finding| &finding.failure)));
         }
         failures
@@ -95,11 +95,9 @@ impl<'a> Report<'a> {
         json!({
             "name": name,
             "verdict": verdict_name(verdict),
-            "single_faults": coverage.single_count,
-            "single_faults_injected": coverage.injected.values().sum::<usize>(),
+            "single_faults": coverage.fault_count,
+            "single_faults_injected": coverage.injected.len(),
             "unreached_faults": coverage.unreached,
-            "seeds": coverage.seed_count,
-            "seeds_tried": coverage.seeds_tried,
             "findings": search.findings.iter().map(|finding| self.finding_json(finding)).collect::<Value>(),
             "failure_without_faults": instability.map(|it| json!({ "output": it.quote, "log": self.log_of(it) })),
         })
@@ -110,8 +108,8 @@ impl<'a> Report<'a> {
         json!({
             "status": finding.standing,
             "cause": failure.cause,
-            "replays": finding.fault_lists().map(|faults| self.replay(faults)).collect::<Value>(),
-            "accept": (!failure.injected.is_empty()).then(|| accepting_line(&failure.cause)),
+            "replays": finding.cases().map(|(fault, _)| self.replay(fault)).collect::<Value>(),
+            "accept": failure.injected.is_some().then(|| accepting_lines(finding).join("\n")),
             "observed": failure.observed,
             "output": failure.quote,
             "log": self.log_of(failure),
@@ -121,8 +119,7 @@ impl<'a> Report<'a> {
     fn junit(&self) -> String {
         let mut cases = Vec::new();
         for test in &self.tests {
-            let element = match (self.exit_code_of(test.verdict), test.verdict) {
-                (0, Verdict::Incomplete) => Some("skipped"),
+            let element = match (exit_code_of(test.verdict), test.verdict) {
                 (0, _) => None,
                 (_, Verdict::Broken) => Some("failure"),
                 _ => Some("error"),

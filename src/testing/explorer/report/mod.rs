@@ -8,14 +8,14 @@ use std::path::PathBuf;
 
 pub use files::ReportDirectory;
 
-use streamkeeper_base::types::printable::pluralize;
+use streamkeeper_base::types::printable::{pluralize, quoted};
 use streamkeeper_broker::faults::chaos::ChaosKind;
 use streamkeeper_broker::faults::chaos::exploration::WHOLE_COMMAND;
-use streamkeeper_broker::faults::chaos::plan::{ChaosFault, PlannedFault, Replay};
+use streamkeeper_broker::faults::chaos::plan::{PlannedFault, Replay};
 
 use super::acceptance::{Entry, Rule};
 use super::explore::{Explorer, Stop};
-use super::finding::{Failure, Standing};
+use super::finding::{Failure, Finding, Standing};
 use super::run::TestLog;
 use super::search::{Search, Verdict};
 
@@ -26,7 +26,6 @@ const NAMED_MAX: usize = 3;
 
 pub struct Report<'a> {
     explorer: &'a Explorer,
-    requires_complete: bool,
     /// The worst come last, where they stay on the screen.
     tests: Vec<TestReport<'a>>,
     /// The files with the output of failed runs.
@@ -40,26 +39,17 @@ struct TestReport<'a> {
 }
 
 impl<'a> Report<'a> {
-    pub fn new(explorer: &'a Explorer, requires_complete: bool) -> Self {
+    pub fn new(explorer: &'a Explorer) -> Self {
         let tests = explorer.tests.iter();
         let mut tests: Vec<_> =
             tests.filter_map(|(name, search)| Some(TestReport { name, verdict: search.verdict()?, search })).collect();
         tests.sort_by_key(|test| test.verdict);
-        Self { explorer, requires_complete, tests, logs: Vec::new() }
+        Self { explorer, tests, logs: Vec::new() }
     }
 
     pub fn exit_code(&self) -> u8 {
-        let of_worst = self.tests.last().map_or(NO_VERDICT, |test| self.exit_code_of(test.verdict));
+        let of_worst = self.tests.last().map_or(NO_VERDICT, |test| exit_code_of(test.verdict));
         if of_worst == 0 && self.is_interrupted() { NO_VERDICT } else { of_worst }
-    }
-
-    fn exit_code_of(&self, verdict: Verdict) -> u8 {
-        match verdict {
-            Verdict::Incomplete if self.requires_complete || self.is_interrupted() => NO_VERDICT,
-            Verdict::Passed | Verdict::Accepted | Verdict::Partial | Verdict::Incomplete => 0,
-            Verdict::Undecided | Verdict::Flaky | Verdict::Failing => NO_VERDICT,
-            Verdict::Broken => 1,
-        }
     }
 
     fn is_interrupted(&self) -> bool {
@@ -81,8 +71,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    fn replay(&self, faults: Vec<PlannedFault>) -> String {
-        Replay { faults, spared: self.explorer.recording.spared.iter().cloned().collect() }.to_string()
+    fn replay(&self, fault: PlannedFault) -> String {
+        Replay { faults: vec![fault], spared: self.explorer.recording.spared.iter().cloned().collect() }.to_string()
     }
 
     fn log_of(&self, failure: &Failure) -> Option<String> {
@@ -100,8 +90,8 @@ impl<'a> Report<'a> {
         let Explorer { options, recording, tests, .. } = self.explorer;
         let has_tried_all = self.is_complete() && options.scope.shard.count == 1;
         let is_used = |entry: &Entry| {
-            let mut findings = tests.values().flat_map(|search| &search.findings);
-            findings.any(|finding| !entry.covered(&finding.failure.cause).is_empty())
+            let mut cases = tests.values().flat_map(|search| &search.findings).flat_map(Finding::cases);
+            cases.any(|(_, cause)| !entry.covered(cause).is_empty())
         };
         let reason = |entry: &Entry| match &entry.rule {
             Rule::Spare(client) => (!recording.spared.contains(client)).then_some("spared no client"),
@@ -133,8 +123,9 @@ impl<'a> Report<'a> {
         if !preempted.is_empty() {
             lines.push(format!("The requests that a test's own faults hit: {}.", first_of(&preempted)));
         }
-        if recording.other_request_count > 0 {
-            lines.push("The requests before, between and after the tests.".to_owned());
+        for (client, faults) in &recording.exempt {
+            let faults = faults.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            lines.push(format!("The faults that stall KafkaJS, which client {} may be: {faults}.", quoted(client)));
         }
         if *has_overlap {
             lines.push(
@@ -148,7 +139,9 @@ impl<'a> Report<'a> {
             lines.push("Failures that are hidden by those that occur without faults.".to_owned());
         }
         if tests.values().flat_map(|search| &search.findings).any(|finding| finding.standing == Standing::Accepted) {
-            lines.push("What accepted failures hide: later checks, and failures that no fixture reports.".to_owned());
+            lines.push(
+                "What accepted failures hide: later checks, losses outside Kafka, and unreported failures.".to_owned(),
+            );
         }
         if *repeated_runs > 0 {
             let count = pluralize(repeated_runs, "run");
@@ -167,6 +160,7 @@ impl<'a> Report<'a> {
             Stop::Runs => "the limit of --runs was reached",
             Stop::Deadline => "the time ran out during a run, which a fault may have hung. Raise --time",
             Stop::Signal => "the command was stopped",
+            Stop::Finding => "--fail-fast ended the search",
         });
         let mut lines = Vec::from_iter(reason.map(|reason| format!("The remaining faults, because {reason}.")));
         if scope.shard.count > 1 {
@@ -175,28 +169,30 @@ impl<'a> Report<'a> {
         let truncated: BTreeSet<_> = recording.tests.values().flat_map(|log| &log.truncated).collect();
         if !truncated.is_empty() {
             let limits: Vec<String> = truncated.iter().map(|(api, limit)| format!("{limit} {api}")).collect();
-            lines.push(format!("Single faults beyond a test's first requests of these APIs: {}.", limits.join(", ")));
+            lines.push(format!("The faults beyond a test's first requests of these APIs: {}.", limits.join(", ")));
         }
         let omitted_kinds = ChaosKind::explored().into_iter().filter(|kind| !scope.includes(*kind));
         let omitted_kinds: Vec<&str> = omitted_kinds.map(ChaosKind::name).collect();
         if !omitted_kinds.is_empty() {
             lines.push(format!("The kinds that --kinds omits: {}.", omitted_kinds.join(", ")));
         }
-        let has = |log: &TestLog, kind| log.applicable.iter().any(|planned| planned.fault.kind() == kind);
-        if scope.outage.is_none()
-            && recording.tests.values().any(|log| has_outage(&log.applicable) && !has(log, ChaosKind::FinalError))
-        {
-            lines.push("Sends that fail for good. Name final_error in --kinds, or set --outage.".to_owned());
-        }
-        if recording.tests.values().any(|log| log.request_count > 0 && !has(log, ChaosKind::KillApp)) {
+        let has_restarts = |log: &TestLog| log.faults().any(|planned| planned.fault.kind() == ChaosKind::KillApp);
+        if recording.tests.values().any(|log| log.request_count > 0 && !has_restarts(log)) {
             lines.push("Restarts of an application that the fixture does not run as a process.".to_owned());
         }
         if recording.tests.values().any(|log| log.application_count > 0) {
-            lines.push("Restarts at requests that an application does not send to its own address.".to_owned());
-            lines.push("The requests of an application while the test stops it, such as a last commit.".to_owned());
+            lines.push("The last commit of an application that the test is stopping.".to_owned());
         }
-        lines.push("Combinations of faults other than those of the seeds.".to_owned());
+        lines.push("Combinations of faults.".to_owned());
         lines
+    }
+}
+
+const fn exit_code_of(verdict: Verdict) -> u8 {
+    match verdict {
+        Verdict::Passed | Verdict::Accepted | Verdict::Partial => 0,
+        Verdict::Incomplete | Verdict::Undecided | Verdict::Flaky | Verdict::Failing => NO_VERDICT,
+        Verdict::Broken => 1,
     }
 }
 
@@ -211,10 +207,6 @@ const fn verdict_name(verdict: Verdict) -> &'static str {
         Verdict::Failing => "failing",
         Verdict::Broken => "broken",
     }
-}
-
-fn has_outage(faults: &[PlannedFault]) -> bool {
-    faults.iter().any(|planned| matches!(planned.fault, ChaosFault::Outage(_)))
 }
 
 fn first_of(items: &[String]) -> String {

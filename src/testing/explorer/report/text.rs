@@ -1,16 +1,19 @@
 //! The report for the terminal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, pluralize, printable};
+use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, pluralize, printable, quoted};
 use streamkeeper_broker::faults::chaos::exploration::{Language, WHOLE_COMMAND};
-use streamkeeper_broker::faults::chaos::plan::{ChaosFault, PlannedFault, Replay};
+use streamkeeper_broker::faults::chaos::plan::PlannedFault;
+use streamkeeper_broker::faults::chaos::table::ChaosFault;
 
 use super::{Report, TestReport, first_of, verdict_name};
-use crate::explorer::acceptance::accepting_line;
+use crate::explorer::acceptance::accepting_lines;
 use crate::explorer::explore::{Explorer, Repetition};
 use crate::explorer::finding::{Failure, Finding, HANG, Standing};
+use crate::explorer::run::Injected;
 use crate::explorer::search::{Gap, Search, Verdict};
+use crate::explorer::selection::Selecting;
 
 /// A fixture prints this, followed by the reason.
 const REFUSAL_TO_REPEAT: &str = "Streamkeeper: this session cannot be repeated";
@@ -20,15 +23,17 @@ const IDLE_APPLICATION: &str = "An application was never restarted, because it s
     spared or paused. Pass the fixture's bootstrap address unchanged in an argument or a variable.";
 const PREEMPTED: &str =
     "The broker processed requests that got only the test's own faults. To cover them, search without those faults.";
-const LATE_WRITES: &str =
-    "Writes after one of its subtests got no faults. Move them before the subtests, or into a test of their own.";
+const BYPASSED: &str = "Pass the fixture's bootstrap address unchanged in an argument or a variable. If the client belongs \
+    to the test itself, spare it in the file for --accept.";
+const IGNORED_SEND: &str = "If the application has reported the failed send to its caller, accept this failure. If the \
+    client only feeds the test, check its sends, or spare it.";
+const LATE_FAULT: &str =
+    "The fault came after the end of the test, where a replay does not reach. Check a fix with another search.";
 /// How librdkafka and its bindings spell this error.
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
 const HIDDEN_BY_CLUSTER: &str = "A client reported that all brokers are down. If that is why the test failed, a second broker would have hidden it.";
-const RESTARTED: &str = "The broker does not see records that the application drops, so they are no symptom.";
-const REVOKED: &str = "The broker does not see records that the application drops, so they are no symptom. If one of the \
-    test's own timeouts expired, allow three more heartbeat intervals.";
+const REVOKED: &str = "If one of the test's own timeouts expired, allow three more heartbeat intervals.";
 const ONE_TEST: &str =
     r#"If the command resets the broker or announces tests, first send POST /test/v1/tests {"name":"all"}"#;
 
@@ -44,13 +49,16 @@ impl Report<'_> {
         let stale = stale.map(|(entry, reason)| format!("Line {} {reason}: {}", entry.line, entry.text));
         lines.extend(section("Stale entries of --accept, unless other options or tests need them:", stale.collect()));
 
-        let Explorer { runs, started, stop, repetition, recording, .. } = self.explorer;
+        let Explorer { runs, started, stop, repetition, selecting, recording, .. } = self.explorer;
         lines.push(String::new());
         if *repetition == Repetition::Abandoned {
             lines.push(
                 "The tests failed or differed when they were repeated in one process, so later runs started their own."
                     .to_owned(),
             );
+        }
+        if let Selecting::Abandoned(test) = selecting {
+            lines.push(format!("Each run had all tests, because this fails without the others: {}", self.title(test)));
         }
         lines.extend(recording.output.lines().find(|line| line.contains(REFUSAL_TO_REPEAT)).map(str::to_owned));
         let mut counts = Vec::new();
@@ -60,7 +68,12 @@ impl Report<'_> {
         let seconds = started.elapsed().as_secs();
         let extent = if stop.is_some() { ", with faults left to try" } else { "" };
         lines.push(format!("{} ({}, {seconds} s){extent}", counts.join(", "), pluralize(runs, "run")));
-        lines.iter().map(|line| printable(line.trim_end()) + "\n").collect()
+        joined(&lines)
+    }
+
+    /// A confirmed finding, while the search continues.
+    pub(in crate::explorer) fn announcement(&self, finding: &Finding) -> String {
+        joined(&section(&format!("BROKEN {}", self.title(&finding.failure.test)), self.finding_lines(finding)))
     }
 
     pub(super) fn details(&self, test: &TestReport<'_>) -> Vec<String> {
@@ -82,30 +95,35 @@ impl Report<'_> {
             }
         }
         for finding in &search.findings {
-            if finding.standing == Standing::Accepted {
-                let symptoms = finding.failure.cause.symptoms.iter().cloned().collect::<Vec<_>>().join(" ");
-                lines.push(format!("Accepted: {symptoms} after {}.", fault_lists(finding.fault_lists())));
-                lines.extend(quoted_lines(&finding.failure).take(1));
-            } else {
-                lines.push(String::new());
-                lines.extend(self.finding_lines(finding, search.recording.language));
+            let faults = fault_names(finding.cases().map(|(fault, _)| fault));
+            match finding.standing {
+                Standing::Accepted => {
+                    let symptoms = finding.cases().flat_map(|(_, cause)| cause.symptoms.iter().map(String::as_str));
+                    let symptoms = Vec::from_iter(symptoms.collect::<BTreeSet<_>>()).join(" ");
+                    lines.push(format!("Accepted: {symptoms} after {faults}."));
+                    lines.extend(quoted_lines(&finding.failure).take(1));
+                }
+                Standing::Reported => lines.push(format!("It failed without ignoring the failed send after {faults}.")),
+                Standing::Unconfirmed | Standing::Confirmed => {
+                    lines.push(String::new());
+                    lines.extend(self.finding_lines(finding));
+                }
             }
         }
         lines
     }
 
-    fn finding_lines(&self, finding: &Finding, language: Option<Language>) -> Vec<String> {
-        let Finding { failure, standing, others, first_fault_count, replays, failed_replays, controls } = finding;
-        let count = failure.injected.len();
+    fn finding_lines(&self, finding: &Finding) -> Vec<String> {
+        let Finding { failure, standing, others, replays, failed_replays, controls } = finding;
         let mut lines = Vec::new();
         if *standing == Standing::Unconfirmed {
             lines.push("A run failed, but the failure was not confirmed.".to_owned());
         }
         lines.extend(self.output_lines(failure));
-        if count == 0 {
+        let Some(injected) = &failure.injected else {
             lines.push("In that run, only other tests had faults.".to_owned());
             return lines;
-        }
+        };
 
         let verb = match (failure.cause.symptoms.contains(HANG), *standing == Standing::Confirmed) {
             (true, true) => "hangs",
@@ -113,15 +131,12 @@ impl Report<'_> {
             (false, true) => "fails",
             (false, false) => "failed",
         };
-        let origin =
-            if *first_fault_count > count { format!(", shrunk from {first_fault_count}") } else { String::new() };
-        let faults = pluralize(count, "fault");
         lines.push(if failure.cause.failed_test == failure.test {
-            format!("The test {verb} with {faults}{origin}:")
+            format!("The test {verb} with this fault:")
         } else {
-            format!("With {faults} in this test{origin}, {} {verb}:", self.title(&failure.cause.failed_test))
+            format!("With this fault, {} {verb}:", self.title(&failure.cause.failed_test))
         });
-        lines.extend(failure.injected.iter().map(|injected| format!("  {}: {}", injected.fault, injected.description)));
+        lines.push(format!("  {}: {}", injected.fault, injected.description));
         if !failure.observed.trim().is_empty() {
             lines.push("The broker saw:".to_owned());
             lines.extend(failure.observed.lines().map(|line| format!("  {line}")));
@@ -133,28 +148,54 @@ impl Report<'_> {
             ));
         }
         if !others.is_empty() {
-            lines.push(format!("It failed in the same way with {}.", fault_lists(others.iter().cloned())));
+            lines.push(format!("It failed in the same way with {}.", fault_names(others.iter().map(|(it, _)| *it))));
         }
         if *failed_replays == 0 {
-            lines.push("The faults may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
+            lines.push("The fault may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
             return lines;
         }
-        lines.extend(reproduction(&self.replay(failure.faults()), language));
-        lines.extend((failure.test == WHOLE_COMMAND).then(|| ONE_TEST.to_owned()));
+        lines.extend(self.reproduction(&failure.test, injected));
         if failed_replays < replays {
             lines.push(
                 "The failure also depends on timing or on other tests, so check a fix with several runs.".to_owned(),
             );
         }
-        let caveats: BTreeSet<&str> =
-            failure.faults().iter().filter_map(|planned| caveat(planned.fault, failure)).collect();
-        lines.extend(caveats.into_iter().map(str::to_owned));
+        lines.extend(caveat(injected.fault.fault, failure).map(str::to_owned));
         lines.push(
-            "If this failure is expected, add this line to the file for --accept, with * for any random text:"
-                .to_owned(),
+            "If a failure is expected, add its line to the file for --accept, with * for any random text:".to_owned(),
         );
-        lines.push(format!("  {}", accepting_line(&failure.cause)));
+        lines.extend(accepting_lines(finding).iter().map(|line| format!("  {line}")));
         lines
+    }
+
+    /// A fault's text has no quotes or backslashes, so it needs no escaping in any language.
+    fn reproduction(&self, test: &str, injected: &Injected) -> Vec<String> {
+        if injected.is_late {
+            return vec![LATE_FAULT.to_owned()];
+        }
+        let faults = self.replay(injected.fault);
+        let line = match self.explorer.recording.tests.get(test).and_then(|log| log.language) {
+            Some(Language::Python) => format!("streamkeeper.replay_chaos(\"{faults}\")"),
+            Some(Language::Java) if test == WHOLE_COMMAND => format!("kafka.replayChaos(\"{faults}\");"),
+            Some(Language::Java) => {
+                let advice = "To reproduce it, add this annotation to the test method:";
+                return vec![advice.to_owned(), format!("  @streamkeeper.ReplayChaos(\"{faults}\")")];
+            }
+            Some(Language::Node) => format!("await server.replayChaos('{faults}');"),
+            Some(Language::Go) => format!("kafka.ReplayChaos(t, \"{faults}\")"),
+            Some(Language::Rust) => format!("kafka.replay_chaos(\"{faults}\").await?;"),
+            None => {
+                let advice = "To reproduce it, send this request after the broker has started:";
+                let request = format!("  POST /test/v1/chaos/replay {{\"faults\":\"{faults}\"}}");
+                let one_test = (test == WHOLE_COMMAND).then(|| ONE_TEST.to_owned());
+                return [advice.to_owned(), request].into_iter().chain(one_test).collect();
+            }
+        };
+        let place = match test {
+            WHOLE_COMMAND => "right after the broker has started",
+            _ => "before the test starts its clients or pauses chaos",
+        };
+        vec![format!("To reproduce it, add this line {place}:"), format!("  {line}")]
     }
 
     fn output_lines(&self, failure: &Failure) -> Vec<String> {
@@ -170,12 +211,10 @@ fn caveat(fault: ChaosFault, failure: &Failure) -> Option<&'static str> {
     let mentions = |word: &&str| failure.quote.iter().chain([&failure.observed]).any(|text| text.contains(word));
     match fault {
         ChaosFault::Outage(_) => Some("If one of the test's own timeouts expired, raise it above the outage."),
-        ChaosFault::Revoke(_) => Some(REVOKED),
+        ChaosFault::RevokeBefore | ChaosFault::RevokeAfter => Some(REVOKED),
+        ChaosFault::FinalError => Some(IGNORED_SEND),
         ChaosFault::Crash(_) | ChaosFault::Refuse(_) | ChaosFault::Disconnect | ChaosFault::LostResponse => {
             ALL_BROKERS_DOWN.iter().any(mentions).then_some(HIDDEN_BY_CLUSTER)
-        }
-        ChaosFault::StopApp | ChaosFault::KillApp | ChaosFault::KillAppAfterWrite | ChaosFault::AtRead(_) => {
-            Some(RESTARTED)
         }
         _ => None,
     }
@@ -185,63 +224,42 @@ fn quoted_lines(failure: &Failure) -> impl Iterator<Item = String> {
     failure.quote.iter().map(|line| format!("  | {}", abbreviated(line, MESSAGE_BYTES_MAX)))
 }
 
-fn fault_lists(lists: impl Iterator<Item = Vec<PlannedFault>>) -> String {
-    let texts: Vec<String> = lists.map(|faults| Replay { faults, spared: Vec::new() }.to_string()).collect();
-    first_of(&texts)
+fn fault_names(faults: impl Iterator<Item = PlannedFault>) -> String {
+    first_of(&faults.map(|fault| fault.to_string()).collect::<Vec<_>>())
 }
 
-/// A fault's text has no quotes or backslashes, so it needs no escaping in any language.
-fn reproduction(faults: &str, language: Option<Language>) -> [String; 2] {
-    let line = match language {
-        Some(Language::Python) => format!("streamkeeper.replay_chaos(\"{faults}\")"),
-        Some(Language::Java) => {
-            let advice = "To reproduce it, add this annotation to the test method:";
-            return [advice.to_owned(), format!("  @streamkeeper.ReplayChaos(\"{faults}\")")];
-        }
-        Some(Language::Node) => format!("await server.replayChaos('{faults}');"),
-        Some(Language::Go) => format!("kafka.ReplayChaos(t, \"{faults}\")"),
-        Some(Language::Rust) => format!("kafka.replay_chaos(\"{faults}\").await?;"),
-        None => {
-            let advice = "To reproduce it, send this request after the broker has started:";
-            return [advice.to_owned(), format!("  POST /test/v1/chaos/replay {{\"faults\":\"{faults}\"}}")];
-        }
-    };
-    [
-        "To reproduce it, add this line before the test starts its clients or pauses chaos:".to_owned(),
-        format!("  {line}"),
-    ]
+fn joined(lines: &[String]) -> String {
+    lines.iter().map(|line| printable(line.trim_end()) + "\n").collect()
 }
 
 fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
     let coverage = &search.coverage;
-    let injected: usize = coverage.injected.values().sum();
-    let seed_faults = pluralize(coverage.seed_faults, "fault");
-    let seeds = match coverage.seed_count {
-        0 => String::new(),
-        count => format!(", then {seed_faults} with {} of {}", coverage.seeds_tried, pluralize(count, "seed")),
-    };
     let mut lines = vec![format!(
-        "Injected {injected} of {} at {}{seeds}.",
-        pluralize(coverage.single_count, "single fault"),
+        "Injected {} of {} at {}.",
+        coverage.injected.len(),
+        pluralize(coverage.fault_count, "fault"),
         pluralize(search.recording.request_count, "request"),
     )];
-    if coverage.single_count == 0 && verdict == Verdict::Undecided && search.findings.is_empty() {
+    if coverage.fault_count == 0 && verdict == Verdict::Undecided && search.findings.is_empty() {
         let exception = if search.recording.preempted_count > 0 { " that its own faults did not hit" } else { "" };
         lines.push(format!("None of the selected faults applies to the test's requests{exception}."));
     }
-    if injected > 0 {
-        let by_api: Vec<String> =
-            coverage.injected.iter().map(|(api, count)| format!("{} {count}", api.name())).collect();
-        lines.push(format!("By API: {}.", by_api.join(", ")));
+    let mut by_api = BTreeMap::<_, usize>::new();
+    for fault in &coverage.injected {
+        *by_api.entry(fault.api).or_default() += 1;
+    }
+    if !by_api.is_empty() {
+        let counts: Vec<String> = by_api.iter().map(|(api, count)| format!("{} {count}", api.name())).collect();
+        lines.push(format!("By API: {}.", counts.join(", ")));
     }
     if !coverage.unreached.is_empty() {
-        let faults: Vec<String> = coverage.unreached.iter().map(ToString::to_string).collect();
-        let count = pluralize(faults.len(), "fault");
-        lines.push(format!("For {count}, the request did not recur or had nothing to affect: {}.", first_of(&faults)));
+        let count = pluralize(coverage.unreached.len(), "fault");
+        let names = fault_names(coverage.unreached.iter().copied());
+        lines.push(format!("For {count}, the request did not recur or had nothing to affect: {names}."));
     }
     if search.absences > 0 {
         lines.push(
-            "Later runs gave no result for it: it was skipped or expected to fail, had another name, or another test failed.".to_owned(),
+            "Later runs gave no result for it: it, a subtest or a later test was skipped, expected to fail or renamed, or another test failed.".to_owned(),
         );
     }
     lines.extend(search.gaps().into_iter().map(|gap| match gap {
@@ -251,7 +269,13 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
         Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
         Gap::IdleApplication => IDLE_APPLICATION.to_owned(),
         Gap::Preempted => PREEMPTED.to_owned(),
-        Gap::LateWrites => LATE_WRITES.to_owned(),
+        Gap::Bypassed => {
+            let clients: Vec<String> = search.recording.bypassing.iter().map(|client| quoted(client)).collect();
+            format!(
+                "Client {} got no restarts, because it did not use its application's address. {BYPASSED}",
+                first_of(&clients)
+            )
+        }
         Gap::JointFaults => JOINT_FAULTS.to_owned(),
     }));
     lines

@@ -78,6 +78,11 @@ impl Consumers {
         self.update(commit.partition, |observed, ledger| observed.committed(commit, client, now, ledger));
     }
 
+    /// The offsets that some group has received, and has not committed.
+    pub(super) fn uncommitted(&self, partition: TopicPartition) -> OffsetSet {
+        self.partitions.get(&partition).map(ObservedPartition::uncommitted).unwrap_or_default()
+    }
+
     /// The findings with their offsets, which include those of transaction markers and removed records.
     pub(super) fn findings(&self) -> BTreeMap<ConsumerFinding, OffsetSet> {
         let mut findings = self.ledger.findings.clone();

@@ -238,6 +238,17 @@ impl ObservedPartition {
         }
     }
 
+    pub(super) fn uncommitted(&self) -> OffsetSet {
+        let mut uncommitted = OffsetSet::default();
+        for progress in self.groups.values() {
+            let pending = progress.done_to.unwrap_or_default()..Offset(i64::MAX);
+            for range in progress.deliveries.offsets.values().flat_map(|offsets| offsets.overlap(pending.clone())) {
+                uncommitted.insert(range);
+            }
+        }
+        uncommitted
+    }
+
     /// Removes the offsets that were delivered to a group.
     pub(super) fn remove_delivered(&self, group: &GroupId, offsets: &mut OffsetSet) {
         if let Some(progress) = self.groups.get(group) {

@@ -7,7 +7,7 @@ import java.util.Map;
 /**
  * A fault to inject, such as {@code new Fault("Produce").error("NOT_LEADER_OR_FOLLOWER")}.
  *
- * <p>{@link #error}, {@link #disconnect} and {@link #lostAnswer} are mutually exclusive.
+ * <p>{@link #error}, {@link #disconnect} and {@link #lostResponse} are mutually exclusive.
  */
 public final class Fault {
     final Map<String, Object> fields = new HashMap<>();
@@ -137,9 +137,20 @@ public final class Fault {
      *
      * @return this fault
      */
-    public Fault lostAnswer() {
-        fields.put("lost_answer", true);
+    public Fault lostResponse() {
+        fields.put("lost_response", true);
         return this;
+    }
+
+    /**
+     * Another name for {@link #lostResponse}.
+     *
+     * @return this fault
+     * @deprecated use {@link #lostResponse}
+     */
+    @Deprecated
+    public Fault lostAnswer() {
+        return lostResponse();
     }
 
     /**

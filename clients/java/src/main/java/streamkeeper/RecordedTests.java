@@ -55,8 +55,8 @@ final class RecordedTests implements TestExecutionListener {
         return !hasFailed;
     }
 
-    /** Loads the tests with the context class loader, runs them, and returns whether all have passed. */
-    boolean runAgain(Launcher launcher) {
+    /** Loads the tests with the context class loader, runs the selected ones, and returns whether they passed. */
+    boolean runAgain(Launcher launcher, SelectedTests selection) {
         long failures = 0;
         for (var recorded : plans.entrySet()) {
             var request = LauncherDiscoveryRequestBuilder.request().parentConfigurationParameters(recorded.getValue());
@@ -66,7 +66,7 @@ final class RecordedTests implements TestExecutionListener {
                 throw new IllegalStateException("JUnit found other tests than in the first round, or reordered them");
             }
             var listener = new SummaryGeneratingListener();
-            launcher.execute(plan, listener);
+            launcher.execute(request.filters(selection).build(), listener);
             listener.getSummary().printFailuresTo(new PrintWriter(System.err), Integer.MAX_VALUE);
             failures += listener.getSummary().getTotalFailureCount();
         }

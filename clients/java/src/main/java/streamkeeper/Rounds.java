@@ -15,7 +15,7 @@ import org.junit.platform.launcher.LauncherSession;
 import org.junit.platform.launcher.core.LauncherFactory;
 
 /**
- * Repeats the tests of a launcher session. A round is one execution of all tests, and the build's own is round 1.
+ * Repeats the tests of a launcher session. A round is one execution of the tests, and the build's own is round 1.
  *
  * <p>The protocol consists of empty files in the chaos directory. {@code runner-ID} offers repetition, and {@code
  * streamkeeper chaos} requests it with {@code repeat}. Round N ends with {@code passed-N} or {@code failed-N}. Then
@@ -80,7 +80,7 @@ final class Rounds {
             Thread.currentThread().setContextClassLoader(loader);
             try (LauncherSession session = LauncherFactory.openSession()) {
                 session.getLauncher().registerTestExecutionListeners(new OtherFailures(directory));
-                return tests.runAgain(session.getLauncher());
+                return tests.runAgain(session.getLauncher(), new SelectedTests(directory));
             } finally {
                 state.reset();
             }

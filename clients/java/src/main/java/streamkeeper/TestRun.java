@@ -9,6 +9,7 @@ import java.util.Collections;
 import java.util.Map;
 import java.util.Set;
 import java.util.WeakHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 
 /**
@@ -19,6 +20,8 @@ import java.util.concurrent.locks.Lock;
  * each test, and call {@link #end} on the same thread afterwards.
  */
 public final class TestRun {
+    static final AtomicInteger SKIPPED_DYNAMIC_TESTS = new AtomicInteger();
+
     /** What JUnit 5, JUnit 4 and TestNG throw to skip a test. */
     private static final Set<String> SKIPS = Set.of(
             "org.opentest4j.TestAbortedException",
@@ -30,6 +33,7 @@ public final class TestRun {
 
     private final Streamkeeper kafka;
     private final TestCase test;
+    private final int earlierSkips = SKIPPED_DYNAMIC_TESTS.get();
     private Lock heldLock;
     /** The broker's id for this run, or null if the broker does not track it. */
     private Long id;
@@ -156,8 +160,11 @@ public final class TestRun {
 
     private Map<String, Object> result(Throwable thrown) {
         String outcome = outcome(thrown);
-        if (!isExplored || !outcome.equals("failed")) {
+        if (!isExplored) {
             return Map.of("outcome", outcome);
+        }
+        if (!outcome.equals("failed")) {
+            return Map.of("outcome", outcome, "skipped_subtests", SKIPPED_DYNAMIC_TESTS.get() - earlierSkips);
         }
         Failure failure = new Failure(test, thrown);
         return Map.of("outcome", outcome, "failure", failure.text(), "check", failure.check());

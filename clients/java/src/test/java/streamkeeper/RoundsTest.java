@@ -202,6 +202,43 @@ class RoundsTest {
     }
 
     @Test
+    void aNewProcessRunsOnlyTheSelectedMethods() throws Exception {
+        select("only", Named.class.getName() + "#first[2]");
+        start(Named.class);
+        finish();
+        assertEquals(List.of("> first"), events());
+    }
+
+    @Test
+    void eachLaterRoundHasItsOwnSelection() throws Exception {
+        create("repeat");
+        select("only", Named.class.getName() + "#first");
+        start(Named.class);
+        assertTrue(passes(1), this::output);
+        assertEquals(2, events().size());
+        select("except", Named.class.getName() + "#first");
+        assertTrue(passes(2), this::output);
+        assertEquals(List.of("> second"), events().subList(2, events().size()));
+        finish();
+    }
+
+    static class Named {
+        @Test
+        void first() {
+            System.out.println("> first");
+        }
+
+        @Test
+        void second() {
+            System.out.println("> second");
+        }
+    }
+
+    private void select(String... lines) throws IOException {
+        Files.write(directory.resolve("selection"), List.of(lines));
+    }
+
+    @Test
     void repetitionIsOnlyOfferedUntilItIsRequested() throws Exception {
         start(Empty.class);
         finish();

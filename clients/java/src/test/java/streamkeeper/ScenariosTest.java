@@ -136,7 +136,7 @@ class ScenariosTest {
     @Test
     void producerRetriesAfterInjectedFaults() throws Exception {
         kafka.fault(new Fault("Produce").times(2).error("NOT_LEADER_OR_FOLLOWER"));
-        kafka.fault(new Fault("Produce").lostAnswer().delay(Duration.ofMillis(10)));
+        kafka.fault(new Fault("Produce").lostResponse().delay(Duration.ofMillis(10)));
         produce("once");
         assertEquals(0, kafka.faultsLeft());
         assertEquals(1, endOffset());
