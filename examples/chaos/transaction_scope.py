@@ -6,7 +6,7 @@ and is written again.
 
 from confluent_kafka import Consumer
 
-from common import new_producer, options, poll, position_after, stopping, supervise
+from common import new_producer, options, poll, position_after, send, stopping, supervise
 
 
 def copy(consumer: Consumer) -> None:
@@ -18,8 +18,7 @@ def copy(consumer: Consumer) -> None:
         if (message := poll(consumer)) is None:
             continue
         producer.begin_transaction()
-        output.produce("output", message.value())
-        output.flush()
+        send(output, message.value())
         producer.send_offsets_to_transaction([position_after(message)], consumer.consumer_group_metadata())
         producer.commit_transaction()
 

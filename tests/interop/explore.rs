@@ -117,7 +117,7 @@ macro_rules! bugs {
 }
 
 bugs! {
-    test_auto_commit: "Resumed after",
+    test_auto_commit: "Produce#1:final_error",
     test_buffered_output: "Resumed after",
     test_commit_order: "OffsetCommit#1:kill_app_after_write",
     test_deduplication: "Delivered twice",
