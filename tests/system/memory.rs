@@ -301,13 +301,13 @@ fn registry_rejects_what_would_exceed_the_memory_limit() {
         clients.into_iter().map(|client| client.join().expect("the broker responds")).collect::<Vec<_>>()
     });
     codes.sort_unstable();
-    // The registry's share of the limit holds four of these schemas.
-    assert_eq!(codes, [vec![0; 4], vec![42209; 56]].concat());
+    // The registry's share of the limit holds two of these schemas.
+    assert_eq!(codes, [vec![0; 2], vec![42209; 58]].concat());
     server.kill();
 
     let server = start_limited(&launcher);
     let (_, subjects) = http::get(server.schema_registry(), "/subjects").expect("the broker is up");
-    assert_eq!(subjects.split(',').count(), 4);
+    assert_eq!(subjects.split(',').count(), 2);
 }
 
 /// The KV store keeps deleted and rewritten pages in memory for a while, so this takes more than a full registry does.

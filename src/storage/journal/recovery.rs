@@ -382,7 +382,9 @@ fn scan_file(file: &JournalFile, mut on_header: impl FnMut(u64, Header)) -> Resu
         let window_end = window_start + window.len() as u64;
         if position >= window_end {
             let remaining = usize::try_from(len - position).unwrap_or(usize::MAX);
-            window = file.read(position, remaining.min(WINDOW_BYTES))?;
+            // After a frame that has reached beyond the window, the next one is likely to be large too.
+            let wanted = if position > window_end { BLOCK_BYTES } else { WINDOW_BYTES };
+            window = file.read(position, remaining.min(wanted))?;
             window_start = position;
         }
         let offset = usize::try_from(position - window_start).expect("the position is in the window");
