@@ -34,7 +34,10 @@ impl<'a> OwnerKeeper<'a> {
     pub fn after_write(self) {
         let mut names = self.new_entries();
         names.extend(WRITTEN.map(OsString::from));
-        self.transfer(&names, &self.dir.join(FORMAT));
+        // A repair may have replaced `FORMAT`.
+        let format = self.dir.join(FORMAT);
+        let model = if owner_other_than_root(&format).is_some() { format } else { self.dir.join("journal") };
+        self.transfer(&names, &model);
     }
 
     /// Transfers the restored files to the owner of the directory.
