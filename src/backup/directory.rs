@@ -240,7 +240,7 @@ impl BackupDir {
     /// Syncs the directories above these relative paths, up to the backup directory.
     pub(super) fn sync_parents<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> Result<(), BackupError> {
         let dirs: BTreeSet<&Path> = names.into_iter().flat_map(|name| Path::new(name).ancestors().skip(1)).collect();
-        sync_all(&*self.disk, &Vec::from_iter(dirs.into_iter().rev()), |dir| {
+        sync_all(&*self.disk, &dirs.into_iter().rev().collect::<Vec<_>>(), |dir| {
             let path: PathBuf = self.path.components().chain(dir.components()).collect();
             self.disk.sync_dir(&path).map_err(BackupError::io("sync", &path))
         })

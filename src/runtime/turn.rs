@@ -37,7 +37,8 @@ impl RequestKind {
     fn indexes(self) -> [usize; 2] {
         let similar = (self.api as u64) << 8 | u64::from(usize::BITS - self.elements.leading_zeros());
         [similar, similar | (self.connection.0 + 1) << 24]
-            .map(|key| (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - MEASUREMENTS.ilog2())) as usize)
+            .map(|key| key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - MEASUREMENTS.ilog2()))
+            .map(|index| usize::try_from(index).unwrap_or(0))
     }
 
     /// Heartbeats and listings must go on while the disk stalls.

@@ -101,7 +101,7 @@ impl<'a> Plan<'a> {
                 "only their names suggest that these topics have the state of group {id}: {}. If they do, delete them, \
                  and run the command again to restore them with the offsets. Otherwise, restore the offsets in one \
                  topic at a time, with --topic and --give-up",
-                Vec::from_iter(live.iter().map(String::as_str)).join(", ")
+                live.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
             )));
         }
         self.deletions.extend(live.iter().cloned());
@@ -212,7 +212,7 @@ impl<'a> Plan<'a> {
         for topic in self.unfinished_topics() {
             topic.check(admin, &broker, options).await?;
         }
-        topic::check_together(admin, &broker, self.backup, &Vec::from_iter(self.topics.values()), options).await
+        topic::check_together(admin, &broker, self.backup, &self.topics.values().collect::<Vec<_>>(), options).await
     }
 
     async fn write(&self, admin: &mut Admin, schemas: &mut SchemaPlan<'_>) -> Result<(), BackupError> {
@@ -225,7 +225,7 @@ impl<'a> Plan<'a> {
         }
         schemas.write().await?;
         if !self.deletions.is_empty() {
-            all(admin.delete_topics(&Vec::from_iter(self.deletions.iter().map(String::as_str))).await?)?;
+            all(admin.delete_topics(&self.deletions.iter().map(String::as_str).collect::<Vec<_>>()).await?)?;
         }
         for (name, topic) in self.topics.iter().filter(|(_, plan)| !plan.is_finished()) {
             if topic.write(admin).await?.is_none() {

@@ -166,7 +166,9 @@ impl<'a> TopicPlan<'a> {
         let name = &*topic.name;
         let mut groups = offsets::plan_in_topic(admin, (backup, topic, &self.survey), options).await?;
         if self.replaces {
-            groups.iter_mut().for_each(|group| group.forget_topic(name));
+            for group in &mut *groups {
+                group.forget_topic(name);
+            }
         }
         let live = admin.list_topics().await?;
         for (id, group) in &backup.contents.groups {

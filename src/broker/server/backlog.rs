@@ -63,7 +63,9 @@ impl Backlog {
         }
         if let Some(id) = self.overflow_id {
             let chunks = OVERFLOW.lock().queues.get(&id).ok_or_else(evicted)?.chunks.clone();
-            chunks.iter().for_each(|chunk| target.extend_from_slice(chunk));
+            for chunk in chunks {
+                target.extend_from_slice(&chunk);
+            }
         }
         Ok(())
     }

@@ -78,6 +78,7 @@ impl Metrics {
     /// Registers the storage and memory metrics in `storage_registry`, and the others in `registry`. Only `registry` is
     /// exported. A broker passes the same registry twice, and a gateway passes a separate `storage_registry` to hide
     /// those metrics.
+    #[allow(clippy::too_many_lines, reason = "a list of metrics")]
     fn register(registry: Registry, storage_registry: &Registry) -> Result<Self, prometheus::Error> {
         register_build_info(&registry)?;
         Ok(Self {

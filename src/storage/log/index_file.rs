@@ -13,6 +13,8 @@ use crate::disk::{Disk, DiskFile, OpenMode};
 /// The most entries that a lookup reads, which is 4 KiB.
 const PAGE_ENTRIES: usize = 256;
 
+type Header = [u8; INDEX_HEADER_BYTES];
+
 /// What a lookup needs to find one page of an index file, and to verify it.
 #[derive(Clone)]
 pub(super) struct Outline {
@@ -118,11 +120,7 @@ pub(super) fn append(
 }
 
 /// Opens a file that covers exactly `covered`. Also returns its header, its entry count and its final checksum.
-fn open_at_end(
-    disk: &dyn Disk,
-    path: &Path,
-    covered: &SegmentInfo,
-) -> Option<(Arc<dyn DiskFile>, [u8; INDEX_HEADER_BYTES], usize, u32)> {
+fn open_at_end(disk: &dyn Disk, path: &Path, covered: &SegmentInfo) -> Option<(Arc<dyn DiskFile>, Header, usize, u32)> {
     let file = disk.open(path, OpenMode::ReadWrite).ok()?;
     let (mut header, mut crc) = ([0; INDEX_HEADER_BYTES], [0; 4]);
     file.read_exact_at(&mut header, 0).ok()?;

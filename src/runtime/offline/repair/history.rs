@@ -38,14 +38,14 @@ impl Histories {
 
     /// Adds an entry of a KV store.
     pub(super) fn load(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
-        let partition = match Key::decode(key) {
-            Ok(
-                Key::LogEndOffset(partition)
-                | Key::LeaderEpoch(partition, _)
-                | Key::AbortedTransaction(partition, _)
-                | Key::Producer(partition, _),
-            ) => partition,
-            _ => return Ok(()),
+        let Ok(
+            Key::LogEndOffset(partition)
+            | Key::LeaderEpoch(partition, _)
+            | Key::AbortedTransaction(partition, _)
+            | Key::Producer(partition, _),
+        ) = Key::decode(key)
+        else {
+            return Ok(());
         };
         let Some(history) = self.0.get_mut(&partition) else { return Ok(()) };
         let (lsn, persist::Record::Partitions(record)) = persist::read(key, Some(value))? else { return Ok(()) };
