@@ -101,23 +101,24 @@ impl Stage {
             cause.and_then(Value::as_str).unwrap_or_default().to_owned()
         };
         let as_json: Value = self.output(&["explain", "billing", "--output", "json"]).parse().expect("JSON");
-        // The web UI's views are cached for a moment.
-        let mut in_web_ui = String::new();
+        let line = |text: String, number: usize| text.lines().nth(number).unwrap_or_default().to_owned();
+        // The views behind the web UI and `top` are cached for a moment.
+        let (mut in_web_ui, mut in_top) = (String::new(), String::new());
         for _ in 0..300 {
             let (_, view) = http::json(self.server.http(), "GET", "/api/group?id=billing", "");
             in_web_ui = first(view.get("explanation").expect("an explanation"));
-            if in_web_ui.contains(expected) {
+            in_top = line(self.output(&["top", "billing", "--once"]), 1);
+            if in_web_ui.contains(expected) && in_top.contains(expected) {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let line = |text: String, number: usize| text.lines().nth(number).unwrap_or_default().to_owned();
         let mut wait = self.command(&["explain", "billing", "--wait", "caught-up", "--timeout", "0"]);
         for (view, text) in [
             ("JSON", first(&as_json)),
             ("web UI", in_web_ui),
             ("explain", line(self.output(&["explain", "billing"]), 3)),
-            ("top", line(self.output(&["top", "billing", "--once"]), 1)),
+            ("top", in_top),
             ("wait", expect_failure(&mut wait)),
         ] {
             assert!(text.contains(expected), "{view}: {text}\n{as_json}");
