@@ -29,7 +29,7 @@ test('a topology change is shown with its differences and its commands', async (
   await wire.heartbeat('shop', 'old', { epoch: -1 });
   const renamed = ['shop-totals-changelog', 'shop-visits-changelog'];
   await wire.heartbeat('shop', 'new', { topology: [{ sources: ['orders'], changelogs: renamed }], tags });
-  await page.getByText('Topology change accepted').click();
+  await page.getByText('Topology change accepted.').click();
   await expectText(page, '.diagnosis[open]', /Changelog shop-seen-changelog is removed from subtopology 0/);
   assert.equal(await page.locator('.command').count(), 0);
   await checkAppearance(page, 'topology-accepted');
