@@ -1,5 +1,6 @@
 //! Builds the `StreamsGroupDescribe` response for a group.
 
+use streamkeeper_base::config::STICKY;
 use streamkeeper_base::types::{MemberId, TopicName};
 use streamkeeper_protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
 use streamkeeper_protocol::{StrBytes, message};
@@ -32,8 +33,27 @@ pub(in crate::coordinator) fn group(
         assignment_epoch: group.assignment_epoch(),
         topology: Some(topology),
         members: members.collect(),
-        assignor_name: Some(config::assignor_name(&config).into()),
+        assignor_name: Some(
+            if has_former_default(group_id, group, env) { STICKY } else { config::assignor_name(&config) }.into()
+        ),
     })
+}
+
+/// Whether `sticky` has made the group's last assignment, as the default before version 0.5.0. Only those versions store no
+/// time for a group that becomes empty.
+fn has_former_default(group_id: &str, group: &StreamsGroup, env: &Env) -> bool {
+    let is_chosen = || {
+        let settings = ["group.streams.assignor", "group.streams.assignors"];
+        settings.iter().any(|name| env.config.explicit_text(name).is_some())
+            || env
+                .image
+                .group_configs
+                .get(group_id)
+                .is_some_and(|configs| configs.contains_key("streams.assignor.name"))
+    };
+    group.members.is_empty()
+        && group.target.as_ref().is_some_and(|target| target.assignment_timestamp.0 == 0)
+        && !is_chosen()
 }
 
 /// Returns the empty topology that describes a group without one. Kafka's admin client treats a null topology as an
