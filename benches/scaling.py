@@ -3,9 +3,9 @@
 
 usage: benches/scaling.py BINARY [SIZE [SEED]]
 
-SIZE (default 1,000) is the number of topics, groups, members, ACLs, users, schemas and transactions. There are 100 records
-and 100 offsets for each. The figures include the broker and the command. Exits with 1 if ten times the size costs more than
-13 times the CPU time, or if a command that streams takes more than twice the memory.
+SIZE (default 1,000) is the number of topics, groups, members, ACLs, users, schemas and transactions. There are 100
+records and 100 offsets for each. The figures include the broker and the command. Exits with 1 if ten times the size
+costs more than 13 times the CPU time, or if a command that streams takes more than twice the memory.
 """
 
 import json
@@ -72,8 +72,8 @@ class Run:
         addresses = {"BROKER": f"-b {self.broker.ready['bootstrap']}", "HTTP": f"--http {self.broker.ready['http']}"}
         words = shlex.split(" ".join(addresses.get(word, word) for word in line.split()))
         command = ["time", "--format=%M", "--output=peak", self.binary, *words]
-        with open(self.directory / stdin, "rb") as source, open(self.directory / stdout, "wb") as target:
-            with open(self.directory / "errors", "wb") as errors:
+        with (self.directory / stdin).open("rb") as source, (self.directory / stdout).open("wb") as target:
+            with (self.directory / "errors").open("wb") as errors:
                 process = subprocess.Popen(command, cwd=self.directory, stdin=source, stdout=target, stderr=errors)
             os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
             read = read_bytes(process.pid)
@@ -142,7 +142,7 @@ def fill(run: Run) -> None:
     run.for_each("create users", broker.upsert_user)
     run.for_each("set quotas", lambda name: broker.alter_quota(name, 1e9))
     run.for_each("create transactional ids", broker.init_producer)
-    with open(run.directory / "records", "w") as records:
+    with (run.directory / "records").open("w") as records:
         for _ in range(100 * run.size):
             records.write(f"{run.random.randrange(run.size)}:{run.random.randbytes(50).hex()}\n")
 
@@ -242,7 +242,7 @@ def offline_commands(run: Run) -> None:
 def main() -> int:
     if not 2 <= len(sys.argv) <= 4:
         sys.exit(__doc__)
-    binary = os.path.abspath(sys.argv[1])
+    binary = str(Path(sys.argv[1]).resolve())
     size = int(sys.argv[2]) if len(sys.argv) > 2 else 1000
     seed = int(sys.argv[3]) if len(sys.argv) > 3 else 1
     results = []
@@ -257,7 +257,7 @@ def main() -> int:
 
     print("| Operation | CPU, ms | Ratio | Read, MB | Peak memory, MiB |\n|---|--:|--:|--:|--:|")
     misses = 0
-    for (name, small), large in zip(results[0].items(), results[1].values()):
+    for (name, small), large in zip(results[0].items(), results[1].values(), strict=True):
         ratio = large.cpu_seconds / max(small.cpu_seconds, CPU_SECONDS_MIN)
         is_miss = ratio > CPU_RATIO_MAX or (small.streams and large.peak_bytes > MEMORY_RATIO_MAX * small.peak_bytes)
         misses += is_miss

@@ -90,7 +90,9 @@ class RejectedError(Exception):
 class Broker:
     """A broker process and a connection to it."""
 
-    def __init__(self, binary: str, directory: str, stack: ExitStack, limit_mib: int | None, options: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, binary: str, directory: str, stack: ExitStack, limit_mib: int | None, options: tuple[str, ...] = ()
+    ) -> None:
         self.command = [binary, "serve", "--data-dir", directory, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]
         self.command += [*(f"--override={setting}" for setting in SETTINGS), *options]
         if limit_mib:
