@@ -3,6 +3,8 @@
 //! The engine sends all replies as one enum. A [`Call`] pairs an input with the variant of its reply, so that callers
 //! never see the other variants.
 
+use std::sync::Arc;
+
 use streamkeeper_base::types::{ErrorCode, GroupId, Offset, TimestampMs, TopicPartition};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
@@ -18,6 +20,7 @@ use streamkeeper_state::{ReplyTo, RequestContext, registry};
 
 use super::engine::inputs::{Expiry, Input, Reply};
 use super::engine::{offsets_topic, remote};
+use crate::events::Requester;
 
 /// An input whose reply is a `T`.
 pub struct Call<T> {
@@ -46,6 +49,14 @@ macro_rules! call {
             },
         }
     };
+}
+
+impl<T> Call<T> {
+    /// Names the administrator in the events that the input causes.
+    #[must_use]
+    pub fn by(self, requester: Arc<Requester>) -> Self {
+        Self { input: Input::Requested(requester, Box::new(self.input)), ..self }
+    }
 }
 
 impl Call<Response> {

@@ -24,6 +24,8 @@ const RUNNING_FILE: &str = "RUNNING";
 
 const STARTED: &str = "server started";
 const STARTED_AFTER_CRASH: &str = "server started; its previous run did not stop cleanly";
+const STARTED_AFTER_REBUILD: &str = "server started; its KV store was damaged, and has been rebuilt";
+const STARTED_AFTER_RESTORE: &str = "server started on restored data";
 const STOPPED: &str = "server stopped";
 
 /// Each kind has its own files, so that busy groups cannot displace the changes of administrators.
@@ -46,7 +48,7 @@ impl Kind {
 }
 
 fn is_about_server(event: &Event) -> bool {
-    [STARTED, STARTED_AFTER_CRASH, STOPPED].contains(&&*event.message)
+    event.message.starts_with(STARTED) || event.message == STOPPED
 }
 
 /// Selects events. The starts and stops of the server concern every group and topic.
@@ -66,8 +68,16 @@ impl Query {
         let has = |field: &str, name: &Option<String>| {
             name.as_deref().is_none_or(|name| event.details.get(field).is_some_and(|value| value == truncated(name)))
         };
-        let is_concerned = is_about_server(event) || (has("group_id", &self.group) && has("topic", &self.topic));
+        let has_group = has("group_id", &self.group) || self.is_about_state_of_group(event);
+        let is_concerned = is_about_server(event) || (has_group && has("topic", &self.topic));
         is_concerned && (event.by.is_some() || !self.only_requested)
+    }
+
+    /// Whether an administrator has changed one of the group's changelog or repartition topics.
+    fn is_about_state_of_group(&self, event: &Event) -> bool {
+        let (Some(group), Some(topic)) = (&self.group, event.details.get("topic")) else { return false };
+        let name = topic.strip_prefix(group).filter(|name| name.starts_with('-'));
+        event.by.is_some() && name.is_some_and(|name| name.ends_with("-changelog") || name.ends_with("-repartition"))
     }
 }
 
@@ -84,7 +94,8 @@ pub struct History {
 
 impl History {
     /// Records a startup. A runtime that replaces the data, as in a test reset, starts a new history.
-    pub(crate) fn start(options: &Options) -> Self {
+    /// `is_held` says whether the retention hold of a restore is in effect.
+    pub(crate) fn start(options: &Options, was_rebuilt: bool, is_held: bool) -> Self {
         let history = Self {
             dir: options.data_dir.join("history"),
             disk: options.durability.disk(),
@@ -100,9 +111,16 @@ impl History {
         if has_crashed {
             tracing::info!("the previous run did not stop cleanly");
         }
+        let message = match () {
+            () if was_rebuilt => STARTED_AFTER_REBUILD,
+            () if has_crashed => STARTED_AFTER_CRASH,
+            // Backups and dumps have no history.
+            () if is_held && !history.dir.exists() => STARTED_AFTER_RESTORE,
+            () => STARTED,
+        };
         history
             .report(private::create_dir_all(&history.dir).and_then(|()| private::create_file(&running_file).map(drop)));
-        history.append_now(if has_crashed { STARTED_AFTER_CRASH } else { STARTED });
+        history.append_now(message);
         history
     }
 
@@ -135,7 +153,9 @@ impl History {
         };
         // Parsing takes longer than looking for the name first.
         let name = query.group.as_deref().or(query.topic.as_deref()).map(truncated);
-        let quoted_name = name.map(serde_json::to_string).transpose()?.unwrap_or_default();
+        let mut name_start = name.map(serde_json::to_string).transpose()?.unwrap_or_default();
+        // Without the closing quote, it also finds a group's internal topics.
+        name_start.pop();
         let mut events = Vec::new();
         for file in files {
             let mut bytes = Vec::new();
@@ -144,7 +164,7 @@ impl History {
                 file => io::copy(&mut file?, &mut bytes)?,
             };
             let text = String::from_utf8_lossy(&bytes);
-            let lines = text.lines().rev().filter(|line| line.contains(&quoted_name) || line.contains("\"server st"));
+            let lines = text.lines().rev().filter(|line| line.contains(&name_start) || line.contains("\"server st"));
             // A power loss or a full disk can leave part of a line.
             let parsed = lines.filter_map(|line| serde_json::from_str::<Event>(line).ok());
             let recent = parsed.take_while(|event| query.since.is_none_or(|since| event.at_ms >= since));
@@ -202,7 +222,11 @@ mod tests {
     }
 
     fn start(dir: &Path) -> History {
-        History::start(&Options { clock: Clock::manual(TimestampMs(0)), ..Options::offline(dir).unwrap() })
+        History::start(
+            &Options { clock: Clock::manual(TimestampMs(0)), ..Options::offline(dir).unwrap() },
+            false,
+            false,
+        )
     }
 
     fn times(history: &History, query: &Query) -> Vec<i64> {
@@ -223,6 +247,28 @@ mod tests {
         assert_eq!(times(&history, &of("busy", 2_000)), (5_001..=7_000).collect::<Vec<_>>());
         assert_eq!(times(&history, &Query { since: Some(TimestampMs(6_999)), ..of("busy", 10) }), [6_999, 7_000]);
         assert_eq!(times(&history, &Query { only_requested: true, limit: 10, ..Query::default() }), [1]);
+    }
+
+    #[test]
+    fn group_history_has_the_changes_to_its_internal_topics() {
+        let dir = tempfile::tempdir().unwrap();
+        let history = start(dir.path());
+        let topics = ["app-counts-changelog", "apple-counts-changelog", "app-output", "app-words-repartition"];
+        for (topic, at_ms) in topics.into_iter().zip(1..) {
+            history.append(&[Event { details: [("topic".into(), topic.into())].into(), ..event(at_ms, "", true) }]);
+        }
+        assert_eq!(times(&history, &Query { group: Some("app".into()), limit: 10, ..Query::default() }), [0, 1, 4]);
+    }
+
+    #[test]
+    fn startup_names_a_restore_once_and_a_rebuild() {
+        let dir = tempfile::tempdir().unwrap();
+        let options = Options { clock: Clock::manual(TimestampMs(0)), ..Options::offline(dir.path()).unwrap() };
+        History::start(&options, false, true).stop();
+        History::start(&options, false, true).stop();
+        let events = History::start(&options, true, true).read(&Query { limit: 10, ..Query::default() }).unwrap();
+        let messages: Vec<&str> = events.iter().map(|event| &*event.message).collect();
+        assert_eq!(messages, [STARTED_AFTER_RESTORE, STOPPED, STARTED, STOPPED, STARTED_AFTER_REBUILD]);
     }
 
     #[test]

@@ -205,7 +205,8 @@ impl LoadedRuntime {
             Arc::clone(&options.metrics),
         );
         let space = Arc::new(space);
-        let history = keeps_history.then(|| Arc::new(history::History::start(&options)));
+        let (was_rebuilt, is_held) = (recovered.store.health().was_rebuilt, holds.broker_end().is_some());
+        let history = keeps_history.then(|| Arc::new(history::History::start(&options, was_rebuilt, is_held)));
         let memory = recovered.memory;
         options.metrics.memory.observe(&memory);
         let progress = Arc::new(progress::Progress::new(recovered.engine.last_lsn()));

@@ -66,7 +66,7 @@ impl PendingInput {
     }
 
     pub fn input(&self) -> &Input {
-        &self.0.input
+        if let Input::Requested(_, input) = &self.0.input { input } else { &self.0.input }
     }
 
     /// Reports that the sequencer took this long for the input.

@@ -20,6 +20,7 @@ export interface GroupRow {
   is_troubled: boolean;
   members: number;
   lag: number | null;
+  lag_ms: number | null;
   beyond_end: number;
   trend: number | null;
   trail: number[];

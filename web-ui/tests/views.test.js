@@ -36,7 +36,7 @@ test('the group list shows why a group has no tasks and which partition has the 
   await expectText(
     page,
     rows('Groups'),
-    /^fraud streams NotReady Waiting for topics: .*chargebacks.*\naudit classic Empty No members 0 1,400 .*\nmailer .* 10 /,
+    /^fraud streams NotReady Topic chargebacks does not exist .*\naudit classic Empty The group has no members 0 1,400 \d+ \w+ ago .*\nmailer .* 10 /,
   );
   await expectText(page, '.tile', /highest lag orders-2 lag 1,400 in group audit/);
   await checkAppearance(page, 'groups');
@@ -94,7 +94,7 @@ test('thirty subtopologies are drawn at a readable size without overlapping', as
 test('a stable group that recently rejected a join needs attention', async () => {
   await wire.heartbeat('analytics', 'analytics-2', { topology: [{ sources: ['orders'] }] });
   await clickLink('Groups');
-  await expectText(page, rows('Groups'), /^analytics streams Stable A join was rejected/m);
+  await expectText(page, rows('Groups'), /^analytics streams Stable analytics-2 was rejected/m);
 });
 
 test('consumer and share groups show their partition assignment', async () => {
@@ -141,7 +141,7 @@ test('a group with rising lag needs attention', async () => {
     assert.match(await page.locator('.notice').innerText(), /Lag keeps rising: from \d+ to \d+ in the last \d+ s/);
   });
   await clickLink('Groups');
-  await expectText(page, rows('Groups'), /^slow classic Empty Lag keeps rising /m);
+  await expectText(page, rows('Groups'), /^slow classic Empty Lag keeps rising: /m);
 });
 
 test('the topic view shows configs, consumer groups and producers, and the records of a partition', async () => {

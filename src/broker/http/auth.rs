@@ -87,6 +87,11 @@ impl HttpAuth {
         base_url(address, self.tls.is_some())
     }
 
+    /// When the certificate expires, in seconds since the Unix epoch.
+    pub(super) fn certificate_expiry(&self) -> Option<i64> {
+        self.tls.as_ref()?.get().expires_at_seconds
+    }
+
     pub(super) fn has_tls(&self) -> bool {
         self.tls.is_some()
     }

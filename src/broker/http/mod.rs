@@ -39,6 +39,7 @@ pub mod ui;
 mod waits;
 
 use std::convert::Infallible;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -206,7 +207,7 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
             accepted = accept(&listener, &permits) => accepted,
             () = stop.cancelled() => break,
         };
-        let Ok((stream, permit)) = accepted else { continue };
+        let Ok((stream, peer, permit)) = accepted else { continue };
         let context = Arc::clone(&context);
         let handshakes = handshakes.clone();
         let requests = requests.clone();
@@ -216,7 +217,7 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
             // Drop the connection if the handshake timed out or failed.
             let Ok(Ok((stream, has_certificate))) = timed_result else { return };
             let permits = Arc::clone(permit.semaphore());
-            requests.run(serve_connection(stream, has_certificate, context, permits)).await;
+            requests.run(requests::PEER.scope(peer, serve_connection(stream, has_certificate, context, permits))).await;
             drop(permit);
         });
     }
@@ -292,15 +293,15 @@ async fn slow_while_crowded(mut is_spooling: watch::Receiver<bool>, is_crowded: 
     }
 }
 
-type Accepted = (tokio::net::TcpStream, tokio::sync::OwnedSemaphorePermit);
+type Accepted = (tokio::net::TcpStream, IpAddr, tokio::sync::OwnedSemaphorePermit);
 
 async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> std::io::Result<Accepted> {
     let permit = Arc::clone(permits).acquire_owned().await.map_err(std::io::Error::other)?;
     match listener.accept().await {
-        Ok((stream, _)) => {
+        Ok((stream, peer)) => {
             // Without this, the end of a large response can wait for the client's delayed acknowledgement.
             let _ = stream.set_nodelay(true);
-            Ok((stream, permit))
+            Ok((stream, peer.ip().to_canonical(), permit))
         }
         Err(error) => {
             // Most likely out of file descriptors. Back off so that other connections can close.

@@ -1,14 +1,27 @@
 //! Kafka requests that the broker sends to its own runtime, without a connection and without authorization.
 
+use std::net::IpAddr;
+
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{Authorizer, ErrorCode};
 use streamkeeper_protocol::messages::CreateTopicsRequest;
 use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use streamkeeper_protocol::{Response, message};
+use streamkeeper_runtime::history::Requester;
 use streamkeeper_runtime::{Handle, Input, Unavailable};
 use streamkeeper_state::{RequestContext, metadata};
 
 const CREATE_TOPICS_VERSION: i16 = 7;
+
+tokio::task_local! {
+    /// The address of the client whose HTTP connection the task serves.
+    pub(super) static PEER: IpAddr;
+}
+
+/// The sender of the current task's requests. HTTP has no users.
+pub(super) fn requester() -> Requester {
+    Requester::new(None, "streamkeeper", &PEER.try_with(IpAddr::to_string).unwrap_or_default())
+}
 
 /// A topic that could not be created.
 pub(crate) struct Rejection {
@@ -24,8 +37,8 @@ pub(super) async fn submit<R>(
     request: R,
     input: fn(RequestContext<R>) -> Input,
 ) -> Result<Response, Unavailable> {
-    let client_id = "streamkeeper".into();
-    let client_host = "".into();
+    let Requester { client_id, host, .. } = requester();
+    let (client_id, client_host) = (client_id.into(), host.into());
     let authorizer = Authorizer::default();
     let context = |to| RequestContext {
         to,

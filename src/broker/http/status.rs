@@ -99,6 +99,9 @@ pub(super) fn metrics(call: &Call<'_>) -> HttpResult {
     let state = call.state();
     let rendered = match &state {
         ServerState::Running(running) => {
+            if let Some(expiry) = call.context.access.auth.certificate_expiry() {
+                running.metrics.authentication.set_certificate_expiry("http", expiry);
+            }
             refresh_registry_metrics(running);
             let sampler = &call.context.ui.sampler;
             running.metrics.text_with(names).map(|text| sampler.append_metrics(text, running.handle.config()))

@@ -78,7 +78,11 @@ fn push_group_list(out: &mut Lines, list: &GroupList) {
             or_dash(row.lag_ms.filter(|ms| *ms > 0).map(short_span)),
             or_dash(row.trend.map(|trend| format!("{trend:+.1}"))),
             or_dash(row.rebalanced_ms_ago.map(short_span)),
-            if row.beyond_end > 0 { format!("{}; an offset is beyond the log end", row.why) } else { row.why.clone() },
+            if row.beyond_end > 0 && !row.why.contains("beyond the log end") {
+                format!("{}; an offset is beyond the log end", row.why)
+            } else {
+                row.why.clone()
+            },
         ];
         (if row.is_troubled { Style::Warning } else { Style::Plain }, cells)
     });

@@ -53,6 +53,11 @@ pub enum ReadError {
     Admin(#[from] AdminError),
     #[error("partition {partition}, offset {offset}: {error}")]
     Batch { partition: TopicPartition, offset: i64, error: BatchError },
+    #[error(
+        "partition {partition} is corrupt at offset {offset} (CORRUPT_MESSAGE); the broker's log names the file, and \
+         `streamkeeper repair` mends it"
+    )]
+    Corrupt { partition: TopicPartition, offset: i64 },
     #[error("topic {0} was deleted or created again while it was read")]
     Replaced(String),
     #[error("partition {partition} has lost its records from offset {offset}, some of which had been read")]
@@ -141,6 +146,9 @@ impl RecordReader {
                 Err(error) if error.code() == Some(ErrorCode::UnknownTopicId) => {
                     has_unknown_id = true;
                     continue;
+                }
+                Err(error) if error.code() == Some(ErrorCode::CorruptMessage) => {
+                    return Err(ReadError::Corrupt { partition, offset: polled.offset });
                 }
                 Err(error) => return Err(error.into()),
             };

@@ -72,6 +72,7 @@ fn is_join(input: &Input) -> bool {
 fn grows_data(input: &Input) -> bool {
     match input {
         Input::TransactionalAppend(..) | Input::TxnOffsetCommit(_) => true,
+        Input::Requested(_, input) => grows_data(input),
         // Changes to ACLs and quotas are admitted because they can block or throttle a client that fills the disk.
         // Share partition inputs are admitted because draining a share group's queue helps to free space.
         Input::Access(_)

@@ -1,5 +1,7 @@
 //! The engine's input and reply types.
 
+use std::sync::Arc;
+
 use streamkeeper_base::memory::Reservation;
 use streamkeeper_base::types::{GroupId, Lsn, MemberId, Offset, TopicId, TopicPartition, TransactionalId};
 use streamkeeper_protocol::Response;
@@ -15,6 +17,7 @@ use tokio::sync::oneshot;
 use super::{offsets_topic, remote};
 use crate::Unavailable;
 use crate::checkpoint::view::ViewRequest;
+use crate::events::Requester;
 
 /// An input to the engine: a request, an expired timer or an effect of an earlier input.
 #[derive(Debug)]
@@ -62,6 +65,8 @@ pub enum Input {
     Backup(ViewRequest),
     /// Pauses writes to the data directory.
     Pause(Pause),
+    /// An administrator's input that does not name its sender itself.
+    Requested(Arc<Requester>, Box<Input>),
     /// An input that only the gateway uses.
     Remote(remote::Input),
 }

@@ -253,6 +253,7 @@ impl Engine {
         let mut step = Step::default();
         let Some(input) = self.admit(input, caller, &mut step) else { return step };
         step.events = Events::of(&input, self.env.wall());
+        let input = if let Input::Requested(_, input) = input { *input } else { input };
         let _requester = step.events.enter_span();
         match input {
             Input::Coordinator(input) => self.step_coordinator(input, caller, &mut step),
@@ -285,8 +286,8 @@ impl Engine {
             Input::CatchUp { to } if self.has_due_timer() => step.later.push(Input::CatchUp { to }),
             Input::CatchUp { to } => self.finish(Vec::new(), self.last_lsn, vec![(to, true)], Reply::Done, &mut step),
             Input::ExpireNow { to, timer } => self.expire_now(to, &timer, &mut step),
-            // The sequencer handles these inputs itself.
-            Input::Checkpoint(_) | Input::Backup(_) => {}
+            // The sequencer handles the first two itself, and the third has been unwrapped.
+            Input::Checkpoint(_) | Input::Backup(_) | Input::Requested(..) => {}
             Input::Pause(pause) => step.pause = Some(pause),
             Input::Remote(input) => self.step_remote(input, &mut step),
         }

@@ -47,13 +47,18 @@ impl Origin {
             let Some(last) = group_records.last() else { continue };
             let group_id = truncated(last.group());
             let reason = self.reason;
-            let deleted_offsets =
-                group_records.iter().filter(|record| matches!(record, Record::OffsetCommit { value: None, .. }));
-            let partitions = deleted_offsets.count();
             if matches!(last, Record::GroupDeleted { .. }) {
                 event!(events, group_id, reason, "group deleted");
-            } else if partitions > 0 {
-                event!(events, group_id, partitions, reason, "committed offsets deleted");
+                continue;
+            }
+            let mut by_topic: BTreeMap<&str, usize> = BTreeMap::new();
+            for record in group_records {
+                if let Record::OffsetCommit { topic, value: None, .. } = record {
+                    *by_topic.entry(topic).or_default() += 1;
+                }
+            }
+            for (topic, partitions) in by_topic {
+                event!(events, group_id, topic, partitions, reason, "committed offsets deleted");
             }
         }
     }

@@ -47,14 +47,21 @@ impl Events {
     }
 }
 
+impl Requester {
+    /// `host` may be in Kafka's format, with a leading slash.
+    pub fn new(principal: Option<&Principal>, client_id: &str, host: &str) -> Self {
+        let principal = principal.filter(|principal| **principal != Principal::default());
+        Self {
+            principal: principal.map(|principal| truncated(principal.as_str()).to_owned()),
+            client_id: truncated(client_id).to_owned(),
+            host: host.trim_start_matches('/').to_owned(),
+        }
+    }
+}
+
 fn requester(input: &Input) -> Option<Requester> {
     fn sender<R>(context: &RequestContext<R>) -> Requester {
-        let principal = context.principal.as_ref().filter(|principal| **principal != Principal::default());
-        Requester {
-            principal: principal.map(|principal| truncated(principal.as_str()).to_owned()),
-            client_id: truncated(&context.client_id).to_owned(),
-            host: context.client_host.trim_start_matches('/').to_owned(),
-        }
+        Requester::new(context.principal.as_ref(), &context.client_id, &context.client_host)
     }
     Some(match input {
         Input::Metadata(metadata::Input::CreateTopics(context)) => sender(context),
@@ -72,6 +79,7 @@ fn requester(input: &Input) -> Option<Requester> {
         Input::Coordinator(coordinator::Input::AlterShareGroupOffsets(context)) => sender(context),
         Input::Coordinator(coordinator::Input::OffsetCommit(context)) if offsets::is_reset(context) => sender(context),
         Input::Transactions(transactions::Input::InitProducerId(context)) => sender(context),
+        Input::Requested(by, _) => Requester::clone(by),
         _ => return None,
     })
 }

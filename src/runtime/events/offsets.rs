@@ -46,6 +46,6 @@ pub(crate) fn log_resets(
     }
     for ((group, topic), changes) in by_topic {
         let changes = shortened(changes.join(", "));
-        event!(events, group_id = truncated(group), topic = topic.as_str(), changes, "offsets set by a non-member");
+        event!(events, group_id = truncated(group), topic = topic.as_str(), changes, "offsets reset");
     }
 }

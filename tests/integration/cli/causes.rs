@@ -113,6 +113,12 @@ impl Stage {
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
+        // The group list has the first sentence of a cause. An age in it may differ between two requests.
+        let cause = first(&as_json);
+        let without_partition =
+            if as_json.get("warnings").is_some() { &*cause } else { cause.split_once(". ").map_or("", |it| it.1) };
+        let start: String = without_partition.chars().take(24).collect();
+        http::get_until(self.server.http(), "/api/groups?q=billing", &format!(r#""why":"{start}"#)).await;
         let mut wait = self.command(&["explain", "billing", "--wait", "caught-up", "--timeout", "0"]);
         for (view, text) in [
             ("JSON", first(&as_json)),

@@ -77,7 +77,7 @@ async fn changes_to_topics_configs_and_transactions_are_logged() {
     call!(client, DeleteTopics 5, message!(DeleteTopicsRequest { topic_names: vec!["orders".into()] }));
     expect![[r#"
         request{client_id="ops\n\u{1b}[2J" host="127.0.0.1"}: topic created topic="orders" partitions=1
-        request{client_id="ops" host="127.0.0.1"}: offsets set by a non-member group_id="billing" topic="orders" changes="partition 0 from none to 2"
+        request{client_id="ops" host="127.0.0.1"}: offsets reset group_id="billing" topic="orders" changes="partition 0 from none to 2"
         request{client_id="ops" host="127.0.0.1"}: topic config changed topic="orders" changes="retention.ms=100000"
         request{client_id="ops" host="127.0.0.1"}: broker config changed scope="cluster" changes="log.retention.ms=200000"
         request{client_id="ops" host="127.0.0.1"}: group config changed group_id="billing" changes="consumer.session.timeout.ms=50000"
@@ -85,7 +85,7 @@ async fn changes_to_topics_configs_and_transactions_are_logged() {
         transaction aborted transactional_id="payments" reason="transaction.timeout.ms exceeded"
         records deleted topic="orders" partition=0 from_offset=0 to_offset=9 reason="retention"
         request{client_id="ops" host="127.0.0.1"}: topic deleted topic="orders"
-        committed offsets deleted group_id="billing" partitions=1 reason="topic deleted"
+        committed offsets deleted group_id="billing" topic="orders" partitions=1 reason="topic deleted"
         stopping
         server stopped
     "#]].assert_eq(&stop_and_read_log(server, dir.path()));

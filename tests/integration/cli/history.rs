@@ -58,8 +58,9 @@ fn administrative_changes_keep_their_user_across_a_crash() {
     expect![[r#"
         server started
         topic created partitions=1 topic=orders (by User:roberta, client ops on 127.0.0.1)
-        offsets set by a non-member changes="partition 0 from none to 0" group_id=billing topic=orders (by User:roberta, client ops on 127.0.0.1)
+        offsets reset changes="partition 0 from none to 0" group_id=billing topic=orders (by User:roberta, client ops on 127.0.0.1)
         topic deleted topic=orders (by User:roberta, client ops on 127.0.0.1)
+        committed offsets deleted group_id=billing partitions=1 reason="topic deleted" topic=orders
         server started; its previous run did not stop cleanly
         server stopped
         server started
@@ -92,8 +93,8 @@ async fn group_keeps_its_members_task_moves_and_resets_across_a_restart() {
         group has a new assignment epoch=2 group_id=app
         member got active tasks client_id=streamkeeper group_id=app host=127.0.0.1 member_id=m1 tasks="0_0 0_1"
         member left client_id=streamkeeper epoch=3 group_id=app host=127.0.0.1 member_id=m1
-        offsets set by a non-member changes="partition 0 from none to 1" group_id=app topic=orders (by client self-assigned\u{1b}[2J on 127.0.0.1)
-        offsets set by a non-member changes="partition 0 from 5 to 9" group_id=app topic=orders (by client kafka-groups on 127.0.0.1)
+        offsets reset changes="partition 0 from none to 1" group_id=app topic=orders (by client self-assigned\u{1b}[2J on 127.0.0.1)
+        offsets reset changes="partition 0 from 5 to 9" group_id=app topic=orders (by client kafka-groups on 127.0.0.1)
         server stopped
         server started
     "#]].assert_eq(&history(&server, "--group app"));
@@ -124,7 +125,7 @@ async fn share_group_reset_is_an_event_until_it_is_too_old_or_the_broker_is_rese
         ));
     }
     expect![[r#"
-        offsets set by a non-member changes="partition 0 from 0 to 9" group_id=queue topic=jobs (by client kafka-share-groups on 127.0.0.1)
+        offsets reset changes="partition 0 from 0 to 9" group_id=queue topic=jobs (by client kafka-share-groups on 127.0.0.1)
     "#]].assert_eq(&history(&server, "--since 5m"));
     assert_eq!(http::post(server.http(), "/test/v1/reset", &json!({})).0, 200);
     assert_eq!(history(&server, "--group queue"), "server started\n");

@@ -26,8 +26,13 @@ use crate::support::{Launcher, Process, expect_failure, http};
 
 /// A server with the topics `orders` and `payments`, one partition each.
 async fn start() -> (TempDir, Process, Client) {
+    start_with(&[]).await
+}
+
+async fn start_with(settings: &[(&str, &str)]) -> (TempDir, Process, Client) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders:1");
+    let launcher = settings.iter().fold(launcher, |launcher, (key, value)| launcher.set(key, value));
     let server = launcher.argument("--topic=payments:1").start();
     let client = connect(server.bootstrap()).await;
     (dir, server, client)
@@ -138,7 +143,7 @@ async fn mistyped_topic_gets_a_suggestion_in_every_group_type() {
     let timeout_error = expect_failure(&mut explain(&server, &["modern", "--wait", "caught-up", "--timeout", "10ms"]));
     assert_eq!(timeout_error, format!("modern has no committed offsets. {warning}"));
     for group in ["modern", "classic", "queue"] {
-        wait_until_flagged(&server, group, "Topic ordrs does not exist").await;
+        wait_until_flagged(&server, group, warning.trim_end_matches('.')).await;
     }
 
     join_consumer(&mut client, "regex", "m1", &["payments"], Some("order")).await;
@@ -170,7 +175,7 @@ async fn topic_omitted_from_a_librdkafka_subscription_is_found_in_its_metadata_r
     join_classic(&mut client, "other", "range", &["payments"], &["payments"]).await;
     assert_eq!(warnings(&server, "billing"), json!(["Topic paymnts does not exist (did you mean payments?)."]));
     assert_eq!(warnings(&server, "other"), Value::Null);
-    wait_until_flagged(&server, "billing", "Topic paymnts does not exist").await;
+    wait_until_flagged(&server, "billing", "Topic paymnts does not exist (did you mean payments?)").await;
 
     drop(metadata_client);
     let warning_cleared = async {
@@ -185,7 +190,14 @@ async fn topic_omitted_from_a_librdkafka_subscription_is_found_in_its_metadata_r
 
 #[tokio::test]
 async fn idle_members_are_reported() {
-    let (_dir, server, mut client) = start().await;
+    // Members that miss heartbeats would be the first cause.
+    let (_dir, server, mut client) = start_with(&[
+        ("group.consumer.heartbeat.interval.ms", "15000"),
+        ("group.consumer.session.timeout.ms", "60000"),
+        ("group.streams.heartbeat.interval.ms", "15000"),
+        ("group.streams.session.timeout.ms", "60000"),
+    ])
+    .await;
     for member in ["m1", "m2", "m1"] {
         join_consumer(&mut client, "modern", member, &["orders"], None).await;
     }
@@ -202,8 +214,8 @@ async fn idle_members_are_reported() {
     let _second = Member::join(server.bootstrap(), "streams", "m2", "orders").await;
     first.heartbeat().await;
     assert_eq!(warnings(&server, "streams"), json!(["Member m2 is idle: the group has 2 members but only 1 task."]));
-    wait_until_flagged(&server, "modern", "1 idle member without partitions").await;
-    wait_until_flagged(&server, "streams", "1 idle member without tasks").await;
+    wait_until_flagged(&server, "modern", "Member m2 is idle: the group has 2 members but only 1 partition").await;
+    wait_until_flagged(&server, "streams", "Member m2 is idle: the group has 2 members but only 1 task").await;
 }
 
 #[tokio::test]

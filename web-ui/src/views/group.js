@@ -85,6 +85,7 @@ function tiles({ summary, uncommitted_partitions }, app) {
     ${app ? tile('Instances', number(app.instances.length), count(summary.members, 'member')) : tile('Members', number(summary.members))}
     ${tile('Last rebalance', ago(summary.rebalanced_ms_ago), unstable_ms != null && `unstable for ${duration(unstable_ms)}`)}
     ${tile('Lag', totalLag(summary), summary.lag == null ? excluded || 'no known offsets' : [!summary.beyond_end && trend(summary.trend), excluded])}
+    ${!!summary.lag_ms && tile('Oldest unread record', ago(summary.lag_ms))}
     ${tile('Partition with highest lag', worst ? `${shortTopicName(summary.id, worst.topic)}-${worst.partition}` : '–', worst && `lag ${number(worst.lag)}`, 'text')}
   </div>`;
 }

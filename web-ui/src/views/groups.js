@@ -36,6 +36,7 @@ const COLUMNS = [
   },
   { title: 'Members', sort: 'members', kind: 'number wide', cell: (row) => number(row.members) },
   { title: 'Lag', sort: 'lag', kind: 'number', cell: totalLag },
+  { title: 'Oldest unread', kind: 'number wide', cell: (row) => ago(row.lag_ms || null) },
   { title: 'Trend', kind: 'wide tight', cell: (row) => [spark(row.trail), trend(row.trend)] },
   { title: 'Last rebalance', sort: 'rebalance', kind: 'number wide muted', cell: (row) => ago(row.rebalanced_ms_ago) },
 ];

@@ -51,6 +51,9 @@ pub struct Explanation {
     pub(crate) state: String,
     /// A sentence that explains the state.
     pub why: String,
+    /// The first cause, shortened for a list of groups.
+    #[serde(skip)]
+    pub(crate) headline: Option<String>,
     /// Problems that the state does not show, the gravest first.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub warnings: Vec<String>,

@@ -43,13 +43,14 @@ pub(in crate::http) async fn explain(
         return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
     };
     let mut explanation = of(call, running, &mut stats, &details).await?;
+    add_changes(handle, &mut explanation).await;
     if explanation.members.is_empty() {
         explanation.warnings.extend(warnings::absent_consumer_hints(&connections.lookups.all(), &handle.image()));
     }
     Ok(explanation)
 }
 
-/// Explains a group that exists.
+/// Explains a group that exists, without its history.
 pub(in crate::http) async fn of(
     call: &Call<'_>,
     running: &Running,
@@ -67,15 +68,28 @@ pub(in crate::http) async fn of(
     explanation.warnings = warnings::obstacles(handle, &ui.connections, stats, streams.as_ref(), &members);
     explanation.warnings.extend(warnings::symptoms(stats, streams.as_ref(), rise));
     explanation.diagnoses = diagnoses::of(explained, &Commands::new(call, running, group), handle.now());
-    explanation.lag =
-        lag::causes(handle, &ui.connections, group, explained).await?.iter().map(lag::LagCause::line).collect();
+    let lag_causes = lag::causes(handle, &ui.connections, group, explained).await?;
+    explanation.lag = lag_causes.iter().map(lag::LagCause::line).collect();
 
-    let query = Query { group: Some(group.to_owned()), only_requested: true, limit: CHANGES_MAX, ..Query::default() };
-    match history::read(handle, query).await {
+    let waits = explanation.waits.iter().map(|wait| format!("Waiting for {wait}"));
+    let rejected_join = explanation.refused_join.clone().filter(|_| stats.health.has_rejected_join);
+    let lag_texts = lag_causes.into_iter().map(|cause| cause.text);
+    let mut causes = explanation.warnings.iter().cloned().chain(waits).chain(rejected_join).chain(lag_texts);
+    explanation.headline = causes.next().map(|cause| first_sentence(&cause).to_owned());
+    Ok(explanation)
+}
+
+fn first_sentence(text: &str) -> &str {
+    text.split_once(". ").map_or(text.trim_end_matches('.'), |(first, _)| first)
+}
+
+/// Adds the last changes of administrators, or a warning if the history cannot be read.
+pub(in crate::http) async fn add_changes(handle: &Handle, explanation: &mut Explanation) {
+    let group = Some(explanation.group.clone());
+    match history::read(handle, Query { group, only_requested: true, limit: CHANGES_MAX, ..Query::default() }).await {
         Ok(events) => explanation.changes = events.iter().rev().map(history::line).collect(),
         Err(reason) => explanation.warnings.push(format!("Changes are not shown, because {reason}.")),
     }
-    Ok(explanation)
 }
 
 /// Why the consumers of a group that does not exist may be unable to join.

@@ -45,7 +45,11 @@ pub(in crate::http) fn obstacles(
 
 /// Returns the remaining warnings, which follow the [`obstacles`].
 pub(super) fn symptoms(stats: &GroupStats, streams: Option<&StreamsDetails>, rise: Option<LagRise>) -> Vec<String> {
-    let mut warnings = Vec::from_iter(idle_members(stats));
+    let mut warnings = Vec::new();
+    if let count @ 1.. = stats.health.stale_member_count {
+        warnings.push(format!("The group has {} with a different topology.", pluralize(count, "member")));
+    }
+    warnings.extend(idle_members(stats));
     warnings.extend(streams.into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
         let seconds = over.as_secs();
@@ -120,24 +124,6 @@ fn about_uneven_sources(streams: &StreamsDetails, image: &MetadataImage) -> Opti
          partitions, unless max.task.idle.ms=-1.",
         uneven.subtopology_id
     ))
-}
-
-/// Returns a short form of the most important warning, for the group list.
-pub(in crate::http) fn summary(stats: &GroupStats, rise: Option<LagRise>) -> Option<String> {
-    let findings = &stats.findings;
-    if let Some(topic) = findings.missing_topics.first.first() {
-        return Some(format!("Topic {} does not exist", display_name(topic)));
-    }
-    if let Some(pattern) = findings.unmatched_regexes.first.first() {
-        return Some(format!("No topic matches {pattern}"));
-    }
-    if rise.is_some() {
-        return Some("Lag keeps rising".to_owned());
-    }
-    match findings.idle_members.count {
-        0 => None,
-        idle => Some(format!("{} without {}s", pluralize(idle, "idle member"), assignment_unit(stats))),
-    }
 }
 
 /// Returns warnings about subscribed topics that do not exist and regexes that match no topic.

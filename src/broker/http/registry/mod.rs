@@ -222,7 +222,9 @@ impl Registry<'_> {
     }
 
     async fn submit(&self, change: Change) -> Result<Outcome, RegistryError> {
-        self.handle.call(|to| runtime::Call::change_registry(to, change)).await?
+        self.handle
+            .call(|to| runtime::Call::change_registry(to, change).by(Arc::new(super::requests::requester())))
+            .await?
     }
 }
 

@@ -90,6 +90,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let (mut stats, details) = find_group(handle, &id).await?;
     ui.sampler.mark_viewed(&stats.id);
     let mut explanation = report::of(call, &running, &mut stats, &details).await?;
+    report::add_changes(handle, &mut explanation).await;
     let GroupDetails { explained, streams } = details;
     let owners = partition_owners(&explained, &explanation);
     explanation.tasks.clear();
@@ -112,7 +113,8 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     // The explanation has a warning if the history cannot be read.
     let events = crate::http::history::read(handle, query).await.unwrap_or_default();
     let history = ui.sampler.history();
-    let summary = GroupRow::of(&group, &history, handle.wall());
+    let mut summary = GroupRow::of(&group, &history, handle.wall());
+    summary.take_headline(&mut explanation);
     let partitions = list_query
         .paginate(rows, |row| PartitionRow { trail: history.partition_lag(&id, &row.topic, row.partition), ..row });
     drop(history);

@@ -6,19 +6,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_base::types::{CollectMap, GroupId, TimestampMs, TopicName};
-use streamkeeper_runtime::Handle;
+use streamkeeper_runtime::{Handle, Unavailable};
 use streamkeeper_state::coordinator::GroupType;
+use streamkeeper_state::coordinator::stats::StatsQuery;
 use streamkeeper_state::coordinator::streams::tasks::Role;
 
 use super::listing::{ListQuery, Listing};
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{query_group, to_explanation, warnings};
+use crate::http::explain::{Explanation, report};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
-use crate::http::sampler::{GroupSample, STEP, Sample, SampleHistory};
+use crate::http::sampler::{GroupSample, STEP, Sample, SampleHistory, query_stats};
+use crate::server::Running;
 
 /// How long the list waits for explanations before it is returned without them.
 const EXPLAIN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -109,7 +110,8 @@ pub(in crate::http) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let list_query = ListQuery::of(call)?;
     let group_type = call.get(&TYPE)?;
     let ui = &call.context.ui;
-    let handle = &call.running()?.handle;
+    let running = call.running()?;
+    let handle = &running.handle;
     let sample = ui.sample().await?;
 
     let mut list = {
@@ -124,7 +126,7 @@ pub(in crate::http) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
     if ui.sampler.is_without_logs {
         list.lag = None;
     }
-    let _ = tokio::time::timeout(EXPLAIN_TIMEOUT, explain_unstable_groups(&mut list.groups.rows, handle)).await;
+    let _ = tokio::time::timeout(EXPLAIN_TIMEOUT, add_causes(&mut list.groups.rows, call, &running)).await;
     to_json(&list)
 }
 
@@ -171,18 +173,15 @@ fn with_totals(groups: Listing<GroupRow>, sample: &Sample, history: &SampleHisto
     }
 }
 
-/// Fills in the `why` field of each unstable group with what the group is waiting for. If the group is not waiting for
-/// anything, uses the reason for its state instead.
-async fn explain_unstable_groups(rows: &mut [GroupRow], handle: &Handle) {
-    for row in rows.iter_mut().filter(|row| row.unstable_ms.is_some()) {
-        let Ok(explained) = query_group(handle, &row.id).await else { return };
-        if let Some(explanation) = to_explanation(handle, &row.id, &explained)
-            && explanation.state == row.state
-        {
-            row.why = explanation.waits.first().map_or(explanation.why, |wait| format!("Waiting for {wait}"));
+/// Replaces the `why` of each group that has a problem or lag with its first cause.
+async fn add_causes(rows: &mut [GroupRow], call: &Call<'_>, running: &Running) -> Result<(), Unavailable> {
+    for row in rows.iter_mut().filter(|row| row.is_troubled || row.beyond_end > 0 || row.lag > Some(0)) {
+        let mut page = query_stats(&running.handle, StatsQuery::Group(row.id.clone())).await?;
+        if let (Some(mut stats), Some(details)) = (page.groups.pop(), page.details) {
+            row.take_headline(&mut report::of(call, running, &mut stats, &details).await?);
         }
-        tokio::task::yield_now().await;
     }
+    Ok(())
 }
 
 impl GroupRow {
@@ -193,7 +192,7 @@ impl GroupRow {
             id: stats.id.clone(),
             group_type: stats.label.group_type().name().to_owned(),
             state: stats.label.state_name().to_owned(),
-            why: state_summary(group, history),
+            why: state_summary(group).to_owned(),
             is_troubled: needs_attention(group, history),
             members: stats.membership.member_count,
             lag: group.lag(),
@@ -206,49 +205,35 @@ impl GroupRow {
             unstable_ms: stats.unstable_ms,
         }
     }
-}
 
-fn state_summary(group: &GroupSample, history: &SampleHistory) -> String {
-    let stats = &group.stats;
-    if stats.health.not_ready.is_some() {
-        "No tasks are assigned".to_owned()
-    } else if stats.label.is_unstable() {
-        "A rebalance is in progress".to_owned()
-    } else if stats.health.stale_member_count > 0 {
-        format!("{} with a different topology", pluralize(stats.health.stale_member_count, "member"))
-    } else if stats.health.has_rejected_join {
-        format!("A join was {}", if stats.health.is_join_deferred { "deferred" } else { "rejected" })
-    } else if let restoring @ 1.. = restoring_count(group) {
-        format!("Restoring the state of {}", pluralize(restoring, "task"))
-    } else if let Some(warning) = warnings::summary(stats, history.lag_rise(&stats.id)) {
-        warning
-    } else if stats.findings.overdue_count > 0 {
-        format!("{} missed heartbeats", pluralize(stats.findings.overdue_count, "member"))
-    } else if stats.label.is_stable() && stats.health.has_pending_moves {
-        "Task moves are pending".to_owned()
-    } else if stats.label.is_stable() && stats.label.group_type() == GroupType::Share {
-        "Members are subscribed".to_owned()
-    } else if stats.label.is_stable() {
-        "All members have their assignment".to_owned()
-    } else {
-        "No members".to_owned()
+    /// Takes the first cause from an explanation, unless the group's state has changed since the sample.
+    pub(super) fn take_headline(&mut self, explanation: &mut Explanation) {
+        if let Some(headline) = explanation.headline.take_if(|_| explanation.state == self.state) {
+            self.why = headline;
+        }
     }
 }
 
-/// Counts the active tasks that are restoring state and therefore not processing records.
-fn restoring_count(group: &GroupSample) -> usize {
-    group.stats.health.restores().filter(|restore| restore.role == Role::Active && restore.lag > 0).count()
+fn state_summary(GroupSample { stats, .. }: &GroupSample) -> &'static str {
+    match stats.label {
+        _ if stats.health.not_ready.is_some() => "No tasks are assigned",
+        label if label.is_unstable() => "A rebalance is in progress",
+        label if !label.is_stable() => "No members",
+        _ if stats.health.has_pending_moves => "Task moves are pending",
+        label if label.group_type() == GroupType::Share => "Members are subscribed",
+        _ => "All members have their assignment",
+    }
 }
 
-fn needs_attention(group: &GroupSample, history: &SampleHistory) -> bool {
-    let stats = &group.stats;
-    let health = &stats.health;
+fn needs_attention(GroupSample { stats, .. }: &GroupSample, history: &SampleHistory) -> bool {
+    let (health, findings) = (&stats.health, &stats.findings);
+    let topic_count = findings.missing_topics.count + findings.unmatched_regexes.count;
+    let member_count = health.stale_member_count + findings.overdue_count + findings.idle_members.count;
     stats.label.is_unstable()
         || health.has_rejected_join
-        || health.stale_member_count > 0
-        || stats.findings.overdue_count > 0
-        || restoring_count(group) > 0
-        || warnings::summary(stats, history.lag_rise(&stats.id)).is_some()
+        || topic_count + member_count > 0
+        || health.restores().any(|restore| restore.role == Role::Active && restore.lag > 0)
+        || history.lag_rise(&stats.id).is_some()
 }
 
 fn highest_lag(group: &GroupSample) -> Option<HighestLag> {

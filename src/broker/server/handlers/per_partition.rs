@@ -43,7 +43,7 @@ impl<I> PartitionInputs<I> {
     pub(super) fn submit<R: Send + 'static, T: Into<Response> + 'static>(
         self,
         slot: Slot,
-        call: fn(ReplyTo, I) -> Call<Result<R, ErrorCode>>,
+        call: impl Fn(ReplyTo, I) -> Call<Result<R, ErrorCode>> + Copy,
         build_response: impl FnOnce(PartitionResults<R>) -> T + Send + 'static,
     ) -> Work<T> {
         let topics = self.topics;

@@ -1,5 +1,7 @@
 //! `DeleteRecords`: advances log start offsets. The runtime replies once the new offset is durable.
 
+use std::sync::Arc;
+
 use streamkeeper_base::config::TopicConfig;
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_base::types::{ErrorCode, MetadataImage, Offset, TopicImage, TopicPartition};
@@ -8,6 +10,7 @@ use streamkeeper_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
 };
 use streamkeeper_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use streamkeeper_runtime::history::Requester;
 use streamkeeper_runtime::work::Work;
 use streamkeeper_runtime::{Call, Slot};
 
@@ -35,7 +38,9 @@ pub(in crate::server) fn submit(
         });
         inputs.add_topic(name, partitions);
     }
-    inputs.submit(slot, |to, (partition, offset)| Call::advance_log_start(to, partition, offset), build_response)
+    let requester = Arc::new(Requester::new(Some(&context.principal), &context.client_id, &context.client_host));
+    let call = |to, (partition, offset)| Call::advance_log_start(to, partition, offset).by(Arc::clone(&requester));
+    inputs.submit(slot, call, build_response)
 }
 
 fn validate_partition(
