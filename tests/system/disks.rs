@@ -266,9 +266,15 @@ impl SmallDisk {
         self.run_tool(&format!("produce {topic} -K : --timeout 120000"), &lines.concat());
     }
 
-    /// Consumes a topic and returns the indexes of its records.
+    /// Consumes a topic and returns the indexes of its records. Starts again if retention overtakes the read.
     pub(crate) fn consume(&self, topic: &str) -> Vec<usize> {
-        let values = self.run_tool(&format!("consume {topic}"), "");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+        command.args(["consume", topic, "--bootstrap-server", self.server.bootstrap()]);
+        let mut outputs = (0..100).map(|_| command.output().expect("the tool starts"));
+        let output = outputs.find(|it| !String::from_utf8_lossy(&it.stderr).contains("deleted before they were read"));
+        let output = output.expect("retention ends");
+        assert!(output.status.success(), "{output:?}");
+        let values = String::from_utf8(output.stdout).expect("the output is UTF-8");
         values.lines().map(|value| value.trim().parse().expect("a number")).collect()
     }
 }
