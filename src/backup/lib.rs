@@ -1,5 +1,6 @@
 //! Backups of a running broker: takes them to a directory or a tar stream, verifies them, and restores a whole data
-//! directory. [`undo`] restores one topic or group into a running broker. `migrations/backups.md` specifies the format.
+//! directory. [`undo`] restores one topic or group into a running broker, and [`import`] copies a running Kafka.
+//! `migrations/backups.md` specifies the format.
 //!
 //! A backup consists of the exported KV store, the segment files and a [`Manifest`], which lists the files with their
 //! checksums. The broker's side is `streamkeeper_runtime::backup`.
@@ -19,6 +20,7 @@ mod archive;
 pub mod console;
 mod directory;
 mod history;
+pub mod import;
 mod lenient;
 mod local;
 mod manifest;

@@ -11,6 +11,11 @@ pub fn bytes(phase: &'static str, total_bytes: Option<u64>) -> ProgressBar {
     bytes_on(stderr(), phase, total_bytes)
 }
 
+/// Starts a bar for a phase that counts offsets. The caller sets its length.
+pub fn offsets(phase: &'static str) -> ProgressBar {
+    start(stderr(), phase, Some(0), "{msg} [{bar:20}] {human_pos} of {human_len} offsets, {eta} left")
+}
+
 /// Shows the elapsed time of a phase whose progress is not known.
 pub fn timer(phase: &'static str) -> ProgressBar {
     let bar = start(stderr(), phase, None, "{msg} {elapsed_precise}");

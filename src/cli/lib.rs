@@ -18,6 +18,7 @@ mod health;
 mod help;
 mod history;
 mod http;
+mod import;
 mod logging;
 mod notify;
 mod offline;
@@ -79,6 +80,11 @@ enum Command {
     Health(health::HealthArguments),
     /// Back up a running broker, incrementally to a directory or in full to a tar stream.
     Backup(backup::BackupArguments),
+    /// Copy a running Kafka into a new data directory: topics, records at their offsets, groups' offsets and ACLs.
+    ///
+    /// It only reads the source. Repeat the command to copy what is new. Exit codes: 0 if the copy is complete, 3 if the
+    /// copy is usable but the source is still in use, 1 for a failure, and 2 for a usage error.
+    Import(import::ImportArguments),
     #[command(flatten)]
     Offline(offline::OfflineCommand),
     /// Repeat a test suite with faults, request by request, and name those that break it.
@@ -143,6 +149,7 @@ fn run() -> ExitCode {
         Command::Top(arguments) => exit_code(top::run(arguments)),
         Command::Health(arguments) => exit_code(health::run(arguments)),
         Command::Backup(arguments) => exit_code(backup::run(&arguments)),
+        Command::Import(arguments) => import::run(&arguments).unwrap_or_else(|error| fail(&error)),
         Command::Offline(command) => exit_code(offline::run(&command)),
         Command::Chaos(arguments) => chaos::run(&arguments).unwrap_or_else(|error| fail(&error)),
         Command::Supervise(arguments) => exit_code(supervise::run(arguments)),

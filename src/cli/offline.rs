@@ -175,7 +175,7 @@ fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupErr
     }
 }
 
-fn broker_config(file: Option<&Path>, overrides: &[(String, String)]) -> Result<Config, Box<dyn Error>> {
+pub(crate) fn broker_config(file: Option<&Path>, overrides: &[(String, String)]) -> Result<Config, Box<dyn Error>> {
     let (config, warnings) = Config::from_sources(&read_settings(file)?, overrides)?;
     for warning in warnings {
         tracing::warn!("{warning}");

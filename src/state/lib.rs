@@ -192,6 +192,23 @@ pub struct RequestContext<R> {
     pub request: R,
 }
 
+impl<R> RequestContext<R> {
+    /// A request of the broker itself, which needs no authorization.
+    pub fn internal(to: ReplyTo, version: i16, request: R) -> Self {
+        Self {
+            to,
+            version,
+            client_id: "streamkeeper".into(),
+            client_host: "".into(),
+            authorizer: Authorizer::default(),
+            connection: None,
+            principal: None,
+            may_reset_offsets: true,
+            request,
+        }
+    }
+}
+
 /// The outcome of an input. Its records become durable atomically.
 pub struct Decision<C: StateMachine> {
     /// The state changes, in replay order.

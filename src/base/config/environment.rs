@@ -1,7 +1,7 @@
 //! Reads settings from environment variables with the naming rules of Kafka's container images, so that existing
 //! container configurations work unchanged.
 
-use super::properties::last_setting;
+use super::properties::{last_setting, parse_value};
 use super::{JAAS_FILE, Setting, parse_address};
 
 /// Prefixes of variables that configure Kafka's start scripts or the JVM, not the broker.
@@ -31,6 +31,8 @@ const HTTP_LISTEN: &str = "0.0.0.0:9464";
 
 /// Converts environment variables to settings. `KAFKA_NUM_PARTITIONS` sets `num.partitions`. In a name, `__` stands for
 /// `_` and `___` for `-`. The prefix `KAFKA_CFG_` of Bitnami's images is accepted as well.
+///
+/// The images copy each value into a properties file, so `\` escapes and continues lines. On Windows, it separates paths.
 #[must_use]
 pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)>) -> Vec<Setting> {
     let mut settings = Vec::new();
@@ -40,6 +42,7 @@ pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)
                 settings.push(Setting { key: JAAS_FILE.to_owned(), value: path, place: name });
             }
         } else if let Some(key) = key(&name) {
+            let value = parse_value(&value).filter(|_| !cfg!(windows)).unwrap_or(value);
             settings.push(Setting { key, value, place: name });
         }
     }
@@ -135,6 +138,21 @@ mod tests {
             ("KAFKA_SERVICE_HOST", None),
         ] {
             assert_eq!(super::key(variable).as_deref(), key, "{variable}");
+        }
+    }
+
+    #[test]
+    #[cfg(not(windows))]
+    fn value_is_read_as_in_a_properties_file_but_keeps_plain_line_breaks() {
+        for (value, expected) in [
+            ("required \\\n  user_a=\"b\" \\\r\n  user_c=\"d\";\n", "required user_a=\"b\" user_c=\"d\";\n"),
+            (r#"required \ user_a=\"b\";"#, r#"required  user_a="b";"#),
+            ("BEGIN\n  key\nEND", "BEGIN\n  key\nEND"),
+            ("a\\\\\n b\\u00e9", "a\\\n bé"),
+            (r"a\user", r"a\user"),
+        ] {
+            let settings = environment_settings([("KAFKA_A".to_owned(), value.to_owned())]);
+            assert_eq!(settings, [setting("a", expected, "KAFKA_A")]);
         }
     }
 

@@ -46,6 +46,26 @@ pub fn parse_properties(file: &str, text: &str) -> Result<Vec<Setting>, ConfigEr
     Ok(settings)
 }
 
+/// Reads text as the value of a property, but keeps the line breaks that no `\` precedes. Returns `None` for a
+/// malformed `\u` escape.
+pub(super) fn parse_value(text: &str) -> Option<String> {
+    let mut joined = String::new();
+    let mut is_continuation = false;
+    for line in text.split_inclusive('\n') {
+        let line = if is_continuation { line.trim_start_matches(is_whitespace) } else { line };
+        let continued = without_continuation(line.trim_end_matches(['\r', '\n']));
+        joined.push_str(continued.unwrap_or(line));
+        is_continuation = continued.is_some();
+    }
+    unescape(&joined)
+}
+
+/// The line without its last `\`, if that continues it on the next line.
+fn without_continuation(line: &str) -> Option<&str> {
+    let backslashes = line.bytes().rev().take_while(|byte| *byte == b'\\').count();
+    line.strip_suffix('\\').filter(|_| backslashes % 2 == 1)
+}
+
 /// Joins continuation lines and drops comments and blank lines. Each result has the number of its first physical line.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let mut lines: Vec<(usize, String)> = Vec::new();
@@ -56,14 +76,13 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
         if !is_continuation && (line.is_empty() || line.starts_with(['#', '!'])) {
             continue;
         }
-        let backslashes = line.bytes().rev().take_while(|byte| *byte == b'\\').count();
-        let continues_on_next_line = backslashes % 2 == 1;
-        let kept = if continues_on_next_line { line.strip_suffix('\\').unwrap_or(line) } else { line };
+        let continued = without_continuation(line);
+        let kept = continued.unwrap_or(line);
         match lines.last_mut() {
             Some((_, previous)) if is_continuation => previous.push_str(kept),
             _ => lines.push((index + 1, kept.to_owned())),
         }
-        is_continuation = continues_on_next_line;
+        is_continuation = continued.is_some();
     }
     lines.retain(|(_, line)| !line.is_empty());
     lines

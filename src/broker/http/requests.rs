@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use streamkeeper_base::config::NewTopic;
-use streamkeeper_base::types::{Authorizer, ErrorCode};
+use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::messages::CreateTopicsRequest;
 use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use streamkeeper_protocol::{Response, message};
@@ -37,20 +37,8 @@ pub(super) async fn submit<R>(
     request: R,
     input: fn(RequestContext<R>) -> Input,
 ) -> Result<Response, Unavailable> {
-    let Requester { client_id, host, .. } = requester();
-    let (client_id, client_host) = (client_id.into(), host.into());
-    let authorizer = Authorizer::default();
-    let context = |to| RequestContext {
-        to,
-        version,
-        client_id,
-        client_host,
-        authorizer,
-        connection: None,
-        principal: None,
-        may_reset_offsets: true,
-        request,
-    };
+    let client_host = requester().host.into();
+    let context = |to| RequestContext { client_host, ..RequestContext::internal(to, version, request) };
     let slot = handle.reserve().await?;
     slot.submit(|to| input(context(to))).await
 }

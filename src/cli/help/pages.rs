@@ -219,6 +219,10 @@ const BACKUPS: &[Page] = &[
     ]),
     page("verify", "Check a backup or a data directory for corruption")
         .examples(&[("Check a backup directory", "backups"), ("Check the data of a stopped broker", "data")]),
+    page("import", "Copy a running Kafka into a new data directory").examples(&[
+        ("Copy the Kafka on this host, or what is new since the last run", "new-data"),
+        ("Give a test broker the records of one topic", "test-data --topic orders"),
+    ]),
     page("copy-schemas", "Copy a schema registry with its ids")
         .examples(&[("Preview a copy", "http://localhost:18081 http://localhost:8081 --dry-run")]),
 ];

@@ -1,11 +1,12 @@
 //! Offline commands, which work on a data directory that no broker has open: `verify`, `inspect`, `dump`, `restore`,
-//! `compact` and `repair`.
+//! `import`, `compact` and `repair`.
 //!
 //! Each command locks the directory while it runs. The read-only commands do not modify the data: sled opens a copy of
 //! the KV store in the system's temporary directory.
 
 mod compact;
 mod give_up;
+mod import;
 mod inspect;
 mod owner;
 mod repair;
@@ -19,6 +20,7 @@ use std::path::Path;
 
 pub use compact::compact;
 pub use give_up::give_up;
+pub use import::{CopiedLog, Import, NewState};
 pub use inspect::{InspectOptions, inspect};
 pub use owner::OwnerKeeper;
 pub use repair::{Repair, RepairSource};

@@ -25,6 +25,11 @@ impl<'a> OwnerKeeper<'a> {
         Self { dir, old_entries: entries(dir) }
     }
 
+    /// For a command that has written all of the directory, in one run or several.
+    pub fn all_of(dir: &'a Path) -> Self {
+        Self { dir, old_entries: BTreeSet::new() }
+    }
+
     /// Transfers the lock file, if a read-only command had to create it.
     pub fn after_read(self) {
         self.transfer(&self.new_entries(), &self.dir.join(FORMAT));

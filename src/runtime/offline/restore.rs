@@ -87,10 +87,7 @@ fn fill(
     let (_, trailer) = expected.finish()?;
     logs.finish(lsn)?;
     drop(store.finish(lsn)?);
-    let options = journal_options(dir, &disk);
-    Journal::create(&options).map_err(OpenError::from)?;
-    // Opening the journal writes the LSN to its sync marker. Without it, a lost KV store would look like a new one.
-    Journal::open(&options, lsn, &mut |_| Ok(())).map_err(OpenError::from)?;
+    create_journal(&disk, dir, lsn)?;
 
     let (_, restored_trailer) = ReadOnlyDataDir::from_locked(Arc::clone(dir))?.dump(std::io::sink(), true)?;
     if restored_trailer != trailer {
@@ -99,9 +96,23 @@ fn fill(
             "the restored directory {path} does not match the dump; check its disk, and try again"
         )));
     }
-    retention_hold::create(&*disk, dir.path())?;
-    dir.finish()?;
+    hold_and_finish(&*disk, dir)?;
     Ok(trailer)
+}
+
+/// Creates an empty journal for a KV store whose checkpoint is at `lsn`.
+pub(super) fn create_journal(disk: &Arc<dyn Disk>, dir: &DataDir, lsn: Lsn) -> Result<(), OpenError> {
+    let options = journal_options(dir, disk);
+    Journal::create(&options)?;
+    // Opening the journal writes the LSN to its sync marker. Without it, a lost KV store would look like a new one.
+    Journal::open(&options, lsn, &mut |_| Ok(()))?;
+    Ok(())
+}
+
+/// Requests a retention hold, and makes the directory valid.
+pub(super) fn hold_and_finish(disk: &dyn Disk, dir: &DataDir) -> Result<(), OfflineError> {
+    retention_hold::create(disk, dir.path())?;
+    Ok(dir.finish()?)
 }
 
 /// Writes the partition logs of the restored directory.

@@ -32,7 +32,7 @@ pub(super) fn remove_data(path: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn ignore_not_found(removed: io::Result<()>, path: &Path) -> Result<(), StoreError> {
+pub(super) fn ignore_not_found(removed: io::Result<()>, path: &Path) -> Result<(), StoreError> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed.map_err(StoreError::io("remove", path)),

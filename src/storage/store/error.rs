@@ -27,10 +27,13 @@ pub enum StoreError {
     /// The directory is an Apache Kafka log directory.
     #[error(
         "{} contains Apache Kafka data, whose format this broker cannot read; use an empty or new directory (in \
-         a container, a new volume)",
+         a container, a new volume), into which `streamkeeper import` can copy that Kafka while it runs",
         path.display()
     )]
     KafkaData { path: PathBuf },
+    /// An import into the directory is running, or was interrupted.
+    #[error("the import into {} has not finished; repeat `streamkeeper import`, which continues it", path.display())]
+    UnfinishedImport { path: PathBuf },
     /// The target directory of a restore is not empty.
     #[error(
         "{} is not empty; use an empty or new directory",

@@ -11,6 +11,7 @@ mod error;
 mod export;
 mod files;
 mod format;
+pub mod import_progress;
 pub mod kept_retention;
 pub mod last_backup;
 mod loss_marker;

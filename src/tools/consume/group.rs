@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use streamkeeper_base::clock::Clock;
-use streamkeeper_base::types::{CollectMap, TimestampMs, TopicId};
+use streamkeeper_base::types::{CollectMap, ErrorCode, TimestampMs, TopicId};
 use streamkeeper_client::admin::{Admin, AdminError, TopicPartition, all};
 use streamkeeper_client::records::{HeartbeatOutcome, Member, RecordReader, replaced_topics};
 
@@ -84,7 +84,7 @@ impl GroupConsumer {
             self.next_commit = deadline_after(clock.now(), interval);
         }
         while clock.now() >= self.next_heartbeat {
-            match self.member.send_heartbeat(&mut self.admin).await.map_err(admin_error)? {
+            match self.member.send_heartbeat(&mut self.admin).await.map_err(|error| self.join_error(error))? {
                 HeartbeatOutcome::Unchanged => {
                     self.next_heartbeat = deadline_after(clock.now(), self.member.heartbeat_interval());
                 }
@@ -114,6 +114,18 @@ impl GroupConsumer {
             }
         }
         Ok(())
+    }
+
+    /// A consumer cannot join a group of another type, even if that has no members.
+    fn join_error(&self, error: AdminError) -> ToolError {
+        if error.code() != Some(ErrorCode::GroupIdNotFound) {
+            return admin_error(error);
+        }
+        ToolError::failed(format!(
+            "{} is a streams group or another kind that a consumer cannot join; to skip a record, stop the \
+             application and run `streamkeeper groups reset-offsets GROUP --topic TOPIC:PARTITION --shift-by 1 --execute`",
+            self.id
+        ))
     }
 
     async fn committed_offsets(

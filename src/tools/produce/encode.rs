@@ -32,6 +32,8 @@ pub(super) enum SchemaChoice {
     New {
         schema_type: SchemaType,
         text: String,
+        /// Otherwise the subject must have the schema already.
+        may_register: bool,
     },
 }
 
@@ -169,7 +171,9 @@ impl Encoder {
             SchemaChoice::Version { subject, version } => {
                 Some(self.client.version(subject.as_ref().unwrap_or(&default), *version).await?)
             }
-            SchemaChoice::New { schema_type, text } => Some(self.client.register(&default, *schema_type, text).await?),
+            SchemaChoice::New { schema_type, text, may_register } => {
+                Some(self.client.register(&default, *schema_type, text, *may_register).await?)
+            }
         };
         by_topic.insert(topic.to_owned(), schema.clone());
         Ok(schema)

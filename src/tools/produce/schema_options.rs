@@ -64,7 +64,21 @@ pub(super) fn console(
             None => Ok(None),
         };
     };
-    let parts = Parts::try_from_fn(|part| console_part(properties, part, language.unwrap_or_default()))?;
+    let mut flag = |name: &str| properties.remove(name).map(|value| value.trim().eq_ignore_ascii_case("true"));
+    let may_register = ![flag("auto.register"), flag("auto.register.schemas")].contains(&Some(false));
+    let uses_latest = flag("use.latest.version") == Some(true);
+    let parts = Parts::try_from_fn(|part| {
+        let plan = console_part(properties, part, language.unwrap_or_default())?;
+        Ok::<_, ToolError>(match plan.schema {
+            SchemaChoice::New { .. } if !may_register && uses_latest => {
+                PartPlan { schema: SchemaChoice::Version { subject: None, version: Version::Latest }, ..plan }
+            }
+            SchemaChoice::New { schema_type, text, .. } => {
+                PartPlan { schema: SchemaChoice::New { schema_type, text, may_register }, ..plan }
+            }
+            _ => plan,
+        })
+    })?;
     Ok(Some(EncodePlan { registry, parts }))
 }
 
@@ -93,12 +107,12 @@ fn console_part(
         (Some(id), None, None, None) => {
             SchemaChoice::Id(id.trim().parse().map_err(|_| invalid("schema.id", "expected a number"))?)
         }
-        (None, Some(text), None, None) => SchemaChoice::New { schema_type, text },
+        (None, Some(text), None, None) => SchemaChoice::New { schema_type, text, may_register: true },
         (None, None, Some(path), None) => {
             let text = read_bounded(&path, SCHEMA_BYTES_MAX)
                 .and_then(|bytes| unicode_text(&bytes))
                 .map_err(|error| ToolError::failed(format!("cannot read {path}: {error}")))?;
-            SchemaChoice::New { schema_type, text }
+            SchemaChoice::New { schema_type, text, may_register: true }
         }
         (None, None, None, Some(class)) if class.trim().ends_with("StringSerializer") => SchemaChoice::Plain,
         (None, None, None, Some(_)) => return Err(invalid("serializer", "only StringSerializer is supported")),

@@ -171,15 +171,23 @@ impl RegistryClient {
     }
 
     /// Registers a schema that has no references, unless the subject already has it. If the subject's latest version has
-    /// rules, returns that version instead, so that the caller does not bypass the rules.
-    pub(crate) async fn register(&mut self, subject: &str, schema_type: SchemaType, text: &str) -> Lookup {
+    /// rules, returns that version instead, so that the caller does not bypass the rules. Without `may_add`, it only looks
+    /// the schema up.
+    pub(crate) async fn register(
+        &mut self,
+        subject: &str,
+        schema_type: SchemaType,
+        text: &str,
+        may_add: bool,
+    ) -> Lookup {
         #[derive(Deserialize)]
         struct Registered {
             id: i32,
         }
         let body = json!({ "schema": text, "schemaType": schema_type });
-        let name = format!("the new schema of subject '{subject}'");
-        let Registered { id } = self.transport.call(&name, &versions_path(subject), Some(&body)).await?;
+        let name = format!("the {} schema of subject '{subject}'", if may_add { "new" } else { "given" });
+        let path = if may_add { versions_path(subject) } else { format!("/subjects/{}", segment(subject)) };
+        let Registered { id } = self.transport.call(&name, &path, Some(&body)).await?;
         // Look for rules in the latest version, because `id` may belong to an older version that has none.
         match self.version(subject, Version::Latest).await {
             Ok(latest) if latest.has_rules => Ok(latest),

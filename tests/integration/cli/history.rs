@@ -5,7 +5,7 @@ use std::process::Command;
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use crate::support::kafka::{Member, commit_offsets, connect, produce};
+use crate::support::kafka::{Member, commit_offsets, connect, delete_prefix, produce};
 use crate::support::{Launcher, Process, http};
 
 fn streamkeeper(arguments: &str) -> Command {
@@ -65,6 +65,25 @@ fn administrative_changes_keep_their_user_across_a_crash() {
         server stopped
         server started
     "#]].assert_eq(&history(&launcher.start(), "--topic orders"));
+}
+
+#[tokio::test]
+async fn deleted_records_and_changed_schemas_name_their_sender() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server =
+        Launcher::on(dir.path()).argument("--topic=orders:1").argument("--schema-registry=127.0.0.1:0").start();
+    let mut client = connect(server.bootstrap()).await;
+    client.set_client_id(Some("cleaner"));
+    produce(&mut client, "orders", 0, 9).await;
+    delete_prefix(&mut client, "orders", 0, 4).await;
+    let schema = json!({ "schema": "\"string\"" });
+    let registry = server.schema_registry().trim_start_matches("http://");
+    assert_eq!(http::post(registry, "/subjects/orders-value/versions", &schema).0, 200);
+
+    let events = history(&server, "--limit 2");
+    let [deleted, registered] = events.lines().collect::<Vec<_>>()[..] else { panic!("{events}") };
+    assert!(deleted.ends_with("to_offset=4 topic=orders (by client cleaner on 127.0.0.1)"), "{deleted}");
+    assert!(registered.contains("subject=orders-value (by client streamkeeper on 127.0.0.1)"), "{registered}");
 }
 
 #[tokio::test]

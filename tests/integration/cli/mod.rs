@@ -22,6 +22,7 @@ mod history;
 mod http_access;
 #[cfg(target_os = "linux")]
 mod image;
+mod import;
 mod imports;
 mod lag;
 mod lifecycle;

@@ -16,7 +16,7 @@ use streamkeeper_base::types::ClusterId;
 
 use super::files::{replace_file, sync_dir};
 use super::migrate::{self, FORMAT, OLDEST_FORMAT, OLDEST_READER};
-use super::{StoreError, clear, kept_retention, last_backup, retention_hold};
+use super::{StoreError, clear, import_progress, kept_retention, last_backup, retention_hold};
 use crate::disk::{Disk, FileLock, RealDisk, private};
 
 pub(super) const FORMAT_FILE: &str = "FORMAT";
@@ -229,6 +229,15 @@ impl DataDir {
         let _ = platform::fs::remove_file(&self.path.join(LOCK_FILE));
     }
 
+    /// Makes the directory invalid until [`DataDir::finish`], and removes its KV store and its journal.
+    pub fn keep_only_logs(&self) -> Result<(), StoreError> {
+        let format = self.path.join(FORMAT_FILE);
+        clear::ignore_not_found(platform::fs::remove_file(&format), &format)?;
+        sync_dir(&self.path)?;
+        let dirs = [self.journal_dir(), self.store_dir(), self.second_copy_dir()];
+        dirs.iter().try_for_each(|dir| clear::ignore_not_found(platform::fs::remove_dir_all(dir), dir))
+    }
+
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.
     pub fn finish(&self) -> Result<(), StoreError> {
         Format::new(self.cluster_id.clone()).write(&RealDisk::new(), &self.path)?;
@@ -317,6 +326,8 @@ fn check_path(path: &Path) -> Result<bool, StoreError> {
     let is_uninitialized = names.iter().all(|name| name == NEW_FORMAT_FILE || name == LOCK_FILE);
     if has(FORMAT_FILE) || is_uninitialized {
         Ok(true)
+    } else if has(import_progress::FILE_NAME) {
+        Err(StoreError::UnfinishedImport { path: path.to_owned() })
     } else if has(KAFKA_META_FILE) {
         Err(StoreError::KafkaData { path: path.to_owned() })
     } else {

@@ -1,0 +1,254 @@
+//! Everything that an import reads from its source, except for the records.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use streamkeeper_base::types::access::ResourceType;
+use streamkeeper_base::types::printable::{pluralize, printable};
+use streamkeeper_base::types::{ClusterId, CollectMap, ErrorCode, TopicId};
+use streamkeeper_client::admin::{
+    AclEntry, AclOperation, Admin, AdminError, CommittedOffset, ConfigResourceType, GroupListing, GroupState,
+    GroupType, Isolation, ListGroupsOptions, Offsets, ResourcePattern, TopicDescription, TopicPartition, all,
+};
+use streamkeeper_client::records::earliest_and_latest_offsets;
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::MetadataRequest;
+
+use crate::{BackupError, rejected};
+
+/// The wire value of the config source `DYNAMIC_GROUP_CONFIG`.
+const SOURCE_GROUP: i8 = 8;
+/// Only a principal that may describe all topics may describe this one.
+const ANY_TOPIC: &str = "streamkeeper-import-checks-access";
+
+pub(super) type Configs = BTreeMap<String, String>;
+
+pub(super) struct Catalog {
+    pub(super) cluster_id: ClusterId,
+    pub(super) topics: BTreeMap<String, Topic>,
+    pub(super) logs: BTreeMap<TopicPartition, Log>,
+    pub(super) groups: BTreeMap<String, Group>,
+    pub(super) group_configs: BTreeMap<String, Configs>,
+    pub(super) acls: BTreeSet<(ResourcePattern, AclEntry)>,
+}
+
+#[derive(PartialEq, Eq)]
+pub(super) struct Topic {
+    pub(super) id: TopicId,
+    pub(super) partition_count: usize,
+    /// The topic's own configs, and those that it has from its broker's settings.
+    pub(super) configs: Configs,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Log {
+    pub(super) start: i64,
+    /// The last stable offset, where the copy ends.
+    pub(super) end: i64,
+    pub(super) high_watermark: i64,
+}
+
+#[derive(PartialEq, Eq)]
+pub(super) struct Group {
+    pub(super) is_share_group: bool,
+    has_members: bool,
+    pub(super) offsets: Offsets,
+}
+
+impl Catalog {
+    /// Reads the `selected` topics and their groups, or everything if there are none.
+    pub(super) async fn read(admin: &mut Admin, selected: &[String]) -> Result<Self, BackupError> {
+        let metadata = admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
+        let cluster_id = metadata.cluster_id.as_deref().map(ClusterId::from);
+        let cluster_id = cluster_id.ok_or_else(|| rejected(&"the source has no cluster id"))?;
+        if admin.is_forbidden_on_cluster(AclOperation::Describe).await {
+            return Err(rejected(
+                &"the source would hide its groups and ACLs; allow this user Describe on the cluster",
+            ));
+        }
+        let acls = match admin.describe_acls(None).await {
+            Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => BTreeSet::new(),
+            acls => acls?.into_iter().collect(),
+        };
+        if selected.is_empty() {
+            check_topic_access(admin, &acls).await?;
+        }
+        let described = describe_topics(admin, selected).await?;
+        // Before the logs, so that the copy has every record that a group has committed.
+        let groups = read_groups(admin, &described, selected.is_empty()).await?;
+        Ok(Self {
+            cluster_id,
+            logs: read_logs(admin, &described).await?,
+            topics: read_topics(admin, &described).await?,
+            group_configs: read_group_configs(admin, &groups, selected.is_empty()).await?,
+            groups,
+            acls,
+        })
+    }
+
+    /// What keeps a copy of this catalog from being complete, now that the source has the `later` one.
+    pub(super) fn differences(&self, later: &Self) -> Vec<String> {
+        let mut differences = Vec::new();
+        let mut report = |names: BTreeSet<&String>, noun: &str, what: &str| {
+            let Some(first) = names.first() else { return };
+            let others = if names.len() > 1 { format!(" and {} more", names.len() - 1) } else { String::new() };
+            differences.push(format!("{what}: {noun} {}{others}", printable(first)));
+        };
+        let topics_where = |applies: &dyn Fn(&Log, &Log) -> bool| {
+            let logs = later.logs.iter().filter(|(key, new)| self.logs.get(key).is_some_and(|old| applies(old, new)));
+            logs.map(|(partition, _)| &partition.topic).collect()
+        };
+        report(changed_keys(&self.topics, &later.topics), "topic", "created, changed or deleted");
+        report(topics_where(&|old, new| old.high_watermark != new.high_watermark), "topic", "new records");
+        report(topics_where(&|old, _| old.end < old.high_watermark), "topic", "an open transaction");
+        let active = later.groups.iter().filter(|(_, group)| group.has_members);
+        report(active.map(|(id, _)| id).collect(), "group", "members");
+        report(changed_keys(&self.groups, &later.groups), "group", "new offsets or members");
+        report(changed_keys(&self.group_configs, &later.group_configs), "group", "changed configs");
+        if self.acls != later.acls {
+            differences.push("changed ACLs".to_owned());
+        }
+        differences
+    }
+}
+
+fn changed_keys<'a, V: Eq>(old: &'a BTreeMap<String, V>, new: &'a BTreeMap<String, V>) -> BTreeSet<&'a String> {
+    old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).collect()
+}
+
+/// A list of topics omits those that the user may not describe, and does not say so.
+async fn check_topic_access(
+    admin: &mut Admin,
+    acls: &BTreeSet<(ResourcePattern, AclEntry)>,
+) -> Result<(), BackupError> {
+    let on_topics = acls.iter().filter(|(resource, _)| resource.resource_type == ResourceType::Topic as i8);
+    let named = on_topics.map(|(resource, _)| &*resource.name).filter(|name| *name != "*");
+    let names: Vec<&str> = named.chain([ANY_TOPIC]).collect::<BTreeSet<_>>().into_iter().collect();
+    let mut errors = admin.describe_topics(&names).await?.into_values().filter_map(Result::err);
+    if errors.any(|error| error.code() == Some(ErrorCode::TopicAuthorizationFailed)) {
+        return Err(rejected(
+            &"the source may hide topics; allow this user to read all topics, or name them with --topic",
+        ));
+    }
+    Ok(())
+}
+
+type Described = BTreeMap<String, TopicDescription>;
+
+async fn describe_topics(admin: &mut Admin, selected: &[String]) -> Result<Described, BackupError> {
+    let mut topics = admin.list_topics().await?;
+    topics.retain(|name, topic| !topic.is_internal && (selected.is_empty() || selected.contains(name)));
+    if let Some(missing) = selected.iter().find(|name| !topics.contains_key(*name)) {
+        return Err(rejected(&format!("the source has no topic {missing} that this user may copy")));
+    }
+    if topics.values().any(|topic| topic.topic_id == TopicId::ZERO) {
+        return Err(rejected(&"the source's topics have no ids; an import needs Kafka 3.0 or later"));
+    }
+    Ok(topics)
+}
+
+async fn read_topics(admin: &mut Admin, described: &Described) -> Result<BTreeMap<String, Topic>, AdminError> {
+    let names: Vec<&str> = described.keys().map(String::as_str).collect();
+    let mut entries = all(admin.topic_configs(&names).await?)?;
+    let topics = described.iter().map(|(name, topic)| {
+        let set = entries.remove(name).into_iter().flatten().filter(|entry| !entry.is_default);
+        let configs = set.filter_map(|entry| Some((entry.name, entry.value?))).collect_map();
+        (name.clone(), Topic { id: topic.topic_id, partition_count: topic.partitions.len(), configs })
+    });
+    Ok(topics.collect_map())
+}
+
+async fn read_logs(admin: &mut Admin, described: &Described) -> Result<BTreeMap<TopicPartition, Log>, AdminError> {
+    let of_topic = |topic: &TopicDescription| {
+        topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)).collect::<Vec<_>>()
+    };
+    let partitions: Vec<TopicPartition> = described.values().flat_map(of_topic).collect();
+    let [_, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadCommitted).await?;
+    let [starts, watermarks] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;
+    let logs = ends.into_iter().filter_map(|(partition, end)| {
+        let start = *starts.get(&partition)?;
+        let log = Log { start, end: end.max(start), high_watermark: *watermarks.get(&partition)? };
+        Some((partition, log))
+    });
+    Ok(logs.collect_map())
+}
+
+/// Returns the groups that have offsets in these topics. With `has_all_topics`, also those that have only members.
+async fn read_groups(
+    admin: &mut Admin,
+    topics: &Described,
+    has_all_topics: bool,
+) -> Result<BTreeMap<String, Group>, AdminError> {
+    let listed = admin.list_groups(&ListGroupsOptions::default()).await?;
+    let is_share = |group: &GroupListing| group.group_type == Some(GroupType::Share);
+    let ids = |wanted: bool| -> Vec<&str> {
+        listed.iter().filter(|group| is_share(group) == wanted).map(|group| &*group.group_id).collect()
+    };
+    let mut offsets = all(admin.committed_offsets(&ids(false), None).await?)?;
+    for (id, starts) in all(admin.share_group_offsets(&ids(true), None).await?)? {
+        let started = starts.into_iter().filter_map(|(partition, share)| Some((partition, share.start_offset?)));
+        offsets.insert(id, started.map(|(partition, offset)| (partition, CommittedOffset::new(offset))).collect_map());
+    }
+
+    let mut groups = BTreeMap::new();
+    for listing in &listed {
+        let mut offsets = offsets.remove(&listing.group_id).unwrap_or_default();
+        offsets.retain(|partition, _| topics.contains_key(&partition.topic));
+        let has_members = !matches!(listing.state, Some(GroupState::Empty | GroupState::Dead));
+        if !offsets.is_empty() || (has_members && has_all_topics) {
+            groups.insert(listing.group_id.clone(), Group { is_share_group: is_share(listing), has_members, offsets });
+        }
+    }
+    Ok(groups)
+}
+
+async fn read_group_configs(
+    admin: &mut Admin,
+    groups: &BTreeMap<String, Group>,
+    has_all_topics: bool,
+) -> Result<BTreeMap<String, Configs>, AdminError> {
+    let (mut ids, is_listed) = match admin.list_config_resources(ConfigResourceType::Group).await {
+        // Kafka 4.0 has group configs but cannot list them. Kafka 3 has none, and fails each request.
+        Err(AdminError::UnsupportedVersion { .. }) => (groups.keys().cloned().collect(), false),
+        ids => (ids?.into_iter().collect::<Vec<_>>(), true),
+    };
+    ids.retain(|id| has_all_topics || groups.contains_key(id));
+    let mut by_group = BTreeMap::new();
+    for (id, entries) in admin.describe_configs(ConfigResourceType::Group, &ids).await? {
+        let entries = if is_listed { entries? } else { entries.unwrap_or_default() };
+        let own = entries.into_iter().filter(|entry| entry.config_source == SOURCE_GROUP);
+        let configs: Configs =
+            own.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect_map();
+        if !configs.is_empty() {
+            by_group.insert(id, configs);
+        }
+    }
+    Ok(by_group)
+}
+
+/// Names the source's users and quotas, which the import does not copy.
+pub(super) async fn uncopied_access(admin: &mut Admin) -> Vec<String> {
+    let mut notes = Vec::new();
+    match admin.describe_credentials(None).await {
+        Ok(users) if users.is_empty() => {}
+        Ok(users) => {
+            let names = printable(&users.into_keys().collect::<Vec<_>>().join(", "));
+            notes.push(format!("the SCRAM passwords of {names}; use `streamkeeper users`"));
+        }
+        Err(_) => notes.push("any SCRAM passwords, which this user may not list".to_owned()),
+    }
+    for entity_types in [&["user"][..], &["client-id"], &["user", "client-id"], &["ip"]] {
+        let filter: Vec<_> = entity_types.iter().map(|entity_type| (*entity_type, None)).collect();
+        let by = entity_types.join(" and ");
+        match admin.describe_quotas(&filter).await {
+            Ok(quotas) if quotas.is_empty() => {}
+            Ok(quotas) => {
+                notes.push(format!("{} by {by}; use `streamkeeper configs`", pluralize(quotas.len(), "quota")))
+            }
+            Err(_) => {
+                notes.push("any quotas, which this user may not list".to_owned());
+                break;
+            }
+        }
+    }
+    notes
+}

@@ -1,0 +1,195 @@
+//! Turns a [`Catalog`] into the requests that create its topics, offsets, configs and ACLs.
+
+use std::collections::BTreeMap;
+
+use streamkeeper_base::config::{Config, TopicConfig};
+use streamkeeper_base::types::printable::{pluralize, printable};
+use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_client::admin::{AclEntry, CommittedOffset, ConfigResourceType, ResourcePattern, TopicPartition};
+use streamkeeper_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use streamkeeper_protocol::messages::create_acls_request::AclCreation;
+use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper_protocol::messages::{
+    AlterShareGroupOffsetsRequest, CreateAclsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest,
+    OffsetCommitRequest,
+};
+use streamkeeper_protocol::{Response, StrBytes, message};
+use streamkeeper_runtime::offline::NewState;
+use streamkeeper_runtime::{Input, Unavailable};
+use streamkeeper_state::{access, coordinator, metadata};
+
+use super::catalog::{Catalog, Configs, Topic};
+use crate::{BackupError, rejected};
+
+/// The new broker's state, and notes on the configs that it lacks.
+pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec<String>), BackupError> {
+    let mut with_authorizer = config.clone();
+    "StandardAuthorizer".clone_into(&mut with_authorizer.authorizer_class_name);
+    let ids = catalog.topics.iter().map(|(name, topic)| (name.as_str().into(), topic.id)).collect_map();
+    let mut state = NewState::new(with_authorizer, catalog.cluster_id.clone(), ids);
+    // The owners of each config that this broker rejects.
+    let mut unsupported: BTreeMap<String, Vec<String>> = BTreeMap::new();
+
+    for (name, topic) in &catalog.topics {
+        let mut configs = topic.configs.clone();
+        if TopicConfig::validate(config, &Configs::new(), &configs).is_err() {
+            let is_rejected = |key: &String, value: &mut String| {
+                TopicConfig::validate(config, &Configs::new(), &Configs::from([(key.clone(), value.clone())])).is_err()
+            };
+            for (key, value) in configs.extract_if(.., is_rejected) {
+                unsupported.entry(format!("{key}={value}")).or_default().push(format!("topic {name}"));
+            }
+        }
+        create_topic(&mut state, name, topic, &configs).map_err(cannot_copy("topic", name))?;
+    }
+    for (id, configs) in &catalog.group_configs {
+        for (key, value) in configs {
+            if set_group_config(&mut state, id, key, value).is_err() {
+                unsupported.entry(format!("{key}={value}")).or_default().push(format!("group {id}"));
+            }
+        }
+    }
+    for (id, group) in &catalog.groups {
+        let offsets: Vec<_> = group.offsets.iter().collect();
+        for of_topic in offsets.chunk_by(|(previous, _), (next, _)| previous.topic == next.topic) {
+            let store = if group.is_share_group { set_start_offsets } else { commit };
+            store(&mut state, catalog, id, of_topic).map_err(cannot_copy("group", id))?;
+        }
+    }
+    for (resource, entry) in &catalog.acls {
+        create_acl(&mut state, resource, entry).map_err(cannot_copy("an ACL on", &resource.name))?;
+    }
+
+    let notes = unsupported.into_iter().map(|(setting, owners)| {
+        let others =
+            if owners.len() > 1 { format!(" and {}", pluralize(owners.len() - 1, "other")) } else { String::new() };
+        printable(&format!(
+            "{setting} of {}{others}, which this broker does not support",
+            owners.first().map_or("", |it| it)
+        ))
+    });
+    Ok((state, notes.collect()))
+}
+
+/// Why a request has failed.
+struct Refusal(String);
+
+impl From<Unavailable> for Refusal {
+    fn from(reason: Unavailable) -> Self {
+        Self(reason.to_string())
+    }
+}
+
+fn cannot_copy(noun: &str, name: &str) -> impl FnOnce(Refusal) -> BackupError {
+    move |Refusal(reason)| rejected(&format!("cannot copy {noun} {name}: {reason}; to raise a limit, use --override"))
+}
+
+/// Fails with the first error of a response.
+fn check(response: Response) -> Result<(), Refusal> {
+    let results: Vec<(i16, Option<StrBytes>)> = match response {
+        Response::CreateTopics(it) => it.topics.into_iter().map(|it| (it.error_code, it.error_message)).collect(),
+        Response::CreateAcls(it) => it.results.into_iter().map(|it| (it.error_code, it.error_message)).collect(),
+        Response::IncrementalAlterConfigs(it) => it.responses.into_iter().map(|it| (it.error_code, None)).collect(),
+        Response::OffsetCommit(it) => {
+            it.topics.into_iter().flat_map(|topic| topic.partitions).map(|it| (it.error_code, None)).collect()
+        }
+        Response::AlterShareGroupOffsets(it) => {
+            let partitions = it.responses.into_iter().flat_map(|topic| topic.partitions);
+            partitions.map(|it| (it.error_code, it.error_message)).chain([(it.error_code, it.error_message)]).collect()
+        }
+        _ => return Err(Unavailable::unexpected_reply("the request's response").into()),
+    };
+    let Some((code, message)) = results.into_iter().find(|(code, _)| *code != 0) else { return Ok(()) };
+    let name = || ErrorCode::from_code(code).map_or_else(|| code.to_string(), |error| error.name().to_owned());
+    Err(Refusal(message.map_or_else(name, |message| message.trim_end_matches('.').to_owned())))
+}
+
+fn create_topic(state: &mut NewState, name: &str, topic: &Topic, configs: &Configs) -> Result<(), Refusal> {
+    let config = |(key, value): (&String, &String)| {
+        message!(CreatableTopicConfig { name: key.as_str().into(), value: Some(value.as_str().into()) })
+    };
+    let topics = vec![message!(CreatableTopic {
+        name: name.into(),
+        num_partitions: topic.partition_count.try_into().unwrap_or(i32::MAX),
+        replication_factor: 1,
+        configs: configs.iter().map(config).collect(),
+    })];
+    let input = |context| Input::Metadata(metadata::Input::CreateTopics(context));
+    check(state.request(7, message!(CreateTopicsRequest { topics: topics }), input)?)
+}
+
+fn set_group_config(state: &mut NewState, id: &str, key: &str, value: &str) -> Result<(), Refusal> {
+    let resources = vec![message!(AlterConfigsResource {
+        resource_type: ConfigResourceType::Group as i8,
+        resource_name: id.into(),
+        configs: vec![message!(AlterableConfig { name: key.into(), value: Some(value.into()) })],
+    })];
+    let input = |context| Input::Metadata(metadata::Input::IncrementalAlterConfigs(context));
+    check(state.request(1, message!(IncrementalAlterConfigsRequest { resources: resources }), input)?)
+}
+
+type OffsetsOfTopic<'a> = [(&'a TopicPartition, &'a CommittedOffset)];
+
+fn topic_of(offsets: &OffsetsOfTopic<'_>) -> StrBytes {
+    offsets.first().map(|(partition, _)| partition.topic.as_str().into()).unwrap_or_default()
+}
+
+/// A group that has read into an open transaction would be beyond the end of the copy.
+fn within_copy(catalog: &Catalog, partition: &TopicPartition, offset: i64) -> i64 {
+    let log = catalog.logs.get(partition).filter(|log| offset <= log.high_watermark);
+    log.map_or(offset, |log| offset.min(log.end))
+}
+
+/// The offsets lose their leader epochs, which are those of the source.
+fn commit(state: &mut NewState, catalog: &Catalog, id: &str, offsets: &OffsetsOfTopic<'_>) -> Result<(), Refusal> {
+    let partitions = offsets.iter().map(|(partition, committed)| {
+        message!(OffsetCommitRequestPartition {
+            partition_index: partition.partition,
+            committed_offset: within_copy(catalog, partition, committed.offset),
+            committed_leader_epoch: -1,
+            committed_metadata: Some(committed.metadata.as_str().into()),
+        })
+    });
+    let topics = vec![message!(OffsetCommitRequestTopic { name: topic_of(offsets), partitions: partitions.collect() })];
+    let request =
+        message!(OffsetCommitRequest { group_id: id.into(), generation_id_or_member_epoch: -1, topics: topics });
+    check(state.request(8, request, |context| Input::Coordinator(coordinator::Input::OffsetCommit(context)))?)
+}
+
+fn set_start_offsets(
+    state: &mut NewState,
+    catalog: &Catalog,
+    id: &str,
+    offsets: &OffsetsOfTopic<'_>,
+) -> Result<(), Refusal> {
+    let partitions = offsets.iter().map(|(partition, start)| {
+        message!(AlterShareGroupOffsetsRequestPartition {
+            partition_index: partition.partition,
+            start_offset: within_copy(catalog, partition, start.offset),
+        })
+    });
+    let topic = message!(AlterShareGroupOffsetsRequestTopic {
+        topic_name: topic_of(offsets),
+        partitions: partitions.collect()
+    });
+    let request = message!(AlterShareGroupOffsetsRequest { group_id: id.into(), topics: vec![topic] });
+    check(state.request(0, request, |context| Input::Coordinator(coordinator::Input::AlterShareGroupOffsets(context)))?)
+}
+
+fn create_acl(state: &mut NewState, resource: &ResourcePattern, entry: &AclEntry) -> Result<(), Refusal> {
+    let creations = vec![message!(AclCreation {
+        resource_type: resource.resource_type,
+        resource_name: resource.name.as_str().into(),
+        resource_pattern_type: resource.pattern_type,
+        principal: entry.principal.as_str().into(),
+        host: entry.host.as_str().into(),
+        operation: entry.operation,
+        permission_type: entry.permission,
+    })];
+    let input = |context| Input::Access(access::Input::CreateAcls(context));
+    check(state.request(3, message!(CreateAclsRequest { creations: creations }), input)?)
+}

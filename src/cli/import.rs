@@ -1,0 +1,83 @@
+//! `streamkeeper import`: the arguments and the report of [`streamkeeper_backup::import`].
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use streamkeeper_backup::console::format_bytes;
+use streamkeeper_backup::import::{Copied, Imported, import};
+use streamkeeper_base::types::printable::{pluralize, printable, printable_json};
+use streamkeeper_runtime::offline::OwnerKeeper;
+
+use crate::offline::broker_config;
+use crate::print;
+use crate::serve::parse_key_value;
+use crate::values::{Output, parse_timeout, path_operand};
+
+const MOVED_ON_EXIT_CODE: u8 = 3;
+
+/// Arguments of `import`.
+#[derive(Args, Debug)]
+pub(super) struct ImportArguments {
+    /// The data directory to create, or that of an earlier run, to which only what is new is copied.
+    #[arg(value_parser = path_operand())]
+    dir: PathBuf,
+    /// The Kafka to copy.
+    #[arg(short, long, value_name = "HOST:PORT", default_value = "127.0.0.1:9092")]
+    bootstrap_server: String,
+    /// Read client properties, such as those of TLS and SASL, from this file.
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<String>,
+    /// Copy only this topic, and the offsets that groups have in it. May be repeated.
+    #[arg(short, long)]
+    topic: Vec<String>,
+    /// Timeout for each operation, such as 500ms or 2m. A number without a unit is in milliseconds [default: 30s].
+    #[arg(long, value_name = "DURATION", value_parser = parse_timeout)]
+    timeout: Option<Duration>,
+    /// The new broker's properties file. Its limits and segment sizes apply to the copy.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Override a setting from the properties file. May be repeated.
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_key_value)]
+    overrides: Vec<(String, String)>,
+    /// The output format.
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    output: Output,
+}
+
+pub(super) fn run(arguments: &ImportArguments) -> Result<ExitCode, Box<dyn Error>> {
+    let ImportArguments { dir, bootstrap_server, command_config, topic, timeout, .. } = arguments;
+    let config = broker_config(arguments.config.as_deref(), &arguments.overrides)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let mut admin =
+        runtime.block_on(streamkeeper_tools::connect(Some(bootstrap_server), command_config.as_deref(), *timeout))?;
+    let imported = runtime.block_on(import(&mut admin, dir, topic, &config));
+    OwnerKeeper::all_of(dir).after_restore(dir);
+    let imported = imported?;
+    let text = match arguments.output {
+        Output::Json => printable_json(&serde_json::to_string(&imported)?),
+        Output::Text => report(dir, &imported).join("\n"),
+    };
+    print(text + "\n")?;
+    Ok(if imported.differences.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(MOVED_ON_EXIT_CODE) })
+}
+
+fn report(dir: &Path, imported: &Imported) -> Vec<String> {
+    let Imported { topics, groups, acls, copied: Copied { records, bytes }, omissions, differences } = imported;
+    let (topics, groups, acls) = (pluralize(topics, "topic"), pluralize(groups, "group"), pluralize(acls, "ACL"));
+    let mut lines = vec![
+        format!("{} has {topics}, the offsets of {groups} and {acls}", printable(&dir.to_string_lossy())),
+        format!("copied and compared {} ({})", pluralize(records, "new record"), format_bytes(*bytes)),
+    ];
+    lines.extend(omissions.iter().map(|omission| format!("not copied: {omission}")));
+    if differences.is_empty() {
+        lines.push("the copy is complete: the source has not changed, and its groups have no members".to_owned());
+    } else {
+        lines.push("the source is still in use:".to_owned());
+        lines.extend(differences.iter().map(|difference| format!("  {difference}")));
+        lines.push("to move, stop its clients and repeat this command before a broker uses the directory".to_owned());
+    }
+    lines
+}
