@@ -1,5 +1,6 @@
 //! Follows `docs/migration.md`: an exactly-once Kafka Streams application moves to Apache Kafka with its state. The
-//! test runs the page's own configuration and commands, and changes only the addresses and the topic names.
+//! test runs the page's own configuration and commands, and changes only the addresses and the topic names. The same
+//! application also moves from Apache Kafka with `streamkeeper import`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,12 +14,13 @@ use crate::ports::claim_ports;
 use crate::streams::JavaProcess;
 use crate::support::kafka::{connect, delete_prefix};
 use crate::support::{Launcher, http};
-use crate::toolchains::{java, kafka, mirror_maker};
+use crate::toolchains::{java, kafka, mirror_maker, python};
 
 const INPUT: &str = "in-word-count";
 const OUTPUT: &str = "out-word-count";
 /// The words of an input line. The repeated word puts identical records into the repartition topic.
 const WORDS: [&str; 5] = ["tea", "tea", "milk", "lemon", "honey"];
+const MARKER_BYTES: usize = 78;
 const LINES_PER_BATCH: usize = 40;
 /// With these settings, the application commits only when it starts and when it is closed.
 const RARE_COMMITS: &str = "commit.interval.ms=600000\nproducer.transaction.timeout.ms=600000\n";
@@ -176,4 +178,70 @@ fn exactly_once_application_moves_to_kafka_as_the_guide_describes() {
     migration.finish(target, application);
     assert_eq!(migration.counts(target, ""), migration.expected_counts(0));
     assert_eq!(migration.counts(target, "--group dashboard"), migration.expected_counts(LINES_PER_BATCH));
+}
+
+#[test]
+#[ignore = "runs Apache Kafka and three instances of the application"]
+fn exactly_once_application_moves_from_kafka_4_4_with_its_local_state() {
+    move_from_kafka("4.4.0", "streams", 24_420);
+}
+
+#[test]
+#[ignore = "runs Apache Kafka and three instances of the application"]
+fn exactly_once_application_moves_from_kafka_3_9_with_its_local_state() {
+    move_from_kafka("3.9.1", "classic", 24_440);
+}
+
+fn move_from_kafka(version: &str, protocol: &str, first_port: u16) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (port, _claim) = claim_ports(first_port);
+    let _kafka = JavaProcess::start(kafka(version).arg(dir.path().join("kafka")).args(["0", "1", &port.to_string()]));
+    let source = &format!("127.0.0.1:{port}");
+    let mut migration = Migration { dir: dir.path(), source, target: "", lines: 0 };
+    let settings = format!("group.protocol={protocol}\nstate.dir={}\n", dir.path().join("state").display());
+    let table = "table:1:cleanup.policy=compact,segment.ms=1,min.cleanable.dirty.ratio=0";
+    migration.shell(&format!("streamkeeper topics create {INPUT}:2 {OUTPUT}:2 {table} -b {source} --timeout 280000"));
+    for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
+        let lines = format!("(seq 50 | sed 's/$/:{codec}/'; seq 50 | sed 's/.*/{codec}&:once/'; echo last:{codec})");
+        migration.shell(&format!("{lines} | streamkeeper produce table -K: -z {codec} -b {source}"));
+        migration.shell(&format!("echo gap:{codec} | streamkeeper produce table -K: -b {source}"));
+    }
+    migration.produce_batch(source);
+    let application = migration.start_application(source, &settings);
+    assert!(migration.shell(&format!("streamkeeper import data -b {source} || echo exit $?")).ends_with("exit 3\n"));
+    migration.finish(source, application);
+    assert_eq!(migration.counts(source, "--from earliest"), migration.expected_counts(0));
+    migration.shell(&format!(
+        "streamkeeper groups consumer --reset-offsets --group dashboard --topic {OUTPUT} --to-latest --execute -b {source}"
+    ));
+
+    assert!(python("abort_transaction.py").args([source, INPUT]).status().expect("Python starts").success());
+    migration.produce_batch(source);
+    let read_table = |bootstrap: &str| migration.shell(&format!("streamkeeper consume table --json -b {bootstrap}"));
+    wait_until("Kafka has compacted", || (read_table(source).lines().count() < 320).then_some(()));
+    let mut import = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    import.arg("import").arg(dir.path().join("data")).args(["-b", source]);
+    // A classic member stays until its session ends.
+    wait_until("the copy is complete", || import.status().expect("the binary starts").success().then_some(()));
+    migration.shell(&format!("streamkeeper import compacted --topic table -b {source}"));
+    let copy = Launcher::on(&dir.path().join("compacted")).quiet().start();
+    let without_epoch = |text: String| {
+        regex::Regex::new(r#""leader_?[eE]poch":\d+"#).expect("a regex").replace_all(&text, "").into_owned()
+    };
+    assert_eq!(without_epoch(read_table(copy.bootstrap())), without_epoch(read_table(source)));
+
+    let server = Launcher::on(&dir.path().join("data")).argument("--dev").quiet().start();
+    let target = server.bootstrap();
+    let application = migration.start_application(target, &settings);
+    migration.produce_batch(target);
+    migration.finish(target, application);
+    assert_eq!(migration.counts(target, ""), migration.expected_counts(0));
+    assert_eq!(migration.counts(target, "--group dashboard"), migration.expected_counts(LINES_PER_BATCH));
+    let (_, metrics) = http::get(server.http(), "/metrics").expect("a response");
+    let sent_bytes = |topic: &str| {
+        let line = metrics.lines().find(|line| line.contains("bytesout_total") && line.contains(topic));
+        line.and_then(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).expect("the topic has the metric")
+    };
+    // The application reads only the commit marker that ends each of the changelog's two partitions.
+    assert!(sent_bytes(OUTPUT) > 1_000 && sent_bytes("-changelog") <= 2 * MARKER_BYTES, "{metrics}");
 }

@@ -49,7 +49,7 @@ pub(super) struct Log {
 
 #[derive(PartialEq, Eq)]
 pub(super) struct Group {
-    pub(super) is_share_group: bool,
+    pub(super) kind: Option<GroupType>,
     has_members: bool,
     pub(super) offsets: Offsets,
 }
@@ -195,7 +195,7 @@ async fn read_groups(
         offsets.retain(|partition, _| topics.contains_key(&partition.topic));
         let has_members = !matches!(listing.state, Some(GroupState::Empty | GroupState::Dead));
         if !offsets.is_empty() || (has_members && has_all_topics) {
-            groups.insert(listing.group_id.clone(), Group { is_share_group: is_share(listing), has_members, offsets });
+            groups.insert(listing.group_id.clone(), Group { kind: listing.group_type, has_members, offsets });
         }
     }
     Ok(groups)
@@ -207,8 +207,11 @@ async fn read_group_configs(
     has_all_topics: bool,
 ) -> Result<BTreeMap<String, Configs>, AdminError> {
     let (mut ids, is_listed) = match admin.list_config_resources(ConfigResourceType::Group).await {
-        // Kafka 4.0 has group configs but cannot list them. Kafka 3 has none, and fails each request.
-        Err(AdminError::UnsupportedVersion { .. }) => (groups.keys().cloned().collect(), false),
+        // Kafka 4.0 has configs for consumer groups, but cannot list them. Kafka 3 has none, and fails the request.
+        Err(AdminError::UnsupportedVersion { .. }) => {
+            let consumer_groups = groups.iter().filter(|(_, group)| group.kind == Some(GroupType::Consumer));
+            (consumer_groups.map(|(id, _)| id.clone()).collect(), false)
+        }
         ids => (ids?.into_iter().collect::<Vec<_>>(), true),
     };
     ids.retain(|id| has_all_topics || groups.contains_key(id));

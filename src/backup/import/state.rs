@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use streamkeeper_base::config::{Config, TopicConfig};
 use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::{CollectMap, ErrorCode};
-use streamkeeper_client::admin::{AclEntry, CommittedOffset, ConfigResourceType, ResourcePattern, TopicPartition};
+use streamkeeper_client::admin::{
+    AclEntry, CommittedOffset, ConfigResourceType, GroupType, ResourcePattern, TopicPartition,
+};
 use streamkeeper_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -56,7 +58,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
     for (id, group) in &catalog.groups {
         let offsets: Vec<_> = group.offsets.iter().collect();
         for of_topic in offsets.chunk_by(|(previous, _), (next, _)| previous.topic == next.topic) {
-            let store = if group.is_share_group { set_start_offsets } else { commit };
+            let store = if group.kind == Some(GroupType::Share) { set_start_offsets } else { commit };
             store(&mut state, catalog, id, of_topic).map_err(cannot_copy("group", id))?;
         }
     }
