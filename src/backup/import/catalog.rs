@@ -121,8 +121,8 @@ async fn check_topic_access(
     acls: &BTreeSet<(ResourcePattern, AclEntry)>,
 ) -> Result<(), BackupError> {
     let on_topics = acls.iter().filter(|(resource, _)| resource.resource_type == ResourceType::Topic as i8);
-    let named = on_topics.map(|(resource, _)| &*resource.name).filter(|name| *name != "*");
-    let names: Vec<&str> = named.chain([ANY_TOPIC]).collect::<BTreeSet<_>>().into_iter().collect();
+    let in_acls = on_topics.map(|(resource, _)| &*resource.name).filter(|name| *name != "*");
+    let names: Vec<&str> = in_acls.chain([ANY_TOPIC]).collect::<BTreeSet<_>>().into_iter().collect();
     let mut errors = admin.describe_topics(&names).await?.into_values().filter_map(Result::err);
     if errors.any(|error| error.code() == Some(ErrorCode::TopicAuthorizationFailed)) {
         return Err(rejected(
@@ -245,7 +245,7 @@ pub(super) async fn uncopied_access(admin: &mut Admin) -> Vec<String> {
         match admin.describe_quotas(&filter).await {
             Ok(quotas) if quotas.is_empty() => {}
             Ok(quotas) => {
-                notes.push(format!("{} by {by}; use `streamkeeper configs`", pluralize(quotas.len(), "quota")))
+                notes.push(format!("{} by {by}; use `streamkeeper configs`", pluralize(quotas.len(), "quota")));
             }
             Err(_) => {
                 notes.push("any quotas, which this user may not list".to_owned());

@@ -246,3 +246,17 @@ async fn consumer_that_is_slow_and_then_does_not_commit() {
     stage.fetch(1, 5).await;
     stage.assert_first_cause("is past all records, and has not committed them.").await;
 }
+
+#[tokio::test]
+async fn consumer_in_a_stopped_streams_group_is_told_how_to_skip_a_record() {
+    let stage = Stage::new().await;
+    Member::join(stage.server.bootstrap(), "billing", "m1", "pay").await.leave().await;
+    let mut consume = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    let error = expect_failure(consume.args(["consume", "pay", "--group", "billing", "-b", stage.server.bootstrap()]));
+    let (_, advice) = error.split_once("run `streamkeeper ").expect(&error);
+    let advice = advice.trim_end_matches('`').replace("GROUP", "billing").replace("TOPIC:PARTITION", "pay:1");
+    let mut reset = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    let output = reset.args(advice.split(' ')).args(["-b", stage.server.bootstrap()]).output();
+    assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
+    assert!(stage.output(&["explain", "billing"]).contains("pay-1 (committed offset 1, end offset 5)"));
+}

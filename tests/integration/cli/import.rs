@@ -94,13 +94,13 @@ async fn copy_has_the_offsets_configs_groups_and_acls_but_no_aborted_record() {
     }
 
     let (code, report) = it.import(&[]);
-    expect![[r#"
+    expect![[r"
         DIR has 2 topics, the offsets of 2 groups and 1 ACL
         copied and compared 7 new records (454 B)
         not copied: 1 quota by user; use `streamkeeper configs`
         not copied: the broker's own settings, such as listeners, PLAIN passwords and the authorizer
         the copy is complete: the source has not changed, and its groups have no members
-    "#]]
+    "]]
     .assert_eq(&report);
     assert_eq!(code, 0);
 

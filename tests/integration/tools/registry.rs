@@ -224,6 +224,22 @@ fn confluent_console_tools_are_understood() {
     }
 }
 
+#[test]
+fn console_producer_without_auto_registration_adds_no_schema() {
+    let broker = Broker::start();
+    let produce = |schema: &str, properties: &str| {
+        let options = format!("--topic orders --property schema.registry.url=URL --property value.schema={schema}");
+        broker.pipe(&format!("kafka-avro-console-producer {options} --property {properties}"), r#"{"id":1}"#)
+    };
+    let unregistered = order_schema(r#"{"name":"id","type":"long"}"#);
+    assert_eq!(produce(&order_schema(ID_FIELD), "auto.register=false"), printed(""));
+    assert_eq!(produce(&unregistered, "auto.register.schemas=false --property use.latest.version=true"), printed(""));
+    let (exit_code, error) = produce(&unregistered, "auto.register=false");
+    assert!(exit_code == 1 && error.contains("the given schema of subject 'orders-value'"), "{error}");
+    assert_eq!(broker.consume("orders"), printed("{\"id\":1}\n{\"id\":1,\"note\":\"\"}\n"));
+    assert_eq!(http::json(&broker.registry, "GET", "/subjects/orders-value/versions", "").1, json!([1, 2]));
+}
+
 /// Serves these responses in turn, each on its own connection. The thread returns the heads of the requests.
 #[allow(clippy::disallowed_methods, reason = "the mock serves while the test waits for the tool")]
 fn mock_registry(responses: Vec<(u16, Value)>) -> (String, JoinHandle<Vec<String>>) {

@@ -63,6 +63,17 @@ fn all_routes_except_health_probes_require_a_client_certificate() {
 }
 
 #[test]
+fn expiry_of_the_http_certificate_is_a_metric() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("http.ssl.enable=true\nhttp.anonymous.enable=true");
+    let url = format!("https://{}/metrics", server.http().trim_start_matches("https://"));
+    let metrics = secrets.run(std::process::Command::new("curl").args(["-sS", "--cacert", "ca.crt", &url])).unwrap();
+    let series = "streamkeeper_certificate_expiry_timestamp_seconds{listener=\"http\"} ";
+    let expiry = metrics.lines().find_map(|line| line.strip_prefix(series)?.parse::<u64>().ok());
+    assert!(expiry > Some(1_700_000_000), "{metrics}");
+}
+
+#[test]
 fn file_access_permits_a_backup_over_tls_without_a_client_certificate() {
     let secrets = SecretsDir::new();
     let _server =
