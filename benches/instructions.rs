@@ -1,7 +1,8 @@
 //! Counts the user-space instructions that the broker executes per request. Unlike timings, these counts are
 //! reproducible on a busy host, so the benchmark fails if one exceeds its limit. Needs Linux and valgrind.
 //!
-//! Run `cargo bench --bench instructions [-- PROGRAM]`. The profiles are kept in `target/tmp` for `callgrind_annotate`.
+//! Run `cargo bench --bench instructions [-- PROGRAM [WORKLOAD...]]`. The profiles are kept in `target/tmp` for
+//! `callgrind_annotate`.
 
 #![allow(clippy::indexing_slicing, reason = "benchmark code")]
 
@@ -12,6 +13,7 @@ mod workloads;
 
 use std::process::Command;
 
+use streamkeeper::client::Client;
 use streamkeeper::protocol::Request;
 use support::Process;
 use support::kafka::connect;
@@ -21,8 +23,7 @@ const LIMITS: [usize; workloads::ALL.len()] = [35_000, 59_000, 130_000, 140_000,
 /// The minimum over this many rounds is used, because some rounds include a metrics sample or a checkpoint.
 const ROUNDS: usize = 7;
 
-async fn send_all(server: &Process, requests: &[(Request, i16)]) {
-    let mut client = connect(server.bootstrap()).await;
+async fn send_all(client: &mut Client, requests: &[(Request, i16)]) {
     for (request, version) in requests {
         client.send_raw(&workloads::frame(request, *version)).await.expect("the request is sent");
         workloads::check_response(request, *version, client.read_frame().await.expect("a response"));
@@ -45,6 +46,8 @@ async fn instructions_per_request(program: &str, workload: &str) -> usize {
             .args(["--quiet", "--tool=callgrind", &format!("--callgrind-out-file={profile}"), program])
             .args(["serve", "--dev", "--http=127.0.0.1:0", "--listen=127.0.0.1:0"])
             .args(workloads::SESSION_SETTINGS.map(|setting| format!("--override={setting}")))
+            // Rounds are seconds apart, and no member may become overdue.
+            .arg("--override=group.streams.heartbeat.interval.ms=15000")
             .arg("--data-dir")
             .arg(dir.path())
             .env("STREAMKEEPER_LOG", "error")
@@ -52,10 +55,12 @@ async fn instructions_per_request(program: &str, workload: &str) -> usize {
     );
 
     let requests = workloads::prepare(workload, server.bootstrap()).await;
+    // A member whose connection has closed counts as away, and its next heartbeat runs the assignor.
+    let mut client = connect(server.bootstrap()).await;
     let mut minimum = usize::MAX;
     for round in 1..=ROUNDS {
         valgrind_command(&server, "zero");
-        send_all(&server, &requests).await;
+        send_all(&mut client, &requests).await;
         valgrind_command(&server, "dump");
         let dump = std::fs::read_to_string(format!("{profile}.{round}")).expect("callgrind wrote the dump");
         let total = dump.lines().find_map(|line| line.strip_prefix("totals: ")?.parse().ok());
@@ -67,11 +72,16 @@ async fn instructions_per_request(program: &str, workload: &str) -> usize {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
-    let program = std::env::args().skip(1).find(|word| !word.starts_with('-'));
-    let program = program.as_deref().unwrap_or(env!("CARGO_BIN_EXE_streamkeeper"));
+    let mut operands = std::env::args().skip(1).filter(|word| !word.starts_with('-'));
+    let program = operands.next().unwrap_or_else(|| env!("CARGO_BIN_EXE_streamkeeper").to_owned());
+    let selected: Vec<String> = operands.collect();
+    assert!(selected.iter().all(|name| workloads::ALL.contains(&&**name)), "the workloads are {:?}", workloads::ALL);
     let mut exceeded: Vec<&str> = Vec::new();
     for (workload, limit) in workloads::ALL.iter().zip(LIMITS) {
-        let instructions = instructions_per_request(program, workload).await;
+        if !selected.is_empty() && !selected.iter().any(|name| name == workload) {
+            continue;
+        }
+        let instructions = instructions_per_request(&program, workload).await;
         println!("{workload}: {instructions} instructions per request, limit {limit}");
         if instructions > limit {
             exceeded.push(workload);
