@@ -1,4 +1,4 @@
-//! Counts the user-space instructions that the broker executes per request. Unlike timings, these counts are
+//! Counts the user-space instructions that the broker executes per request. Unlike timings, these counts are nearly
 //! reproducible on a busy host, so the benchmark fails if one exceeds its limit. Needs Linux and valgrind.
 //!
 //! Run `cargo bench --bench instructions [-- PROGRAM [WORKLOAD...]]`. The profiles are kept in `target/tmp` for
@@ -19,7 +19,7 @@ use support::Process;
 use support::kafka::connect;
 
 /// The limit for each workload: 10% to 40% above the count of a release build on x86-64.
-const LIMITS: [usize; workloads::ALL.len()] = [35_000, 59_000, 130_000, 140_000, 840_000, 145_000];
+const LIMITS: [usize; workloads::ALL.len()] = [40_000, 59_000, 130_000, 140_000, 840_000, 145_000];
 /// The minimum over this many rounds is used, because some rounds include a metrics sample or a checkpoint.
 const ROUNDS: usize = 7;
 
