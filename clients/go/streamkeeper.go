@@ -252,6 +252,8 @@ type Wait struct {
 	// Members, if set, also waits until the group has exactly this many members and has finished rebalancing.
 	// Zero means any number; to wait for no members, use the state "empty".
 	Members int
+	// Topic, if set, limits the state "caught-up" to the records of this topic.
+	Topic string
 	// Timeout is how long to wait. Zero means 30 seconds.
 	Timeout time.Duration
 }
@@ -262,6 +264,9 @@ func (s *Server) WaitForGroupWith(t testing.TB, group, state string, wait Wait) 
 	path := s.groupPath(group) + "/wait?for=" + url.QueryEscape(state)
 	if wait.Members != 0 {
 		path += fmt.Sprintf("&members=%d", wait.Members)
+	}
+	if wait.Topic != "" {
+		path += "&topic=" + url.QueryEscape(wait.Topic)
 	}
 	s.wait(t, path, cmp.Or(wait.Timeout, waitTimeout))
 }

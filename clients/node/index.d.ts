@@ -172,6 +172,8 @@ export type GroupState = 'stable' | 'consuming' | 'empty' | 'caught-up';
 export interface GroupWait {
   /** Also waits until the group has exactly this many members and has finished rebalancing. */
   members?: number;
+  /** With `caught-up`, waits only for the records of this topic. */
+  topic?: string;
   /** Defaults to 30 seconds. */
   timeoutMs?: number;
 }

@@ -295,8 +295,10 @@ class Streamkeeper {
   /** @param {string} group @param {GroupState} state @param {number | GroupWait} options */
   async waitForGroup(group, state, options = {}) {
     const wait = typeof options === 'object' ? options : { timeoutMs: options };
-    const { members, timeoutMs = WAIT_MS } = checkOptions(wait, ['members', 'timeoutMs']);
-    const query = `for=${encodeURIComponent(state)}${members === undefined ? '' : `&members=${members}`}`;
+    const { members, topic, timeoutMs = WAIT_MS } = checkOptions(wait, ['members', 'topic', 'timeoutMs']);
+    let query = `for=${encodeURIComponent(state)}`;
+    if (members !== undefined) query += `&members=${members}`;
+    if (topic !== undefined) query += `&topic=${encodeURIComponent(topic)}`;
     await this.#wait(`${this.#groupPath(group)}/wait?${query}`, timeoutMs);
   }
 

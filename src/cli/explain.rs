@@ -43,6 +43,9 @@ pub(super) struct ExplainArguments {
     /// With --wait, also wait until the group has exactly this many members and has finished rebalancing.
     #[arg(long, requires = "wait", value_name = "N")]
     members: Option<usize>,
+    /// With --wait caught-up, wait only for the records of this topic.
+    #[arg(long, requires = "wait", value_name = "NAME")]
+    topic: Option<String>,
     /// How long to wait, such as 500ms or 2m, and at most 10m. A number without a unit is in milliseconds.
     #[arg(long, requires = "wait", value_name = "DURATION", value_parser = parse_timeout, default_value = "30s")]
     timeout: Duration,
@@ -80,7 +83,9 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
     let group = utf8_percent_encode(&arguments.group, NON_ALPHANUMERIC);
     if let Some(goal) = &arguments.wait {
         let members = arguments.members.map(|count| format!("&members={count}")).unwrap_or_default();
-        return wait(arguments, &format!("/groups/{group}/wait?for={goal}{members}"));
+        let topic =
+            arguments.topic.as_ref().map(|name| format!("&topic={}", utf8_percent_encode(name, NON_ALPHANUMERIC)));
+        return wait(arguments, &format!("/groups/{group}/wait?for={goal}{members}{}", topic.unwrap_or_default()));
     }
     let credentials = arguments.access.read()?;
     let (status, body) = http::get(&arguments.http, &credentials, &format!("/groups/{group}/explain"), TIMEOUT)?;

@@ -39,6 +39,15 @@ pub fn client_options(settings: &Settings) -> Result<Options, ConfigError> {
     Ok(options(entries.unwrap_or_default(), any_module))
 }
 
+/// The options of a listener's `OAuthBearerLoginModule`.
+pub fn bearer_options(settings: &Settings, listener: &str) -> Result<Options, ConfigError> {
+    let entries = match inline_entries(settings)? {
+        Some(entries) => Some(entries),
+        None => server_section(settings, listener)?,
+    };
+    Ok(options(entries.unwrap_or_default(), "OAuthBearerLoginModule"))
+}
+
 /// The `user_NAME` options of a listener's `PlainLoginModule`, by name, and the key that supplies them. `None` if the
 /// listener has no JAAS configuration.
 ///

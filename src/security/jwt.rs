@@ -1,10 +1,12 @@
-//! Validates signed JSON Web Tokens (RFC 7519) against the public keys in a JWKS file, using the settings of KIP-768.
+//! Validates signed JSON Web Tokens (RFC 7519) against the public keys of a JWKS, using the settings of KIP-768.
 //!
-//! A token's header can only select one of the keys in the file. Unsigned tokens and HMAC signatures are rejected.
+//! A token's header can only select one of those keys. Unsigned tokens and HMAC signatures are rejected.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use parking_lot::RwLock;
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -17,7 +19,8 @@ pub const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 
 /// The trusted token issuer: its public keys and the claims that its tokens must have.
 pub struct Issuer {
-    keys: Vec<Key>,
+    keys: RwLock<Vec<Key>>,
+    lacks_a_key: AtomicBool,
     name: Option<String>,
     audiences: Vec<String>,
     subject_claim: String,
@@ -52,17 +55,9 @@ struct Header {
 }
 
 impl Issuer {
+    /// Reads the keys if they are in a file. Otherwise the caller must [set them](Self::set_keys).
     pub fn new(settings: &Settings) -> Result<Self, ConfigError> {
         settings.reject_custom_class("sasl.oauthbearer.jwt.validator.class")?;
-        let no_file =
-            || settings.error(JWKS_URL, "OAUTHBEARER needs the issuer's keys in a file, as in file:/etc/jwks.json");
-        let path = settings.text(JWKS_URL).and_then(file_of_url).ok_or_else(no_file)?;
-        let json = settings.read_text(JWKS_URL, &path)?;
-        let KeySet { mut keys } = serde_json::from_str(&json).map_err(|error| {
-            settings.error(JWKS_URL, format!("{} is not a JSON Web Key Set: {error}", path.display()))
-        })?;
-        keys.retain(|key| key.purpose.as_ref().is_none_or(|purpose| purpose == "sig"));
-
         for claim in ["issuer", "audience"] {
             let key = format!("sasl.oauthbearer.expected.{claim}");
             let waiver = format!("sasl.oauthbearer.allow.unverified.{claim}");
@@ -72,13 +67,34 @@ impl Issuer {
                 return Err(settings.error(&key, reason));
             }
         }
-        Ok(Self {
-            keys,
+        let issuer = Self {
+            keys: RwLock::default(),
+            lacks_a_key: AtomicBool::default(),
             name: settings.text("sasl.oauthbearer.expected.issuer").map(str::to_owned),
             audiences: settings.list("sasl.oauthbearer.expected.audience").into_iter().map(str::to_owned).collect(),
             subject_claim: settings.text("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").to_owned(),
             skew_seconds: settings.number::<u32>("sasl.oauthbearer.clock.skew.seconds")?.into(),
-        })
+        };
+        if let Some(path) = settings.text(JWKS_URL).and_then(file_of_url) {
+            let loaded = issuer.set_keys(settings.read_text(JWKS_URL, &path)?.as_bytes());
+            loaded.map_err(|reason| settings.error(JWKS_URL, format!("{}: {reason}", path.display())))?;
+        }
+        Ok(issuer)
+    }
+
+    /// Replaces the keys by those of a JWKS. An invalid one changes nothing.
+    pub fn set_keys(&self, json: &[u8]) -> Result<(), String> {
+        let parsed = serde_json::from_slice(json);
+        let KeySet { mut keys } = parsed.map_err(|error| format!("it is not a JSON Web Key Set: {error}"))?;
+        keys.retain(|key| key.purpose.as_ref().is_none_or(|purpose| purpose == "sig"));
+        *self.keys.write() = keys;
+        self.lacks_a_key.store(false, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Whether a token has named an unknown key since the keys were set, as after the issuer has rotated them.
+    pub fn lacks_a_key(&self) -> bool {
+        self.lacks_a_key.load(Ordering::Relaxed)
     }
 
     /// Validates a token at `now`, the time since the Unix epoch. Returns its subject and remaining lifetime, or the
@@ -133,10 +149,14 @@ impl Issuer {
         let (header, claims) = signed.split_once('.').ok_or(MALFORMED)?;
         let header: Header = serde_json::from_slice(&decode_base64(header)).map_err(|_| MALFORMED)?;
         let signature = decode_base64(signature);
-        let mut keys = self.keys.iter().filter(|key| header.kid.is_none() || key.kid == header.kid);
+        let all_keys = self.keys.read();
+        let mut keys = all_keys.iter().filter(|key| header.kid.is_none() || key.kid == header.kid).peekable();
+        if keys.peek().is_none() {
+            self.lacks_a_key.store(true, Ordering::Relaxed);
+        }
         // `crit` lists extensions that a verifier must understand. None is supported, so such a token is rejected.
         if header.crit.is_some() || !keys.any(|key| key.verifies(&header.alg, signed.as_bytes(), &signature)) {
-            return Err("the token is not signed by any key in the JWKS file");
+            return Err("the token is not signed by any key in the JWKS");
         }
         serde_json::from_slice(&decode_base64(claims)).map_err(|_| MALFORMED)
     }
@@ -217,10 +237,13 @@ mod tests {
         let pair = EcdsaKeyPair::from_pkcs8(&P256, secret.as_ref(), &random).unwrap();
         let (x, y) = pair.public_key().as_ref()[1..].split_at(32);
         let issuer = Issuer {
-            keys: serde_json::from_value(
-                json!([{"kty": "EC", "crv": "P-256", "kid": "1", "x": encode_base64(x), "y": encode_base64(y)}]),
-            )
-            .unwrap(),
+            keys: RwLock::new(
+                serde_json::from_value(
+                    json!([{"kty": "EC", "crv": "P-256", "kid": "1", "x": encode_base64(x), "y": encode_base64(y)}]),
+                )
+                .unwrap(),
+            ),
+            lacks_a_key: AtomicBool::default(),
             name: Some("shop".to_owned()),
             audiences: vec!["kafka".to_owned()],
             subject_claim: "sub".to_owned(),
@@ -268,7 +291,7 @@ mod tests {
         let mut parsed = 0;
         for bytes in streamkeeper_protocol::mutations::of(valid.as_bytes(), 1).take(count) {
             let Ok(KeySet { keys }) = serde_json::from_slice(&bytes) else { continue };
-            issuer.keys = keys;
+            *issuer.keys.get_mut() = keys;
             parsed += 1;
             assert!(tokens.iter().all(|token| issuer.check(token, NOW).is_err()), "{}", bytes.escape_ascii());
         }

@@ -74,6 +74,7 @@ func TestWaitsReturnWhenConditionIsMet(t *testing.T) {
 		t.Error(read)
 	}
 	kafka.WaitForGroup(t, "billing", "caught-up")
+	kafka.WaitForGroupWith(t, "billing", "caught-up", streamkeeper.Wait{Topic: "orders"})
 	kafka.WaitForGroup(t, "billing", "empty")
 }
 

@@ -73,6 +73,7 @@ exports.defineTests = ({ beforeAll, beforeEach, afterAll, test }, count) => {
     await assert.rejects(server.waitForRecords('orders', 3, 100), /orders/);
     assert.deepEqual(await consume(2), ['a', 'b']);
     await server.waitForGroup('billing', 'caught-up');
+    await server.waitForGroup('billing', 'caught-up', { topic: 'orders' });
     await server.waitForGroup('billing', 'empty');
   });
 

@@ -49,6 +49,8 @@ def test_waits_return_when_condition_is_met(streamkeeper: Streamkeeper) -> None:
         streamkeeper.wait_for_records("orders", 3, timeout=0.1)
     assert consume(streamkeeper, 2) == ["a", "b"]
     streamkeeper.wait_for_group("billing", "caught-up")
+    with pytest.raises(TimeoutError, match="topic retries does not exist"):
+        streamkeeper.wait_for_group("billing", "caught-up", timeout=0, topic="retries")
     streamkeeper.wait_for_group("billing", "empty")
 
 

@@ -201,9 +201,6 @@ known_keys! {
     fixed String "sasl.oauthbearer.assertion.template.file" = unset, Any;
     fixed String "sasl.oauthbearer.client.credentials.client.id" = unset, Any;
     fixed Password "sasl.oauthbearer.client.credentials.client.secret" = unset, Any;
-    fixed Long "sasl.oauthbearer.jwks.endpoint.refresh.ms" = "3600000", Any;
-    fixed Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" = "10000", Any;
-    fixed Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" = "100", Any;
     fixed Class "sasl.oauthbearer.jwt.retriever.class" = unset, Any;
     fixed Class "sasl.oauthbearer.jwt.validator.class" = unset, Any;
     fixed String "sasl.oauthbearer.scope" = unset, Any;

@@ -85,8 +85,14 @@ security_keys! {
     Own String "java.security.auth.login.config";
     /// SCRAM users to create at startup unless they exist or were deleted, for example `admin:secret;ann:other`.
     Own Password "create.users";
-    /// File with the token issuer's public keys (JWKS), for example `file:/etc/jwks.json`. HTTP URLs are unsupported.
+    /// The `https:`, `http:` or `file:` URL of the token issuer's public keys (JWKS).
     Fixed String "sasl.oauthbearer.jwks.endpoint.url";
+    /// How often the keys are fetched, in milliseconds.
+    Fixed Long "sasl.oauthbearer.jwks.endpoint.refresh.ms" = "3600000";
+    /// The pause after a failed fetch of the keys, in milliseconds. It doubles with each failure, and is at least a second.
+    Fixed Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" = "100";
+    /// The longest such pause, in milliseconds. After this time, a token with an unknown key also causes a fetch.
+    Fixed Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" = "10000";
     /// Required value of a token's `iss` claim.
     Fixed String "sasl.oauthbearer.expected.issuer";
     /// Accepted audiences. A token's `aud` claim must contain one of them.

@@ -112,7 +112,7 @@ impl Server {
     /// # Errors
     /// Returns a [`WaitError`] that describes the unmet condition and its likely cause if `timeout` elapses first.
     pub async fn wait_until(&self, group: &str, wait: GroupWait, timeout: Duration) -> Result<(), WaitError> {
-        let condition = WaitCondition::Group { group: group.to_owned(), wait };
+        let condition = WaitCondition::Group { group: group.to_owned(), wait, topic: None };
         self.host.waiter(timeout).wait_for(condition).await?;
         Ok(())
     }

@@ -260,3 +260,19 @@ async fn consumer_in_a_stopped_streams_group_is_told_how_to_skip_a_record() {
     assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
     assert!(stage.output(&["explain", "billing"]).contains("pay-1 (committed offset 1, end offset 5)"));
 }
+
+#[tokio::test]
+async fn wait_for_one_topic_ignores_the_lag_in_others() {
+    let mut stage = Stage::new().await;
+    produce(&mut stage.admin, "log", 1, 2).await;
+    commit_offsets(&mut stage.admin, "billing", "log", &[0]).await;
+    let wait = |stage: &Stage, goal, topic| {
+        stage.command(&["explain", "billing", "--wait", goal, "--topic", topic, "--timeout", "0"])
+    };
+    let unread = expect_failure(&mut wait(&stage, "caught-up", "log"));
+    assert!(unread.contains("log-1 (no committed offset, end offset 2)") && !unread.contains("pay"), "{unread}");
+    commit_offsets(&mut stage.admin, "billing", "log", &[0, 2]).await;
+    assert!(wait(&stage, "caught-up", "log").output().expect("the binary starts").status.success());
+    assert_eq!(expect_failure(&mut wait(&stage, "caught-up", "pai")), "topic pai does not exist (did you mean pay?)");
+    assert!(expect_failure(&mut wait(&stage, "empty", "log")).contains("'topic' applies only to 'caught-up'"));
+}

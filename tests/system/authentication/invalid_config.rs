@@ -24,7 +24,7 @@ sasl.enabled.mechanisms=SCRAM => 'SCRAM' is not one of PLAIN
 sasl.jaas.config= => listener.name.sasl_ssl.plain.sasl.jaas.config: PLAIN has no users
 sasl.jaas.config=PlainLoginModule required user_a=hush => it is not of the form
 sasl.jaas.config=PlainLoginModule required user_a='${env:hush}'; => is a placeholder
-sasl.oauthbearer.jwks.endpoint.url= => keys in a file
+sasl.oauthbearer.jwks.endpoint.url= => URL of the issuer's keys
 sasl.oauthbearer.expected.audience= => allow.unverified.audience=true
 connections.max.reauth.ms=1h => Invalid value 1h
 create.users=a:b;hush => create.users, entry 2: expected NAME:PASSWORD

@@ -47,6 +47,42 @@ fn token_is_accepted_only_while_its_key_is_in_the_jwks_file() {
 }
 
 #[test]
+fn keys_are_fetched_once_the_issuer_is_up_and_outlast_its_failures() {
+    let secrets = SecretsDir::new();
+    let issuer = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/certs", issuer.local_addr().unwrap());
+    let served = secrets.path().join("served.json");
+    let (requests, request_count) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for mut stream in issuer.incoming().map(Result::unwrap) {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+            assert_eq!(lines.collect::<Vec<_>>()[0], "GET /certs HTTP/1.1");
+            let (status, body) = std::fs::read_to_string(&served).map_or((503, String::new()), |keys| (200, keys));
+            write!(stream, "HTTP/1.0 {status} X\r\n\r\n{body}").unwrap();
+            let _ = requests.send(());
+        }
+    });
+    let server = secrets.start(&format!(
+        "sasl.oauthbearer.jwks.endpoint.url={url}\nsasl.oauthbearer.jwks.endpoint.refresh.ms=1\n\
+         sasl.oauthbearer.jwks.endpoint.retry.backoff.ms=1\nsasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms=1"
+    ));
+    let list_with = |url| list_topics(&secrets, server.bootstrap(), &oauth_config(url));
+    assert_rejected(list_with("file:ann.jwt"), "not signed by any key");
+    secrets.shell("mv jwks.json served.json");
+    wait_until(|| list_with("file:ann.jwt").is_ok());
+    assert_rejected(list_with("file:forged.jwt"), "not signed by any key");
+    assert!(secrets.read("log").contains("retrying: the status is 503"));
+
+    secrets.write("served.json", "<html>");
+    // Three further fetches prove that one has been completed after the change.
+    request_count.try_iter().count();
+    assert_eq!(request_count.iter().take(3).count(), 3);
+    assert_accepted(list_with("file:ann.jwt"));
+    secrets.write("served.json", r#"{"keys": []}"#);
+    wait_until(|| list_with("file:ann.jwt").is_err());
+}
+
+#[test]
 fn tool_fetches_its_token_from_the_token_endpoint() {
     let secrets = SecretsDir::new();
     let server = secrets.start("");

@@ -316,6 +316,7 @@ class Streamkeeper:
         timeout: float = 30,
         *,
         members: int | None = None,
+        topic: str | None = None,
     ) -> None:
         """Wait until a group reaches a state.
 
@@ -326,12 +327,14 @@ class Streamkeeper:
                 records).
             timeout: How long to wait, in seconds.
             members: Also wait until the group has exactly this many members and has finished rebalancing.
+            topic: With "caught-up", wait only for the records of this topic.
 
         Raises:
             TimeoutError: The group did not reach the state in time.
         """
         query = f"for={quote(state)}&timeout_ms={round(timeout * 1000)}"
         query += "" if members is None else f"&members={members}"
+        query += "" if topic is None else f"&topic={quote(topic, '')}"
         self._request("GET", f"{self._group_path(group)}/wait?{query}")
 
     def restart(self, down: float = 0) -> None:

@@ -78,6 +78,7 @@ pub(in crate::http) async fn causes(
     connections: &ConnectionRegistry,
     group: &str,
     explained: &GroupExplanation,
+    only_topic: Option<&str>,
 ) -> Result<Vec<LagCause>, Unavailable> {
     if matches!(explained, GroupExplanation::Share(_)) || super::is_gateway(handle) {
         return Ok(Vec::new());
@@ -85,6 +86,7 @@ pub(in crate::http) async fn causes(
     let members = members_of(explained, &handle.image());
     let offsets = committed_offsets(handle, group, explained).await?;
     let mut partitions = may_lag(handle, group, explained, &offsets, BTreeSet::new());
+    partitions.retain(|partition| only_topic.is_none_or(|topic| topic == partition.key.0));
     partitions.sort_by_cached_key(|partition| Reverse(partition.distance()));
 
     let mut causes: Vec<LagCause> = Vec::new();

@@ -68,7 +68,7 @@ pub(in crate::http) async fn of(
     explanation.warnings = warnings::obstacles(handle, &ui.connections, stats, streams.as_ref(), &members);
     explanation.warnings.extend(warnings::symptoms(stats, streams.as_ref(), rise));
     explanation.diagnoses = diagnoses::of(explained, &Commands::new(call, running, group), handle.now());
-    let lag_causes = lag::causes(handle, &ui.connections, group, explained).await?;
+    let lag_causes = lag::causes(handle, &ui.connections, group, explained, None).await?;
     explanation.lag = lag_causes.iter().map(lag::LagCause::line).collect();
 
     let waits = explanation.waits.iter().map(|wait| format!("Waiting for {wait}"));

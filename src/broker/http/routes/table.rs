@@ -89,7 +89,7 @@ pub(super) static ROUTES: &[Route] = &[
     // Waits.
     Route::get("/groups/{group}/wait", Access::Authenticated, Async(|call| waits::for_group(call).boxed()))
         .summary("waitForGroup", "Waits until a group reaches a state.")
-        .parameters(&[&GROUP, &waits::GOAL, &waits::MEMBERS, &waits::TIMEOUT])
+        .parameters(&[&GROUP, &waits::GOAL, &waits::MEMBERS, &waits::ONLY_TOPIC, &waits::TIMEOUT])
         .responses(&[
             json(200, "GroupReached", "The group has reached the state."),
             error(400, "A parameter is invalid, or a gateway was asked for `consuming` or `caught-up`."),

@@ -7,8 +7,8 @@ use super::goals::GroupWait;
 /// The condition to wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WaitCondition {
-    /// The group meets the condition `wait`.
-    Group { group: String, wait: GroupWait },
+    /// The group meets the condition `wait`. With a `topic`, it needs to catch up only on that.
+    Group { group: String, wait: GroupWait, topic: Option<String> },
     /// The topic has at least `count` records that a `read_committed` consumer can read.
     Records { topic: String, count: u64 },
 }

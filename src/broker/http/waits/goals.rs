@@ -90,8 +90,9 @@ impl GroupWait {
     }
 
     /// The reason why the condition can never be met, if there is one.
-    pub(super) fn conflict(self) -> Option<&'static str> {
+    pub(super) fn conflict(self, has_topic: bool) -> Option<&'static str> {
         match (self.goal, self.members) {
+            (goal, _) if has_topic && goal != Goal::CaughtUp => Some("'topic' applies only to 'caught-up'"),
             (Goal::Empty, Some(_)) => Some("'members' cannot be combined with 'empty'"),
             (_, Some(0)) => Some("'members' must be at least 1; to wait until no members are left, wait for 'empty'"),
             _ => None,

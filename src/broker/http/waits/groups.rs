@@ -30,7 +30,7 @@ const UPSTREAM_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 pub(super) async fn check(
     handle: &Handle,
     group: &str,
-    wait: GroupWait,
+    (wait, topic): (GroupWait, Option<&str>),
     consuming: &mut ConsumingCheck,
     inputs: &mut InputTopics,
 ) -> Result<CheckResult, Unavailable> {
@@ -52,10 +52,12 @@ pub(super) async fn check(
         Goal::Stable if expected_count.is_some() => describe_rebalance(&explained, &explanation, expected_count),
         Goal::Stable if is_stable(&explained, &explanation) => None,
         Goal::Stable => Some(describe_state(&explanation)),
-        Goal::CaughtUp if expected_count.is_none() => describe_lag(handle, &explained, &explanation, inputs).await?,
+        Goal::CaughtUp if expected_count.is_none() => {
+            describe_lag(handle, &explained, &explanation, inputs, topic).await?
+        }
         Goal::CaughtUp => match describe_rebalance(&explained, &explanation, expected_count) {
             Some(reason) => Some(reason),
-            None => describe_lag(handle, &explained, &explanation, inputs).await?,
+            None => describe_lag(handle, &explained, &explanation, inputs, topic).await?,
         },
         Goal::Consuming => match describe_rebalance(&explained, &explanation, expected_count) {
             Some(reason) => Some(reason),
@@ -194,6 +196,7 @@ async fn describe_lag(
     explained: &GroupExplanation,
     explanation: &Explanation,
     inputs: &mut InputTopics,
+    only_topic: Option<&str>,
 ) -> Result<Option<String>, Unavailable> {
     let group = &explanation.group;
     let image = handle.image();
@@ -203,11 +206,15 @@ async fn describe_lag(
     if committed.is_empty() {
         return Ok(Some(format!("{group} has no committed offsets")));
     }
-    let unassigned =
-        if rebalance.is_some() { inputs.partitions(explained, &committed, &image) } else { BTreeSet::new() };
+    let unassigned = match only_topic.map(|name| (name, image.topic(name))) {
+        Some((name, None)) => return Ok(Some(format!("topic {name} does not exist"))),
+        Some((name, Some(topic))) => (0..topic.partition_count).map(|index| (name.to_owned(), index)).collect(),
+        None if rebalance.is_some() => inputs.partitions(explained, &committed, &image),
+        None => BTreeSet::new(),
+    };
     let mut descriptions = Vec::new();
     for partition in may_lag(handle, group, explained, &committed, unassigned) {
-        if partition.has_lag().await {
+        if only_topic.is_none_or(|topic| topic == partition.key.0) && partition.has_lag().await {
             descriptions.push(partition.describe());
         }
     }

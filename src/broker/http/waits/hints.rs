@@ -34,8 +34,11 @@ pub(super) async fn append(
     }
     let image = handle.image();
     match condition {
-        WaitCondition::Group { group, wait } => {
-            for_group(handle, connections, group, *wait, reason.clone()).await.unwrap_or(reason)
+        WaitCondition::Group { topic: Some(topic), .. } if image.topic(topic).is_none() => {
+            with_suggestion(reason, nearest_topic(&image, topic).as_deref())
+        }
+        WaitCondition::Group { group, wait, topic } => {
+            for_group(handle, connections, group, (*wait, topic.as_deref()), reason.clone()).await.unwrap_or(reason)
         }
         WaitCondition::Records { topic, .. } => match image.topic(topic) {
             None => with_suggestion(reason, nearest_topic(&image, topic).as_deref()),
@@ -51,7 +54,7 @@ async fn for_group(
     handle: &Handle,
     connections: &ConnectionRegistry,
     group: &str,
-    wait: GroupWait,
+    (wait, topic): (GroupWait, Option<&str>),
     reason: String,
 ) -> Result<String, Unavailable> {
     let image = handle.image();
@@ -82,7 +85,7 @@ async fn for_group(
         }
         Some(expected) if members.len() > expected => hints.push(TOO_MANY_MEMBERS.to_owned()),
         _ if wait.goal == Goal::CaughtUp && has_topics => {
-            let causes = lag_causes(handle, connections, group, &details.explained, &members).await?;
+            let causes = lag_causes(handle, connections, group, &details.explained, &members, topic).await?;
             hints.extend(causes.into_iter().filter(|cause| *cause != reason));
         }
         _ => {}
@@ -97,6 +100,7 @@ async fn lag_causes(
     group: &str,
     explained: &GroupExplanation,
     members: &[GroupMember],
+    topic: Option<&str>,
 ) -> Result<Vec<String>, Unavailable> {
     if members.is_empty() {
         return Ok(vec![NO_MEMBERS.to_owned()]);
@@ -104,7 +108,7 @@ async fn lag_causes(
     if matches!(explained, GroupExplanation::Share(_)) || members.iter().all(|member| member.partitions.is_empty()) {
         return Ok(Vec::from_iter(lag::rebalance(handle, group, explained)));
     }
-    Ok(match &*lag::causes(handle, connections, group, explained).await? {
+    Ok(match &*lag::causes(handle, connections, group, explained, topic).await? {
         [] if committed_offsets(handle, group, explained).await?.is_empty() => vec![NOTHING_TO_READ.to_owned()],
         [only] if !only.has_others => vec![only.text.clone()],
         causes => causes

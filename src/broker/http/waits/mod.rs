@@ -75,8 +75,8 @@ pub(crate) struct Waiter {
 impl Waiter {
     /// Waits until the condition is met, the timeout expires or the server stops.
     pub(crate) async fn wait_for(mut self, condition: WaitCondition) -> Result<WaitOutcome, WaitError> {
-        if let WaitCondition::Group { wait, .. } = &condition
-            && let Some(conflict) = wait.conflict()
+        if let WaitCondition::Group { wait, topic, .. } = &condition
+            && let Some(conflict) = wait.conflict(topic.is_some())
         {
             return Err(WaitError::Invalid(conflict.to_owned()));
         }
@@ -179,8 +179,8 @@ async fn check(
     time_left: Duration,
 ) -> Result<CheckResult, Unavailable> {
     match condition {
-        WaitCondition::Group { group, wait } => {
-            let result = groups::check(&running.handle, group, *wait, consuming, inputs).await?;
+        WaitCondition::Group { group, wait, topic } => {
+            let result = groups::check(&running.handle, group, (*wait, topic.as_deref()), consuming, inputs).await?;
             if wait.goal == Goal::Empty
                 && matches!(result, CheckResult::Met(_))
                 && let Some(template) = &running.upstream

@@ -33,6 +33,8 @@ pub(in crate::http) const GOAL: Parameter<GroupWait> = Parameter::new("for")
 pub(in crate::http) const MEMBERS: Parameter<Option<usize>> = Parameter::new("members")
     .documented_minimum(1)
     .description("Also requires exactly this many members, and a finished rebalance. Not with `empty`.");
+pub(in crate::http) const ONLY_TOPIC: Parameter<Option<String>> =
+    Parameter::new("topic").description("With `caught-up`: covers all partitions of this topic, and no others.");
 pub(in crate::http) const RECORDS: Parameter<u64> = Parameter::new("records")
     .description("The least number of records that a `read_committed` consumer must be able to read.")
     .if_missing("missing parameter 'records': the number of records to wait for");
@@ -79,7 +81,7 @@ pub(in crate::http) async fn for_group(call: &Call<'_>) -> HttpResult {
     if let Some(members) = call.get(&MEMBERS)? {
         group_wait = group_wait.members(members);
     }
-    wait(call, WaitCondition::Group { group: call.get(&GROUP)?, wait: group_wait }).await
+    wait(call, WaitCondition::Group { group: call.get(&GROUP)?, wait: group_wait, topic: call.get(&ONLY_TOPIC)? }).await
 }
 
 /// Waits until a topic has the requested number of records.

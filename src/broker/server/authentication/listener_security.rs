@@ -199,6 +199,9 @@ pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], hand
         let _ = run_blocking(refresh).await;
     }
     for security in listeners {
+        if let Some(sasl) = &security.sasl {
+            Box::pin(sasl.get().update_keys()).await;
+        }
         if let Some(expires_at) = security.tls.as_ref().and_then(|tls| tls.get().expires_at_seconds) {
             metrics.authentication.set_certificate_expiry(security.name(), expires_at);
         }

@@ -6,6 +6,7 @@
 //! Re-authentication is the only authentication that runs on an established connection.
 
 mod backoff;
+mod key_endpoint;
 mod listener_security;
 mod read_ahead;
 mod sasl_exchange;

@@ -10,6 +10,8 @@ use streamkeeper_security::sasl::{Mechanism, read_bearer, read_plain};
 use streamkeeper_security::scram::{Challenge, random_text};
 use streamkeeper_security::{Issuer, JWKS_URL, PLACEHOLDER_ERROR, Settings, is_placeholder, is_same_secret, jaas};
 
+use super::key_endpoint::KeyEndpoint;
+
 const ENABLED_MECHANISMS: &str = "sasl.enabled.mechanisms";
 const INVALID_CREDENTIALS: &str = "the user or the password is wrong";
 
@@ -30,7 +32,8 @@ enum Verifier {
     /// The passwords by user, and the name of the setting that defines them.
     Passwords(BTreeMap<String, String>, String),
     Scram(ScramMechanism),
-    Tokens(Issuer),
+    /// The endpoint is `None` if the keys are in a file.
+    Tokens(Issuer, Option<Box<KeyEndpoint>>),
 }
 
 /// The result of evaluating a client's SASL message.
@@ -83,8 +86,17 @@ impl SaslMechanisms {
     pub(super) fn plain_user_setting(&self, user: &str) -> Option<&str> {
         self.enabled.iter().find_map(|enabled| match &enabled.verifier {
             Verifier::Passwords(users, setting) => users.contains_key(user).then_some(setting.as_str()),
-            Verifier::Scram(_) | Verifier::Tokens(_) => None,
+            Verifier::Scram(_) | Verifier::Tokens(..) => None,
         })
+    }
+
+    /// Fetches the token issuer's keys, if they come from an endpoint and are due.
+    pub(super) async fn update_keys(&self) {
+        for enabled in &self.enabled {
+            if let Verifier::Tokens(issuer, Some(endpoint)) = &enabled.verifier {
+                endpoint.update(issuer).await;
+            }
+        }
     }
 
     pub(super) fn find(&self, name: &str) -> Option<&EnabledMechanism> {
@@ -107,7 +119,8 @@ impl EnabledMechanism {
                     tracing::warn!("listener {listener} does not offer OAUTHBEARER: {JWKS_URL} is not set");
                     return Ok(None);
                 }
-                Verifier::Tokens(Issuer::new(settings)?)
+                let endpoint = KeyEndpoint::new(settings, listener)?;
+                Verifier::Tokens(Issuer::new(settings)?, endpoint.map(Box::new))
             }
         };
         let session_ms: i64 = settings.number("connections.max.reauth.ms")?;
@@ -132,7 +145,7 @@ impl EnabledMechanism {
                 Some(Evaluation::Challenge(Box::new(challenge)))
             }
             (Verifier::Scram(scram), Some(challenge)) => Some(evaluate_proof(&challenge, *scram, message, access)),
-            (Verifier::Tokens(issuer), _) => evaluate_token(issuer, message),
+            (Verifier::Tokens(issuer, _), _) => evaluate_token(issuer, message),
         }
     }
 }

@@ -496,6 +496,17 @@ public class Streamkeeper implements AutoCloseable {
         get(groupPath(group) + "/wait?" + query);
     }
 
+    /**
+     * Waits until a group has committed all records of one topic, whatever its lag in others.
+     *
+     * @param group the group id
+     * @param topic the topic
+     * @param timeout how long to wait
+     */
+    public void waitUntilCaughtUp(String group, String topic, Duration timeout) {
+        get(groupPath(group) + "/wait?for=caught-up&topic=" + encoded(topic) + "&timeout_ms=" + timeout.toMillis());
+    }
+
     /** Restarts the server gracefully, keeping its data. */
     public void restart() {
         restart(Duration.ZERO);

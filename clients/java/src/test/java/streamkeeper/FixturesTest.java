@@ -61,6 +61,7 @@ class FixturesTest {
         assertEquals("[tea=null]", kafka.records(prices).toString());
         assertFails("has 1 of 2 records", () -> kafka.waitForRecords(prices, 2, Duration.ZERO));
         assertFails("has no members", () -> kafka.waitForGroup("billing", "caught-up", Duration.ZERO));
+        assertFails("topic retries does not", () -> kafka.waitUntilCaughtUp("billing", "retries", Duration.ZERO));
     }
 
     @Test
