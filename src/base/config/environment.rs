@@ -42,7 +42,7 @@ pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)
                 settings.push(Setting { key: JAAS_FILE.to_owned(), value: path, place: name });
             }
         } else if let Some(key) = key(&name) {
-            let value = parse_value(&value).filter(|_| !cfg!(windows)).unwrap_or(value);
+            let value = parse_value(&value).filter(|_| std::path::MAIN_SEPARATOR != '\\').unwrap_or(value);
             settings.push(Setting { key, value, place: name });
         }
     }
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg(not(windows))]
+    #[cfg(unix)]
     fn value_is_read_as_in_a_properties_file_but_keeps_plain_line_breaks() {
         for (value, expected) in [
             ("required \\\n  user_a=\"b\" \\\r\n  user_c=\"d\";\n", "required user_a=\"b\" user_c=\"d\";\n"),
