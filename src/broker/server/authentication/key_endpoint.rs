@@ -104,12 +104,12 @@ mod tests {
     #[test]
     fn pause_doubles_with_each_failure_and_is_short_while_a_key_is_missing() {
         let values = [
-            ("url", "http://127.0.0.1:1/certs"),
-            ("refresh.ms", "900000"),
-            ("retry.backoff.ms", "2000"),
-            ("retry.backoff.max.ms", "7000"),
+            ("sasl.oauthbearer.jwks.endpoint.url", "http://127.0.0.1:1/certs"),
+            ("sasl.oauthbearer.jwks.endpoint.refresh.ms", "900000"),
+            ("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "2000"),
+            ("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "7000"),
         ];
-        let values = values.map(|(name, value)| (format!("sasl.oauthbearer.jwks.endpoint.{name}"), value.to_owned()));
+        let values = values.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let endpoint = KeyEndpoint::new(&Settings::new(values.into()), "apps").unwrap().unwrap();
         let seconds = |(failures, lacks_a_key)| endpoint.pause(failures, lacks_a_key).as_secs();
         assert_eq!(
