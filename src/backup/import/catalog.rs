@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::config::{Config, TopicConfig};
 use streamkeeper_base::types::access::ResourceType;
 use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::{ClusterId, CollectMap, ErrorCode, TopicId};
@@ -35,7 +36,7 @@ pub(super) struct Catalog {
 pub(super) struct Topic {
     pub(super) id: TopicId,
     pub(super) partition_count: usize,
-    /// The topic's own configs, and those that it has from its broker's settings.
+    /// The configs that the topic or its broker sets, and those whose default differs from ours.
     pub(super) configs: Configs,
 }
 
@@ -60,9 +61,11 @@ impl Catalog {
         let metadata = admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
         let cluster_id = metadata.cluster_id.as_deref().map(ClusterId::from);
         let cluster_id = cluster_id.ok_or_else(|| rejected(&"the source has no cluster id"))?;
-        if admin.is_forbidden_on_cluster(AclOperation::Describe).await {
+        if admin.is_forbidden_on_cluster(AclOperation::Describe).await
+            || admin.is_forbidden_on_cluster(AclOperation::DescribeConfigs).await
+        {
             return Err(rejected(
-                &"the source would hide its groups and ACLs; allow this user Describe on the cluster",
+                &"the source would hide groups, configs or ACLs; allow this user Describe and DescribeConfigs on the cluster",
             ));
         }
         let acls = match admin.describe_acls(None).await {
@@ -149,12 +152,21 @@ async fn describe_topics(admin: &mut Admin, selected: &[String]) -> Result<Descr
 async fn read_topics(admin: &mut Admin, described: &Described) -> Result<BTreeMap<String, Topic>, AdminError> {
     let names: Vec<&str> = described.keys().map(String::as_str).collect();
     let mut entries = all(admin.topic_configs(&names).await?)?;
+    let broker = Config::default();
     let topics = described.iter().map(|(name, topic)| {
-        let set = entries.remove(name).into_iter().flatten().filter(|entry| !entry.is_default);
-        let configs = set.filter_map(|entry| Some((entry.name, entry.value?))).collect_map();
+        let values =
+            entries.remove(name).into_iter().flatten().filter_map(|it| Some((it.name, it.value?, it.is_default)));
+        let needed = values.filter(|(key, value, is_default)| !is_default || differs_from_default(&broker, key, value));
+        let configs = needed.map(|(key, value, _)| (key, value)).collect_map();
         (name.clone(), Topic { id: topic.topic_id, partition_count: topic.partitions.len(), configs })
     });
     Ok(topics.collect_map())
+}
+
+/// Kafka calls a value a default even if it comes from a setting in another unit, such as `log.retention.hours`.
+fn differs_from_default(broker: &Config, key: &str, value: &str) -> bool {
+    TopicConfig::effective(broker, &Configs::new(), [(key, value)])
+        != TopicConfig::effective(broker, &Configs::new(), [])
 }
 
 async fn read_logs(admin: &mut Admin, described: &Described) -> Result<BTreeMap<TopicPartition, Log>, AdminError> {
@@ -254,4 +266,18 @@ pub(super) async fn uncopied_access(admin: &mut Admin) -> Vec<String> {
         }
     }
     notes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn value_that_the_source_calls_a_default_is_copied_if_ours_differs() {
+        let differs = |(key, value)| differs_from_default(&Config::default(), key, value);
+        let different = [("retention.ms", "1800000000"), ("retention.ms", "-1"), ("segment.ms", "3600000")];
+        let same =
+            [("retention.ms", "604800000"), ("segment.bytes", "1073741824"), ("message.format.version", "3.0-IV1")];
+        assert_eq!((different.map(differs), same.map(differs)), ([true; 3], [false; 3]));
+    }
 }

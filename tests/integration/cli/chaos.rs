@@ -161,7 +161,7 @@ fn an_ignored_send_result_is_found_by_default_and_a_raised_error_is_no_bug() {
     let ignored = [START, &format!("{SEND} 2>/dev/null || true"), CHECK];
     let parts = ["Produce#1:final_error", "Never retried", "--fail-fast ended the search"];
     explore("--fail-fast", &ignored, &[]).assert(1, &parts);
-    explore("--kinds final_error", &[START, SEND], &[]).assert(0, &["PASSED", "without ignoring the failed send"]);
+    explore("--kinds final_error", &[START, SEND], &[]).assert(0, &["PASSED", "because it noticed the failed send"]);
 }
 
 #[test]

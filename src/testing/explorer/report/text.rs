@@ -103,7 +103,8 @@ impl Report<'_> {
                     lines.push(format!("Accepted: {symptoms} after {faults}."));
                     lines.extend(quoted_lines(&finding.failure).take(1));
                 }
-                Standing::Reported => lines.push(format!("It failed without ignoring the failed send after {faults}.")),
+                Standing::Reported => lines
+                    .push(format!("After {faults}, it failed because it noticed the failed send, which is correct.")),
                 Standing::Unconfirmed | Standing::Confirmed => {
                     lines.push(String::new());
                     lines.extend(self.finding_lines(finding));
