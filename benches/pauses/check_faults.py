@@ -141,8 +141,6 @@ def check_harmless_faults(deployment: Deployment) -> None:
 
 
 def check_cut_member(deployment: Deployment) -> None:
-    # Slow fsyncs make librdkafka's heartbeats time out. The cut must find it reconnected.
-    time.sleep(RECONNECT_S_MAX)
     cut(deployment, ["victim"], 6, reset=True)
     log, deadline = "", time.time() + TAKEOVER_S_MAX
     while set(groups_with("member joined", log)) != set(CLIENTS) and time.time() < deadline:
@@ -202,8 +200,10 @@ def main() -> None:
         deployment = Deployment(stack, options.binary, options.port, options.serve_arguments)
         print(f"logs in {deployment.directory}", flush=True)
         deployment.wait_for_all_members()
-        check_harmless_faults(deployment)
+        # First, because librdkafka gets more time for five minutes after the slow fsyncs.
         check_cut_member(deployment)
+        check_harmless_faults(deployment)
+        time.sleep(RECONNECT_S_MAX)
         check_killed_members(deployment)
         check_output(deployment)
     sys.exit(deployment.has_failed)

@@ -79,3 +79,13 @@ fn huge_input_under_a_memory_limit_gives_a_short_error() {
         assert!(printed.contains(expected), "{arguments}: {printed}");
     }
 }
+
+/// The second round of this seed has bad neighbors, and a registry that leaves four connections for Kafka clients.
+#[test]
+fn torture_passes_with_fewer_connections_than_it_has_neighbors() {
+    let mut command = Command::new("prlimit");
+    command.args(["--nofile=200:200", env!("CARGO_BIN_EXE_streamkeeper"), "torture", "--mode=power", "--rounds=2"]);
+    let output = command.arg("--seed=2268969276895141706").output().expect("prlimit starts");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && report.contains("bad neighbors 1"), "{output:?}");
+}

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use streamkeeper_client::Client;
+use streamkeeper_storage::disk::DescriptorBudget;
 use tokio::time::{Instant, sleep};
 
 use super::clients::{WorkerError, fill_backlog, visit};
@@ -37,7 +38,9 @@ impl Runner {
 
         let address = server.address.parse().map_err(io::Error::other);
         let address = address.map_err(TortureError::io("connect to", Path::new(&server.address)))?;
-        let started = Neighbors::start(address, NEIGHBORHOOD, kinds, NEIGHBOR_COUNT, &mut self.rng).await;
+        // The broker has this process's open file limit. If the neighbors held all its connections, any client would wait.
+        let count = NEIGHBOR_COUNT.min(DescriptorBudget::of_process().kafka_connections(true) / 2);
+        let started = Neighbors::start(address, NEIGHBORHOOD, kinds, count, &mut self.rng).await;
         let refused = |error: io::Error| Violation::new(ViolationKind::End, "a bad neighbor", error.to_string());
         server.neighbors = Some(started.map_err(refused)?);
         sleep(HEAD_START).await;

@@ -4,8 +4,8 @@
 //! The heartbeat that finds an assignment due emits [`Effect::ComputeAssignment`], with at most one in flight per
 //! group. Until the result arrives, members keep their tasks and get the `ASSIGNMENT_DELAYED` status.
 //!
-//! If the group epoch has changed by then, the result is discarded and the next heartbeat requests a new assignment. A
-//! heartbeat also requests a new one after a restart, because the in-flight request is soft state.
+//! If the group epoch has changed by then, the result is discarded. It still starts an assignment interval, after which a
+//! heartbeat requests a new assignment. So does one after a restart, because the in-flight request is soft state.
 
 use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
 
@@ -46,6 +46,7 @@ pub(in crate::coordinator) fn on_computed(
         }
     };
     if !is_current(group, epoch, &plan.assignment) {
+        soft_group.steps.was_discarded = true;
         return Decision::empty();
     }
 

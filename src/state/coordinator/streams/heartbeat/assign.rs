@@ -29,7 +29,10 @@ pub(super) fn update_target(
         return Ok(TargetUpdate::default());
     };
     let interval_ms = group.assignment_interval_ms(&view.config);
-    let is_interval_over = is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall());
+    // While members keep joining a large group, every result is discarded. Without a pause, the assignor would never rest.
+    let discarded = view.soft.map(|soft| &soft.steps).filter(|steps| steps.was_discarded);
+    let is_interval_over = is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall())
+        && discarded.is_none_or(|steps| steps.is_older_than(interval_ms, view.env.now));
     if target::is_probe(group, metadata) {
         let is_wanted = is_computing(view, metadata.epoch) || (is_interval_over && should_probe(view, plan));
         if !is_wanted {

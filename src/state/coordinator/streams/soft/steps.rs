@@ -23,6 +23,8 @@ pub(in crate::coordinator::streams) struct Steps {
     settings: (i32, i64),
     /// Whether a member has since reported something that the assignor may act on.
     pub(in crate::coordinator::streams) has_news: bool,
+    /// Whether its result was discarded, because the group had changed meanwhile.
+    pub(in crate::coordinator::streams) was_discarded: bool,
 }
 
 fn settings(config: &GroupConfig) -> (i32, i64) {
@@ -35,6 +37,7 @@ impl Steps {
         self.ran_at = Some(now);
         self.settings = settings(config);
         self.has_news = false;
+        self.was_discarded = false;
     }
 
     pub(in crate::coordinator::streams) fn has_pending_moves(&self) -> bool {

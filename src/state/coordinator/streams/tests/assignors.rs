@@ -76,6 +76,36 @@ fn assignment_is_recomputed_if_the_group_changed_during_the_computation() {
 }
 
 #[test]
+fn discarded_assignment_starts_an_assignment_interval() {
+    check(
+        "config streams.assignor.name=mine
+         config streams.assignment.interval.ms=1000
+         topic in 2
+         J A pA
+         J B pB
+         assign
+         wait 999
+         H A 1
+         wait 1
+         H A 1",
+        expect![[r#"
+            J A pA
+              1; A{} S{} W{}; st[5 "Assignment delayed by assignor mine: the computation is in progress."]; eie 0 []
+            J B pB
+              1; A{} S{} W{}; st[5 "Assignment delayed by assignor mine: the computation is in progress."]; eie 0 []
+            assign
+              not applied
+            wait 999
+            H A 1
+              1; -; st[5 "Assignment delayed due to the configured assignment interval."]
+            wait 1
+            H A 1
+              1; -; st[5 "Assignment delayed by assignor mine: the computation is in progress."]
+        "#]],
+    );
+}
+
+#[test]
 fn failed_assignor_is_retried_after_a_delay_or_when_the_group_changes() {
     check(
         "config streams.assignor.name=mine
