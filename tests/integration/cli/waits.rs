@@ -238,7 +238,10 @@ fn invalid_waits_are_rejected() {
             "/groups/g/wait?for=ready",
             "invalid value \"ready\" for parameter 'for': expected one of stable, consuming, empty, caught-up",
         ),
-        ("/groups/g/wait?for=empty&timeout=1", "unknown parameter \"timeout\" (supported: for, members, timeout_ms)"),
+        (
+            "/groups/g/wait?for=empty&timeout=1",
+            "unknown parameter \"timeout\" (supported: for, members, topic, timeout_ms)",
+        ),
         ("/groups/g/wait?for=empty&timeout_ms=600001", "invalid timeout_ms 600001: must be at most 600000"),
         ("/topics/t/wait", "missing parameter 'records': the number of records to wait for"),
         ("/topics/t/wait?records=-1", "invalid records \"-1\": expected a non-negative integer"),
