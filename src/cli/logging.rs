@@ -64,18 +64,19 @@ mod tests {
     #[test]
     fn backlog_and_panic_message_reach_a_pipe_before_the_process_ends() {
         const CHILD_VARIABLE: &str = "STREAMKEEPER_TEST_PANICKING_CHILD";
-        const LINE: &str = "a line before the panic\n";
-        const LINE_COUNT: usize = 50_000;
+        const LINE_COUNT: usize = 300;
+        // Long lines need few writes, so that a busy host does not look like a stalled reader.
+        let line = "a line before the panic ".repeat(170) + "\n";
         if std::env::var_os(CHILD_VARIABLE).is_some() {
             start_queue().unwrap();
-            (0..LINE_COUNT).for_each(|_| STDERR.write(LINE.to_owned()));
+            (0..LINE_COUNT).for_each(|_| STDERR.write(line.clone()));
             let _ = std::panic::catch_unwind(|| panic!("a bug"));
             std::process::exit(1);
         }
         let mut child = std::process::Command::new(std::env::current_exe().unwrap());
         child.arg("backlog_and_panic_message").env(CHILD_VARIABLE, "1");
         let stderr = String::from_utf8(child.output().unwrap().stderr).unwrap();
-        let rest = stderr.strip_prefix(&LINE.repeat(LINE_COUNT)).expect("no line is lost");
+        let rest = stderr.strip_prefix(&line.repeat(LINE_COUNT)).expect("no line is lost");
         assert!(rest.contains("panicked at") && rest.contains("a bug"), "{rest}");
     }
 

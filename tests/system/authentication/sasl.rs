@@ -51,13 +51,13 @@ fn keys_are_fetched_once_the_issuer_is_up_and_outlast_its_failures() {
     let secrets = SecretsDir::new();
     let issuer = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/certs", issuer.local_addr().unwrap());
-    let served = secrets.path().join("served.json");
+    let key_file = secrets.path().join("served.json");
     let (requests, request_count) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         for mut stream in issuer.incoming().map(Result::unwrap) {
             let lines = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
             assert_eq!(lines.collect::<Vec<_>>()[0], "GET /certs HTTP/1.1");
-            let (status, body) = std::fs::read_to_string(&served).map_or((503, String::new()), |keys| (200, keys));
+            let (status, body) = std::fs::read_to_string(&key_file).map_or((503, String::new()), |keys| (200, keys));
             write!(stream, "HTTP/1.0 {status} X\r\n\r\n{body}").unwrap();
             let _ = requests.send(());
         }
