@@ -9,6 +9,8 @@ const { page, url, wire, server, browserErrors, produce, stop } = await start({
   'group.streams.initial.rebalance.delay.ms': 0,
   'group.consumer.assignment.interval.ms': 0,
   'group.share.assignment.interval.ms': 0,
+  // These members send no further heartbeats, which would soon be a group's first cause.
+  'group.consumer.heartbeat.interval.ms': 15000,
   'group.streams.heartbeat.interval.ms': 15000,
 });
 after(stop);
@@ -113,7 +115,7 @@ test('consumer and share groups show their partition assignment', async () => {
 test('groups with a missing topic or an idle member need attention', async () => {
   await wire.join('consumer', 'typo', 'paymnts');
   for (const member of ['first', 'second', 'first']) await wire.join('consumer', 'crowd', 'notes', member);
-  await expectText(page, rows('Groups'), /^crowd consumer Stable 1 idle member without partitions /m);
+  await expectText(page, rows('Groups'), /^crowd consumer Stable Member second is idle: /m);
   await expectText(page, rows('Groups'), /^typo consumer Stable Topic paymnts does not exist /m);
   await clickLink('typo');
   await expectText(page, '.notice.warn li', /^Topic paymnts does not exist \(did you mean payments\?\)\.$/m);
