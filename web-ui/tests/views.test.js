@@ -154,7 +154,9 @@ test('the topic view shows configs, consumer groups and producers, and the recor
   await clickLink('orders');
   await clickLink('Partitions, clients and configs');
   await expectText(page, 'dl > div', /^retention.ms 1 day \(86400000\)$/m);
-  await expectText(page, rows('Consumers'), /^audit Empty 1,400\nmailer Empty 10\nanalytics Stable no commit$/);
+  await expectText(page, rows('Consumers'), /^audit Empty 1,400\nmailer Empty 10$/m);
+  // The lag of a member that never fetches is unknown for 30 s, and then counts from the start.
+  await expectText(page, rows('Consumers'), /^analytics Stable (no commit|1,500)$/m);
   await expectText(page, rows('Producers'), /127.0.0.1/);
   await checkAppearance(page, 'topic');
   await clickButton('Show all');
