@@ -141,6 +141,7 @@ def check_harmless_faults(deployment: Deployment) -> None:
 
 
 def check_cut_member(deployment: Deployment) -> None:
+    deployment.new_log()
     cut(deployment, ["victim"], 6, reset=True)
     log, deadline = "", time.time() + TAKEOVER_S_MAX
     while set(groups_with("member joined", log)) != set(CLIENTS) and time.time() < deadline:
