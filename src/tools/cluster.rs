@@ -2,10 +2,6 @@
 
 use std::process::ExitCode;
 
-use streamkeeper_client::Admin;
-use streamkeeper_protocol::message;
-use streamkeeper_protocol::messages::MetadataRequest;
-
 use super::command::{Invocation, Runner, Session};
 use super::options::Options;
 use super::output::Output;
@@ -91,15 +87,10 @@ fn check_action(options: &Options) -> Result<Action, ToolError> {
 }
 
 async fn print_id(session: &mut Session<()>) -> Result<(), ToolError> {
-    let id = cluster_id(&mut session.admin).await?;
+    let id = session.admin.cluster_id().await?;
     let id = id.ok_or_else(|| ToolError::failed("The cluster has no id.".to_owned()))?;
     session.output.data(&format!("Cluster ID: {}\n", id.escape_debug()));
     Ok(())
-}
-
-pub(super) async fn cluster_id(admin: &mut Admin) -> Result<Option<String>, ToolError> {
-    let response = admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
-    Ok(response.cluster_id.as_deref().map(str::to_owned))
 }
 
 async fn print_endpoints(session: &mut Session<()>) -> Result<(), ToolError> {

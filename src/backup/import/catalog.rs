@@ -8,11 +8,10 @@ use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::{ClusterId, CollectMap, ErrorCode, TopicId};
 use streamkeeper_client::admin::{
     AclEntry, AclOperation, Admin, AdminError, CommittedOffset, ConfigResourceType, GroupListing, GroupState,
-    GroupType, Isolation, ListGroupsOptions, Offsets, ResourcePattern, TopicDescription, TopicPartition, all,
+    GroupType, Isolation, ListGroupsOptions, OffsetSpec, Offsets, ResourcePattern, TopicDescription, TopicPartition,
+    all,
 };
 use streamkeeper_client::records::earliest_and_latest_offsets;
-use streamkeeper_protocol::message;
-use streamkeeper_protocol::messages::MetadataRequest;
 
 use crate::{BackupError, rejected};
 
@@ -58,8 +57,7 @@ pub(super) struct Group {
 impl Catalog {
     /// Reads the `selected` topics and their groups, or everything if there are none.
     pub(super) async fn read(admin: &mut Admin, selected: &[String]) -> Result<Self, BackupError> {
-        let metadata = admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
-        let cluster_id = metadata.cluster_id.as_deref().map(ClusterId::from);
+        let cluster_id = admin.cluster_id().await?.as_deref().map(ClusterId::from);
         let cluster_id = cluster_id.ok_or_else(|| rejected(&"the source has no cluster id"))?;
         if admin.is_forbidden_on_cluster(AclOperation::Describe).await
             || admin.is_forbidden_on_cluster(AclOperation::DescribeConfigs).await
@@ -174,11 +172,12 @@ async fn read_logs(admin: &mut Admin, described: &Described) -> Result<BTreeMap<
         topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)).collect::<Vec<_>>()
     };
     let partitions: Vec<TopicPartition> = described.values().flat_map(of_topic).collect();
-    let [_, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadCommitted).await?;
-    let [starts, watermarks] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;
+    let [starts, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadCommitted).await?;
+    let latest = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::Latest)).collect_map();
+    let watermarks = all(admin.list_offsets(&latest, Isolation::ReadUncommitted).await?)?;
     let logs = ends.into_iter().filter_map(|(partition, end)| {
         let start = *starts.get(&partition)?;
-        let log = Log { start, end: end.max(start), high_watermark: *watermarks.get(&partition)? };
+        let log = Log { start, end: end.max(start), high_watermark: watermarks.get(&partition)?.offset };
         Some((partition, log))
     });
     Ok(logs.collect_map())

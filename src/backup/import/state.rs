@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::config::{Config, TopicConfig};
+use streamkeeper_base::config::{Config, NewTopic, TopicConfig};
 use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::{CollectMap, ErrorCode};
 use streamkeeper_client::admin::{
-    AclEntry, CommittedOffset, ConfigResourceType, GroupType, ResourcePattern, TopicPartition,
+    AclEntry, CommittedOffset, ConfigResourceType, GroupType, ResourcePattern, TopicPartition, acl_creation,
+    creatable_topic,
 };
 use streamkeeper_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
-use streamkeeper_protocol::messages::create_acls_request::AclCreation;
-use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper_protocol::messages::{
@@ -46,7 +45,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
                 unsupported.entry(format!("{key}={value}")).or_default().push(format!("topic {name}"));
             }
         }
-        create_topic(&mut state, name, topic, &configs).map_err(cannot_copy("topic", name))?;
+        create_topic(&mut state, name, topic, configs).map_err(cannot_copy("topic", name))?;
     }
     for (id, configs) in &catalog.group_configs {
         for (key, value) in configs {
@@ -110,16 +109,12 @@ fn check(response: Response) -> Result<(), Refusal> {
     Err(Refusal(message.map_or_else(name, |message| message.trim_end_matches('.').to_owned())))
 }
 
-fn create_topic(state: &mut NewState, name: &str, topic: &Topic, configs: &Configs) -> Result<(), Refusal> {
-    let config = |(key, value): (&String, &String)| {
-        message!(CreatableTopicConfig { name: key.as_str().into(), value: Some(value.as_str().into()) })
-    };
-    let topics = vec![message!(CreatableTopic {
-        name: name.into(),
-        num_partitions: topic.partition_count.try_into().unwrap_or(i32::MAX),
-        replication_factor: 1,
-        configs: configs.iter().map(config).collect(),
-    })];
+fn create_topic(state: &mut NewState, name: &str, topic: &Topic, configs: Configs) -> Result<(), Refusal> {
+    let mut new_topic = NewTopic::new(name);
+    new_topic.partition_count = Some(topic.partition_count.try_into().unwrap_or(i32::MAX));
+    new_topic.replication_factor = Some(1);
+    new_topic.configs = configs;
+    let topics = vec![creatable_topic(&new_topic, 7)];
     let input = |context| Input::Metadata(metadata::Input::CreateTopics(context));
     check(state.request(7, message!(CreateTopicsRequest { topics: topics }), input)?)
 }
@@ -183,15 +178,7 @@ fn set_start_offsets(
 }
 
 fn create_acl(state: &mut NewState, resource: &ResourcePattern, entry: &AclEntry) -> Result<(), Refusal> {
-    let creations = vec![message!(AclCreation {
-        resource_type: resource.resource_type,
-        resource_name: resource.name.as_str().into(),
-        resource_pattern_type: resource.pattern_type,
-        principal: entry.principal.as_str().into(),
-        host: entry.host.as_str().into(),
-        operation: entry.operation,
-        permission_type: entry.permission,
-    })];
+    let creations = vec![acl_creation(resource, entry)];
     let input = |context| Input::Access(access::Input::CreateAcls(context));
     check(state.request(3, message!(CreateAclsRequest { creations: creations }), input)?)
 }

@@ -77,6 +77,19 @@ macro_rules! read_acl {
     };
 }
 
+#[doc(hidden)]
+pub fn acl_creation(resource: &ResourcePattern, entry: &AclEntry) -> AclCreation {
+    message!(AclCreation {
+        resource_type: resource.resource_type,
+        resource_name: resource.name.as_str().into(),
+        resource_pattern_type: resource.pattern_type,
+        principal: entry.principal.as_str().into(),
+        host: entry.host.as_str().into(),
+        operation: entry.operation,
+        permission_type: entry.permission,
+    })
+}
+
 impl Admin {
     /// Returns the ACLs on the resources that match `resource`, or all ACLs.
     #[doc(hidden)]
@@ -111,17 +124,7 @@ impl Admin {
         resource: &ResourcePattern,
         entries: &[&AclEntry],
     ) -> Result<Vec<Result<(), AdminError>>, AdminError> {
-        let creation = |entry: &&AclEntry| {
-            message!(AclCreation {
-                resource_type: resource.resource_type,
-                resource_name: resource.name.as_str().into(),
-                resource_pattern_type: resource.pattern_type,
-                principal: entry.principal.as_str().into(),
-                host: entry.host.as_str().into(),
-                operation: entry.operation,
-                permission_type: entry.permission,
-            })
-        };
+        let creation = |entry: &&AclEntry| acl_creation(resource, entry);
         let request = message!(CreateAclsRequest { creations: entries.iter().map(creation).collect() });
         let results = self.send_to_any(&request).await?.results;
         let subject = || Subject::Request("CreateAcls");

@@ -72,7 +72,7 @@ pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
 pub use self::types::{AclOperation, GroupState, GroupType, Node, TopicPartition};
 
-pub use self::acls::{AclEntry, AclFilter, ResourcePattern};
+pub use self::acls::{AclEntry, AclFilter, ResourcePattern, acl_creation};
 use self::cluster::Cluster;
 pub use self::coordinator::CoordinatorRoute;
 pub use self::credentials::NewCredential;
@@ -86,7 +86,7 @@ pub use self::static_membership::{StaticMembership, StaticMembershipOptions};
 pub use self::transaction_states::TransactionDescription;
 pub use self::transactions::TransactionalWriter;
 use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};
+use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest, MetadataRequest};
 use streamkeeper_protocol::{Numbering, message};
 
 use super::{API_VERSIONS_VERSION, Security, api_versions_request};
@@ -248,6 +248,12 @@ impl Admin {
         let response = self.send_to_any(&request).await?;
         error::check(response.error_code, response.error_message.as_deref(), || Subject::Request("DescribeCluster"))?;
         Ok(response.brokers)
+    }
+
+    #[doc(hidden)]
+    pub async fn cluster_id(&mut self) -> Result<Option<String>, AdminError> {
+        let response = self.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
+        Ok(response.cluster_id.as_deref().map(str::to_owned))
     }
 
     /// Returns the known brokers, by node id.

@@ -22,7 +22,6 @@ use streamkeeper_client::admin::{
 use self::align::Translation;
 use self::partitions::{OPEN_TRANSACTION, Pair};
 use self::search::Side;
-use super::cluster::cluster_id;
 use super::command::Session;
 use super::group_lookup::{check_inactive, not_found};
 use super::internal_topics::{Application, Ownership, is_named_internal};
@@ -91,9 +90,9 @@ impl<'a> Clusters<'a> {
     async fn connect(source: &'a mut Session) -> Result<Self, ToolError> {
         let options = options::of_target(&source.options)?;
         let mut admin = connection::connect(GroupTool::Groups.name(), &options).await.map_err(on(Side::Target))?;
-        let target_id = cluster_id(&mut admin).await.map_err(on(Side::Target))?;
+        let target_id = admin.cluster_id().await.map_err(ToolError::from).map_err(on(Side::Target))?;
         // A restored broker keeps its id, so this is not an error.
-        if target_id.is_some() && target_id == cluster_id(&mut source.admin).await? {
+        if target_id.is_some() && target_id == source.admin.cluster_id().await? {
             source.output.warning("WARN The target has the source's cluster id. Check --target-bootstrap-server.");
         }
         let output = Output::new(Format::Text, Style::Native);
