@@ -17,7 +17,7 @@ use streamkeeper::protocol::messages::{
 };
 use tempfile::TempDir;
 
-use crate::support::kafka::{Member, TxnProducer, call, commit_offsets, connect, produce};
+use crate::support::kafka::{Member, TxnProducer, call, commit_offsets, connect, delete_prefix, produce};
 use crate::support::{Launcher, Process, expect_failure, http};
 
 /// The group `billing` has one unread record in `pay-0`, and five in `pay-1`.
@@ -244,7 +244,20 @@ async fn consumer_that_is_slow_and_then_does_not_commit() {
     stage.advance_clock(3_000);
     stage.assert_first_cause(" s ago, 4 records before the end.").await;
     stage.fetch(1, 5).await;
-    stage.assert_first_cause("is past all records, and has not committed them.").await;
+    stage.assert_first_cause("has fetched all records, and has not committed them.").await;
+}
+
+#[tokio::test]
+async fn deleted_records_are_reported_and_are_no_lag() {
+    let mut stage = Stage::new().await;
+    for (log_start, lag) in [(3, 3), (5, 1)] {
+        delete_prefix(&mut stage.admin, "pay", 1, log_start).await;
+        let explanation = stage.output(&["explain", "billing"]);
+        let loss =
+            format!("pay-1 (committed offset 0, end offset 5). The log starts {log_start} offsets after the committed");
+        assert!(explanation.contains(&loss) && explanation.contains("The group has no members."), "{explanation}");
+        http::get_until(stage.server.http(), "/api/groups?q=billing", &format!(r#""lag":{lag},"#)).await;
+    }
 }
 
 #[tokio::test]

@@ -65,11 +65,12 @@ async fn lag_without_a_commit_counts_from_the_first_fetch_or_later_from_the_log_
     client = connect(server.bootstrap()).await;
     produce(&mut client, "orders", 1, 5).await;
     fetch(&mut client, 1, 105).await;
-    advance_seconds(&server, 31);
+    advance_seconds(&server, 3);
     let metrics = get_until(server.http(), "/metrics", "lag_sum{group=\"app\",protocol=\"streams\"} 175\n").await;
     assert_eq!(lags(&metrics), ["0,topic=orders} 100", "1,topic=orders} 5", "2,topic=orders} 70"]);
     let view = get_until(server.http(), "/api/group?id=app", r#""partition":1,"offset":null,"end":105,"lag":5,"#).await;
     assert!(view.contains(r#""uncommitted_partitions":0"#), "{view}");
+    advance_seconds(&server, 28);
     get_until(server.http(), "/metrics", "overdue_members{group=\"app\",protocol=\"streams\"} 1\n").await;
 }
 

@@ -35,8 +35,9 @@ pub(in crate::http) const NO_MEMBERS: &str = "The group has no members.";
 const STREAMS_COMMIT: &str = "A client with the application's id is past all records, and may still be processing them. \
     Kafka Streams commits only every commit.interval.ms (30 s by default without exactly-once). Set it to 100 in \
     tests, or wait for the output records instead.";
-const NOT_COMMITTED: &str = "A client with the consumer's client.id is past all records, and has not committed them. \
-    With enable.auto.commit, it does so every auto.commit.interval.ms (5 s by default).";
+const NOT_COMMITTED: &str = "A client with the consumer's client.id has fetched all records, and has not committed \
+    them. Clients fetch ahead, so the application may be slow or stuck. With enable.auto.commit, it commits what it has \
+    taken every auto.commit.interval.ms (5 s by default).";
 const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the records that were produced before its first \
     fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'. Until the \
     first commit, a rebalance can skip records too.";
@@ -54,6 +55,8 @@ enum Kind {
     OpenTransaction,
     NotFetched,
     NotCommitted,
+    /// The group's offset is before the log start. This comes on top of another kind.
+    Deleted,
 }
 
 /// A cause, with the partition in which it causes the most lag.
@@ -89,7 +92,9 @@ pub(in crate::http) async fn causes(
     partitions.retain(|partition| only_topic.is_none_or(|topic| topic == partition.key.0));
     partitions.sort_by_cached_key(|partition| Reverse(partition.distance()));
 
-    let mut causes: Vec<LagCause> = Vec::new();
+    let overtaken = partitions.iter().filter(|partition| partition.deleted_count() > 0).take(PARTITIONS_MAX);
+    let overtaken: Vec<_> = overtaken.map(|partition| (partition.clone(), Kind::Deleted, None, None)).collect();
+    let mut findings = Vec::new();
     for partition in partitions.into_iter().take(PARTITIONS_MAX) {
         if !partition.has_lag().await {
             continue;
@@ -101,6 +106,11 @@ pub(in crate::http) async fn causes(
         } else {
             kind_of(explained, &partition, owner, fetch)
         };
+        findings.push((partition, kind, owner, fetch));
+    }
+
+    let mut causes: Vec<LagCause> = Vec::new();
+    for (partition, kind, owner, fetch) in findings.into_iter().chain(overtaken) {
         if let Some(cause) = causes.iter_mut().find(|cause| cause.kind == kind) {
             cause.has_others = true;
             continue;
@@ -113,6 +123,11 @@ pub(in crate::http) async fn causes(
             Kind::OwnerLeft => OWNER_LEFT.to_owned(),
             Kind::OpenTransaction => open_transaction(handle, &partition.key).await?,
             Kind::NotFetched => not_fetched(&partition, fetch, handle.now()),
+            Kind::Deleted => format!(
+                "The log starts {} after the committed offset, so those records were deleted before the group committed \
+                 them. A consumer that resumes there falls back to auto.offset.reset.",
+                pluralize(partition.deleted_count(), "offset")
+            ),
             Kind::NotCommitted => {
                 let is_streams = owner.is_some_and(|owner| is_kafka_streams(explained, owner));
                 let cause = if is_streams { STREAMS_COMMIT } else { NOT_COMMITTED };

@@ -280,7 +280,7 @@ impl TopicLag {
             sampled.end(partition).is_some_and(|end| offset > end) && offset > current_end(partition)
         };
         let lag = |&Position { partition, offset, completed_count }: &Position| {
-            let distance = sampled.end(partition).unwrap_or(0).saturating_sub(offset);
+            let distance = sampled.log(partition).map_or(0, |log| log.end.saturating_sub(offset.max(log.start)));
             PartitionLag { partition, offset, is_committed: true, lag: distance.saturating_sub(completed_count).max(0) }
         };
         Self::sum(

@@ -16,7 +16,7 @@ use crate::http::waits::changelogs::is_changelog_name;
 use crate::server::recent_fetches::{FetchClient, PartitionFetch, RecentFetches};
 
 /// How long a member may take to send its first fetch. Until then, the lag of the partition is unknown.
-const FIRST_FETCH_WAIT_MS: i64 = 30_000;
+const FIRST_FETCH_WAIT_MS: i64 = 3_000;
 /// The approximate memory for one start in two samples.
 const START_BYTES: usize = 384;
 

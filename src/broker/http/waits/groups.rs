@@ -153,6 +153,7 @@ fn describe_state(explanation: &Explanation) -> String {
 }
 
 /// A partition in which a group may still have records to read.
+#[derive(Clone)]
 pub(in crate::http) struct Lagging {
     pub(in crate::http) key: PartitionKey,
     pub(in crate::http) log: Arc<PartitionLog>,
@@ -160,9 +161,15 @@ pub(in crate::http) struct Lagging {
 }
 
 impl Lagging {
-    /// The first offset that the group has not committed.
+    /// The first offset that the group has not committed, and that has not been deleted.
     pub(in crate::http) fn start(&self) -> Offset {
-        if let Committed::At(offset) = self.committed { offset } else { self.log.bounds().log_start }
+        let log_start = self.log.bounds().log_start;
+        if let Committed::At(offset) = self.committed { offset.max(log_start) } else { log_start }
+    }
+
+    /// The number of offsets that have been deleted after the committed one.
+    pub(in crate::http) fn deleted_count(&self) -> i64 {
+        if let Committed::At(offset @ Offset(0..)) = self.committed { self.start().0 - offset.0 } else { 0 }
     }
 
     /// The number of offsets between the start and the log end, in either direction.
