@@ -11,26 +11,15 @@ use streamkeeper_state::coordinator::ClosedConnection;
 
 /// The kinds of requests that a connection has carried.
 #[derive(Clone, Copy, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct ConnectionUse {
     has_member: bool,
     pub(crate) has_fetched: bool,
-    has_committed: bool,
-    has_described_group: bool,
 }
 
 impl ConnectionUse {
     pub(crate) fn add(&mut self, api: ApiKey) {
         self.has_fetched |= matches!(api, ApiKey::Fetch | ApiKey::ShareFetch);
         self.has_member |= is_heartbeat(api) || api == ApiKey::TxnOffsetCommit;
-        self.has_committed |= api == ApiKey::OffsetCommit;
-        self.has_described_group |=
-            matches!(api, ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe | ApiKey::StreamsGroupDescribe);
-    }
-
-    /// See [`streamkeeper_state::RequestContext::may_reset_offsets`].
-    pub(crate) const fn may_reset_offsets(self) -> bool {
-        self.has_described_group || !self.has_committed
     }
 
     /// What the coordinator must learn after the client has closed the connection, if anything. `pending` has

@@ -185,8 +185,8 @@ pub struct RequestContext<R> {
     pub connection: Option<ConnectionId>,
     /// The principal of a client's connection.
     pub principal: Option<Principal>,
-    /// Whether a commit may be an administrator's: it is the first on its connection, or that connection has described
-    /// a group. The request alone looks like a commit of a consumer that assigns its own partitions.
+    /// Whether a commit may be an administrator's. The request alone looks like a commit of a consumer that assigns its
+    /// own partitions.
     pub may_reset_offsets: bool,
     /// The request itself.
     pub request: R,

@@ -6,9 +6,11 @@ use std::time::Duration;
 use streamkeeper_base::types::{Authorizer, Principal, TimestampMs};
 use streamkeeper_protocol::StrBytes;
 use streamkeeper_runtime::Handle;
+use streamkeeper_runtime::history::Requester;
 use streamkeeper_state::{ConnectionId, ReplyTo, RequestContext};
 use tokio_util::sync::CancellationToken;
 
+use super::handlers::offset_commit::CommitHabits;
 use super::hindrances::{Hindrance, Reason};
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
@@ -41,8 +43,8 @@ pub(super) struct Context {
     /// The authenticated principal.
     pub(super) principal: Principal,
     pub(super) connection: ConnectionId,
-    /// See [`RequestContext::may_reset_offsets`].
-    pub(super) may_reset_offsets: bool,
+    /// Includes the current request.
+    pub(super) commit_habits: CommitHabits,
     /// Closes the connection's share sessions when the connection closes.
     pub(super) share_connection: Arc<ShareConnection>,
     /// The connection's last Metadata request for a missing topic.
@@ -79,7 +81,7 @@ impl Context {
             client_port: 0,
             principal: Principal::default(),
             connection: next_connection_id(),
-            may_reset_offsets: true,
+            commit_habits: CommitHabits::default(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             fetcher: Arc::default(),
@@ -154,6 +156,11 @@ impl Context {
         self.fetcher.record(all, client, arrival, fetched);
     }
 
+    /// The client, as the history names it.
+    pub(super) fn requester(&self) -> Arc<Requester> {
+        Arc::new(Requester::new(Some(&self.principal), &self.client_id, &self.client_host))
+    }
+
     /// Wraps a request with the client details that a state machine needs.
     pub(super) fn wrap<R>(&self, to: ReplyTo, request: R) -> RequestContext<R> {
         RequestContext {
@@ -164,7 +171,7 @@ impl Context {
             authorizer: self.authorizer(),
             connection: Some(self.connection),
             principal: Some(self.principal.clone()),
-            may_reset_offsets: self.may_reset_offsets,
+            may_reset_offsets: false,
             request,
         }
     }

@@ -17,8 +17,8 @@ use super::close_notice::CloseNotice;
 use super::context::Context;
 use super::handlers::{
     alter_configs, alter_credentials, api_versions, cluster, delegation_tokens, delete_records, fetch,
-    find_coordinator, list_offsets, list_transactions, log_dirs, metadata, offset_for_leader_epoch, produce, sasl,
-    share, streams_heartbeat, transactions, unregister, update_features,
+    find_coordinator, list_offsets, list_transactions, log_dirs, metadata, offset_commit, offset_for_leader_epoch,
+    produce, sasl, share, streams_heartbeat, transactions, unregister, update_features,
 };
 use super::unavailable::unavailable_response;
 
@@ -152,7 +152,7 @@ fn checked<R: Exchange<Response: Into<Response> + 'static>>(
 
 routes! {
     submitted {
-        Coordinator: OffsetCommit, OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
+        Coordinator: OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
             ConsumerGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat,
             StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
         Access: CreateAcls, DeleteAcls, AlterClientQuotas;
@@ -160,6 +160,7 @@ routes! {
         Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
     }
     checked {
+        OffsetCommit => offset_commit::submit;
         JoinGroup => join_group;
         SyncGroup => |context, request, slot| {
             let stub = Request::SyncGroup(Box::default());

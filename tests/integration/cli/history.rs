@@ -4,8 +4,12 @@ use std::process::Command;
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
+use streamkeeper::protocol::messages::{FetchRequest, MetadataRequest};
 
-use crate::support::kafka::{Member, commit_offsets, connect, delete_prefix, produce};
+use crate::support::kafka::{Member, call, commit_offsets, connect, delete_prefix, produce};
 use crate::support::{Launcher, Process, http};
 
 fn streamkeeper(arguments: &str) -> Command {
@@ -94,13 +98,10 @@ async fn group_keeps_its_members_task_moves_and_resets_across_a_restart() {
     let mut member = Member::join(server.bootstrap(), "app", "m1", "orders").await;
     member.heartbeat().await;
     member.leave().await;
-    let mut consumer = connect(server.bootstrap()).await;
-    consumer.set_client_id(Some("self-assigned\u{1b}[2J"));
-    produce(&mut consumer, "orders", 0, 9).await;
-    // Only a connection's first commit is an event.
-    for offset in 1..=5 {
-        commit_offsets(&mut consumer, "app", "orders", &[offset]).await;
-    }
+    let mut script = connect(server.bootstrap()).await;
+    script.set_client_id(Some("script\u{1b}[2J"));
+    produce(&mut script, "orders", 0, 9).await;
+    commit_offsets(&mut script, "app", "orders", &[5]).await;
     run(&format!("groups reset-offsets app --topic orders:0 --to-latest --execute -b {}", server.bootstrap()));
     assert_eq!(server.terminate(), Some(0));
 
@@ -112,7 +113,7 @@ async fn group_keeps_its_members_task_moves_and_resets_across_a_restart() {
         group has a new assignment epoch=2 group_id=app
         member got active tasks client_id=streamkeeper group_id=app host=127.0.0.1 member_id=m1 tasks="0_0 0_1"
         member left client_id=streamkeeper epoch=3 group_id=app host=127.0.0.1 member_id=m1
-        offsets reset changes="partition 0 from none to 1" group_id=app topic=orders (by client self-assigned\u{1b}[2J on 127.0.0.1)
+        offsets reset changes="partition 0 from none to 5" group_id=app topic=orders (by client script\u{1b}[2J on 127.0.0.1)
         offsets reset changes="partition 0 from 5 to 9" group_id=app topic=orders (by client kafka-groups on 127.0.0.1)
         server stopped
         server started
@@ -129,6 +130,46 @@ async fn group_keeps_its_members_task_moves_and_resets_across_a_restart() {
     let rejected = streamkeeper("history --limit 0").output().expect("the binary starts");
     assert!(String::from_utf8_lossy(&rejected.stderr).contains("expected a number from 1 to 10000"), "{rejected:?}");
     assert_eq!(http::json(server.http(), "GET", "/history?limit=10001", "").0, 400);
+}
+
+#[tokio::test]
+async fn each_reset_of_an_administrator_is_an_event_and_no_commit_of_a_consumer() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).start();
+    // All three have the same client id and host.
+    let address = server.bootstrap();
+    let (mut admin, mut fetcher, mut committer) =
+        (connect(address).await, connect(address).await, connect(address).await);
+    let topics = Some(vec![message!(MetadataRequestTopic { name: Some("orders".into()) })]);
+    let lookup = message!(MetadataRequest { topics: topics, allow_auto_topic_creation: true });
+    call!(admin, Metadata 12, lookup.clone());
+    produce(&mut admin, "orders", 0, 9).await;
+    let partitions = vec![message!(FetchPartition { partition_max_bytes: 1 << 20 })];
+    let topics = vec![message!(FetchTopic { topic: "orders".into(), partitions: partitions })];
+    call!(fetcher, Fetch 12, message!(FetchRequest { topics: topics }));
+
+    for offset in [3, 7, 1] {
+        commit_offsets(&mut committer, "assigned", "orders", &[offset]).await;
+        commit_offsets(&mut fetcher, "one-connection", "orders", &[offset]).await;
+        commit_offsets(&mut admin, "billing", "orders", &[offset]).await;
+    }
+    expect![[r#"
+        server started
+        topic created partitions=1 topic=orders (by client streamkeeper on 127.0.0.1)
+        offsets reset changes="partition 0 from none to 3" group_id=billing topic=orders (by client streamkeeper on 127.0.0.1)
+        offsets reset changes="partition 0 from 3 to 7" group_id=billing topic=orders (by client streamkeeper on 127.0.0.1)
+        offsets reset changes="partition 0 from 7 to 1" group_id=billing topic=orders (by client streamkeeper on 127.0.0.1)
+    "#]]
+    .assert_eq(&history(&server, "--topic orders"));
+
+    for offset in 100..200 {
+        commit_offsets(&mut admin, "series", "orders", &[offset]).await;
+    }
+    call!(admin, Metadata 12, lookup);
+    commit_offsets(&mut admin, "series", "orders", &[0]).await;
+    let events = history(&server, "--group series");
+    assert_eq!(events.matches("offsets reset").count(), 20 - 3 + 1, "{events}");
+    assert!(events.contains("from 199 to 0"), "{events}");
 }
 
 #[tokio::test]

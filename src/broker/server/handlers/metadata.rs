@@ -51,7 +51,8 @@ fn with_auto_create<R: Into<Response> + 'static>(
     Work::running(async move {
         if let Ok(slot) = context.handle().reserve().await {
             // A topic that could not be created is reported as unknown, and the client retries.
-            let _ = slot.submit(|to| Input::Metadata(metadata::Input::AutoCreateTopics { to, topics })).await;
+            let create = |to| Box::new(Input::Metadata(metadata::Input::AutoCreateTopics { to, topics }));
+            let _ = slot.submit(|to| Input::Requested(context.requester(), create(to))).await;
         }
         let (response, _) = build(&context);
         Outcome::Response(response)

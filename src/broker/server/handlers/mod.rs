@@ -14,6 +14,7 @@ pub(super) mod list_transactions;
 mod log_changes;
 pub(super) mod log_dirs;
 pub(super) mod metadata;
+pub(super) mod offset_commit;
 pub(super) mod offset_for_leader_epoch;
 mod per_partition;
 pub(super) mod produce;

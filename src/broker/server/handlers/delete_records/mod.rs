@@ -10,7 +10,6 @@ use streamkeeper_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
 };
 use streamkeeper_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
-use streamkeeper_runtime::history::Requester;
 use streamkeeper_runtime::work::Work;
 use streamkeeper_runtime::{Call, Slot};
 
@@ -38,7 +37,7 @@ pub(in crate::server) fn submit(
         });
         inputs.add_topic(name, partitions);
     }
-    let requester = Arc::new(Requester::new(Some(&context.principal), &context.client_id, &context.client_host));
+    let requester = context.requester();
     let call = |to, (partition, offset)| Call::advance_log_start(to, partition, offset).by(Arc::clone(&requester));
     inputs.submit(slot, call, build_response)
 }
