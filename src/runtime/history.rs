@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use streamkeeper_base::clock::Clock;
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_storage::disk::{Disk, RealDisk, private};
@@ -21,6 +23,8 @@ pub use crate::events::{Event, Requester};
 const FILE_BYTES_MAX: u64 = 2 * 1024 * 1024;
 /// Exists from the startup until a graceful stop.
 const RUNNING_FILE: &str = "RUNNING";
+/// Has what [`History::keep_starts`] was last given.
+const STARTS_FILE: &str = "starts.json";
 
 const STARTED: &str = "server started";
 const STARTED_AFTER_CRASH: &str = "server started; its previous run did not stop cleanly";
@@ -134,6 +138,17 @@ impl History {
         for events in events.chunk_by(|previous, next| Kind::of(previous) == Kind::of(next)) {
             self.report(self.write(events));
         }
+    }
+
+    /// Keeps where consumers have started to read, which their fetches no longer show after a restart. Blocks.
+    pub fn keep_starts(&self, starts: &impl Serialize) {
+        let json = serde_json::to_vec(starts).map_err(io::Error::from);
+        self.report(json.and_then(|json| private::create_file(&self.dir.join(STARTS_FILE))?.write_all(&json)));
+    }
+
+    /// Returns the kept starts, unless a crash has torn their file. Blocks.
+    pub fn kept_starts<T: DeserializeOwned>(&self) -> Option<T> {
+        serde_json::from_slice(&fs::read(self.dir.join(STARTS_FILE)).ok()?).ok()
     }
 
     /// Returns the selected events, oldest first. Blocks.

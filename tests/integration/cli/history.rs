@@ -1,13 +1,16 @@
 //! `streamkeeper history` tells who did what, also after a crash.
 
 use std::process::Command;
+use std::time::Duration;
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use streamkeeper::client::Client;
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
-use streamkeeper::protocol::messages::{FetchRequest, MetadataRequest};
+use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use streamkeeper::protocol::messages::{FetchRequest, MetadataRequest, OffsetCommitRequest};
 
 use crate::support::kafka::{Member, call, commit_offsets, connect, delete_prefix, produce};
 use crate::support::{Launcher, Process, http};
@@ -136,40 +139,51 @@ async fn group_keeps_its_members_task_moves_and_resets_across_a_restart() {
 async fn each_reset_of_an_administrator_is_an_event_and_no_commit_of_a_consumer() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).start();
-    // All three have the same client id and host.
+    // All clients have the same client id and host.
     let address = server.bootstrap();
-    let (mut admin, mut fetcher, mut committer) =
-        (connect(address).await, connect(address).await, connect(address).await);
+    let (mut admin, mut fetcher) = (connect(address).await, connect(address).await);
     let topics = Some(vec![message!(MetadataRequestTopic { name: Some("orders".into()) })]);
-    let lookup = message!(MetadataRequest { topics: topics, allow_auto_topic_creation: true });
-    call!(admin, Metadata 12, lookup.clone());
+    call!(admin, Metadata 12, message!(MetadataRequest { topics: topics, allow_auto_topic_creation: true }));
     produce(&mut admin, "orders", 0, 9).await;
+    let commit = async |client: &mut Client, group: &str, offset, epoch| {
+        let partition =
+            message!(OffsetCommitRequestPartition { committed_offset: offset, committed_leader_epoch: epoch });
+        let topics = vec![message!(OffsetCommitRequestTopic { name: "orders".into(), partitions: vec![partition] })];
+        call!(client, OffsetCommit 8, message!(OffsetCommitRequest { group_id: group.into(), topics: topics }));
+    };
+    // After a restart of the broker, a consumer can commit before it fetches again.
+    commit(&mut connect(address).await, "reconnected", 4, 1).await;
+    commit(&mut admin, "copied", 4, 1).await;
+
     let partitions = vec![message!(FetchPartition { partition_max_bytes: 1 << 20 })];
     let topics = vec![message!(FetchTopic { topic: "orders".into(), partitions: partitions })];
     call!(fetcher, Fetch 12, message!(FetchRequest { topics: topics }));
-
+    let mut without_epochs = connect(address).await;
     for offset in [3, 7, 1] {
-        commit_offsets(&mut committer, "assigned", "orders", &[offset]).await;
-        commit_offsets(&mut fetcher, "one-connection", "orders", &[offset]).await;
-        commit_offsets(&mut admin, "billing", "orders", &[offset]).await;
+        commit(&mut fetcher, "one-connection", offset, 1).await;
+        commit(&mut admin, "shared-connection", offset, 1).await;
+        commit(&mut without_epochs, "in-doubt", offset, -1).await;
+        commit(&mut admin, "billing", offset, -1).await;
     }
     expect![[r#"
         server started
         topic created partitions=1 topic=orders (by client streamkeeper on 127.0.0.1)
+        offsets reset changes="partition 0 from none to 4" group_id=copied topic=orders (by client streamkeeper on 127.0.0.1)
+        offsets reset changes="partition 0 from none to 3" group_id=in-doubt topic=orders (by client streamkeeper on 127.0.0.1)
         offsets reset changes="partition 0 from none to 3" group_id=billing topic=orders (by client streamkeeper on 127.0.0.1)
         offsets reset changes="partition 0 from 3 to 7" group_id=billing topic=orders (by client streamkeeper on 127.0.0.1)
         offsets reset changes="partition 0 from 7 to 1" group_id=billing topic=orders (by client streamkeeper on 127.0.0.1)
     "#]]
     .assert_eq(&history(&server, "--topic orders"));
 
-    for offset in 100..200 {
-        commit_offsets(&mut admin, "series", "orders", &[offset]).await;
+    // A stalled host can split the series.
+    for offset in 0..1_000 {
+        commit(&mut admin, "series", offset, -1).await;
     }
-    call!(admin, Metadata 12, lookup);
-    commit_offsets(&mut admin, "series", "orders", &[0]).await;
-    let events = history(&server, "--group series");
-    assert_eq!(events.matches("offsets reset").count(), 20 - 3 + 1, "{events}");
-    assert!(events.contains("from 199 to 0"), "{events}");
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    commit(&mut admin, "series", 0, -1).await;
+    let events = history(&server, "--group series --limit 2000");
+    assert!((90..500).contains(&events.lines().count()) && events.contains("from 999 to 0"), "{events}");
 }
 
 #[tokio::test]

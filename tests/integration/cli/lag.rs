@@ -75,6 +75,37 @@ async fn lag_without_a_commit_counts_from_the_first_fetch_or_later_from_the_log_
 }
 
 #[tokio::test]
+async fn lag_without_a_commit_survives_a_crash_and_agrees_with_explain() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start_with_clock(dir.path());
+    let (mut client, mut stranger) = (connect(server.bootstrap()).await, connect(server.bootstrap()).await);
+    for partition in 0..2 {
+        produce(&mut client, "orders", partition, 100).await;
+    }
+    let _member = Member::join(server.bootstrap(), "app", "m", "orders").await;
+    // The member is stuck in partition 0, and has skipped partition 1. Another group's consumer has its client id.
+    for (partition, offset) in [(0, 0), (1, 100), (2, 0)] {
+        fetch(&mut client, partition, offset).await;
+    }
+    fetch(&mut stranger, 0, 100).await;
+    let lags = async || {
+        let metrics = get_until(server.http(), "/metrics", "lag{consumergroup=\"app\",partition=\"2\"").await;
+        series(&metrics, "kafka_consumergroup_lag{consumergroup=\"app\",partition=")
+    };
+    let expected = ["0,topic=orders} 100", "1,topic=orders} 0", "2,topic=orders} 0"];
+    assert_eq!(lags().await, expected);
+
+    assert_eq!(http::post(server.http(), "/test/v1/restart", &json!({ "crash": true })).0, 200);
+    client = connect(server.bootstrap()).await;
+    for (partition, offset) in [(0, 100), (1, 100), (2, 0)] {
+        fetch(&mut client, partition, offset).await;
+    }
+    assert_eq!(lags().await, expected);
+    let explanation = get_until(server.http(), "/groups/app/explain", "orders-0 (no committed offset").await;
+    assert!(!explanation.contains("and others") && !explanation.contains("orders-1 ("), "{explanation}");
+}
+
+#[tokio::test]
 async fn lag_in_seconds_covers_open_transactions_but_not_markers_or_aborted_records() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = start_with_clock(dir.path());

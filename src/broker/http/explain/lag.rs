@@ -75,13 +75,14 @@ impl LagCause {
     }
 }
 
-/// Returns the causes of a group's lag, the one with the most lag first. A share group has none.
+/// Returns the causes of a group's lag, the one with the most lag first. A share group has none. Only the partitions that
+/// `is_examined` accepts count.
 pub(in crate::http) async fn causes(
     handle: &Handle,
     connections: &ConnectionRegistry,
     group: &str,
     explained: &GroupExplanation,
-    only_topic: Option<&str>,
+    is_examined: impl Fn(&Lagging) -> bool,
 ) -> Result<Vec<LagCause>, Unavailable> {
     if matches!(explained, GroupExplanation::Share(_)) || super::is_gateway(handle) {
         return Ok(Vec::new());
@@ -89,7 +90,7 @@ pub(in crate::http) async fn causes(
     let members = members_of(explained, &handle.image());
     let offsets = committed_offsets(handle, group, explained).await?;
     let mut partitions = may_lag(handle, group, explained, &offsets, BTreeSet::new());
-    partitions.retain(|partition| only_topic.is_none_or(|topic| topic == partition.key.0));
+    partitions.retain(is_examined);
     partitions.sort_by_cached_key(|partition| Reverse(partition.distance()));
 
     let overtaken = partitions.iter().filter(|partition| partition.deleted_count() > 0).take(PARTITIONS_MAX);

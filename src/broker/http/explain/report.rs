@@ -11,6 +11,8 @@ use crate::http::call::Call;
 use crate::http::history;
 use crate::http::members::members_of;
 use crate::http::sampler::query_stats;
+use crate::http::waits::committed::Committed;
+use crate::http::waits::groups::Lagging;
 use crate::server::{ConnectionRegistry, Running, lookups};
 
 /// The number of administrative changes in an explanation.
@@ -68,7 +70,14 @@ pub(in crate::http) async fn of(
     explanation.warnings = warnings::obstacles(handle, &ui.connections, stats, streams.as_ref(), &members);
     explanation.warnings.extend(warnings::symptoms(stats, streams.as_ref(), rise));
     explanation.diagnoses = diagnoses::of(explained, &Commands::new(call, running, group), handle.now());
-    let lag_causes = lag::causes(handle, &ui.connections, group, explained, None).await?;
+    // The records before a consumer's first fetch are no lag, as in the metrics.
+    let sample = ui.sampler.latest();
+    let sampled = sample.as_ref().and_then(|sample| sample.group(&stats.id));
+    let has_unskipped_records = |Lagging { log, committed, .. }: &Lagging| {
+        let start = sampled.filter(|_| *committed == Committed::Nothing).and_then(|it| it.start_in(log.partition()));
+        start.is_none_or(|start| start < log.bounds().high_watermark.0)
+    };
+    let lag_causes = lag::causes(handle, &ui.connections, group, explained, has_unskipped_records).await?;
     explanation.lag = lag_causes.iter().map(lag::LagCause::line).collect();
 
     let waits = explanation.waits.iter().map(|wait| format!("Waiting for {wait}"));

@@ -101,6 +101,7 @@ impl Sampler {
         let Some(running) = running else { return std::future::pending().await };
         let started = Instant::now();
         let mut ages = ages::Ages::default();
+        let mut kept_starts = starts::KeptStarts::load(&running.handle).await;
         loop {
             let recently_viewed = Vec::from(self.recently_viewed.lock().clone());
             let mut pause = PAUSE_MIN;
@@ -112,10 +113,11 @@ impl Sampler {
                 self.latest().as_deref(),
                 &recently_viewed,
                 connections,
-                &mut ages,
+                (&mut ages, &kept_starts),
             )
             .await;
             if let Ok(sample) = result {
+                kept_starts.update(&running.handle, &sample).await;
                 let weight = u32::try_from(sample.weight).unwrap_or(u32::MAX);
                 pause = pause.max(PAUSE_PER_WEIGHT.saturating_mul(weight));
                 in_place(sample.is_large(), || {

@@ -13,7 +13,7 @@ use streamkeeper_storage::log::{Logs, Traffic};
 use tokio::time::Instant;
 
 use super::ages::{self, Ages, Unread};
-use super::starts::{FirstFetches, Start, Starts};
+use super::starts::{FirstFetches, KeptStarts, Start, Starts};
 use crate::server::{ConnectionRegistry, lookups};
 
 /// The cost of sampling one log, relative to sampling one committed offset.
@@ -119,7 +119,7 @@ impl Sample {
         previous_sample: Option<&Self>,
         recently_viewed: &[GroupId],
         connections: &ConnectionRegistry,
-        ages: &mut Ages,
+        (ages, kept_starts): (&mut Ages, &KeptStarts),
     ) -> Result<Self, Unavailable> {
         let counts = image.topics.values().map(|topic| usize::try_from(topic.partition_count).unwrap_or(0));
         let weight = PARTITION_WEIGHT * (image.topics.len() + counts.sum::<usize>());
@@ -128,7 +128,8 @@ impl Sample {
         let lookups = connections.lookups.all();
         let fetch_sequence = connections.fetches.last_sequence();
         let was_large = previous_sample.is_some_and(Self::is_large);
-        let mut first_fetches = in_place(was_large, || FirstFetches::collect(&connections.fetches, previous_sample));
+        let mut first_fetches =
+            in_place(was_large, || FirstFetches::collect(&connections.fetches, previous_sample, kept_starts));
         let mut sample = Self {
             taken_at: Instant::now(),
             groups: Vec::new(),
@@ -255,6 +256,11 @@ impl GroupSample {
         }
         self.topics.extend(by_topic.into_iter().map(|(topic, partitions)| TopicLag::sum(topic.clone(), partitions, 0)));
         self.topics.sort_by(|first, second| first.topic.cmp(&second.topic));
+    }
+
+    /// The offset from which the lag counts in a partition without a committed offset, if it is known.
+    pub(in crate::http) fn start_in(&self, partition: TopicPartition) -> Option<i64> {
+        self.starts.get(&partition)?.offset
     }
 
     /// The total lag over all partitions, or `None` if it is known in none.

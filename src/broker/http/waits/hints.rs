@@ -9,6 +9,7 @@ use streamkeeper_storage::log::PartitionLog;
 use super::committed::committed_offsets;
 use super::condition::WaitCondition;
 use super::goals::{Goal, GroupWait};
+use super::groups::Lagging;
 use crate::http::explain::lag::{self, NO_MEMBERS, OPEN_TRANSACTION};
 use crate::http::explain::{nearest_group, nearest_topic, report, warnings, with_suggestion};
 use crate::http::members::{GroupMember, members_of};
@@ -108,7 +109,8 @@ async fn lag_causes(
     if matches!(explained, GroupExplanation::Share(_)) || members.iter().all(|member| member.partitions.is_empty()) {
         return Ok(Vec::from_iter(lag::rebalance(handle, group, explained)));
     }
-    Ok(match &*lag::causes(handle, connections, group, explained, topic).await? {
+    let is_awaited = |partition: &Lagging| topic.is_none_or(|topic| topic == partition.key.0);
+    Ok(match &*lag::causes(handle, connections, group, explained, is_awaited).await? {
         [] if committed_offsets(handle, group, explained).await?.is_empty() => vec![NOTHING_TO_READ.to_owned()],
         [only] if !only.has_others => vec![only.text.clone()],
         causes => causes

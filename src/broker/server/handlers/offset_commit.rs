@@ -2,35 +2,46 @@
 //!
 //! Both send the same request, without a member id. Only the rest of the client's traffic shows which it is.
 
+use std::time::Duration;
+
 use streamkeeper_base::types::TopicPartition;
 use streamkeeper_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use streamkeeper_protocol::{ApiKey, topic_id};
 use streamkeeper_runtime::work::Work;
 use streamkeeper_runtime::{Input, Slot};
 use streamkeeper_state::{RequestContext, coordinator};
+use tokio::time::Instant;
 
 use crate::server::context::Context;
 
-/// A longer series of commits without a lookup in between comes from an application. It must not flood the history.
-const SERIES_MAX: u8 = 20;
+/// A longer series of commits comes from an application, and must not flood the history. A pause or a lookup ends it.
+const SERIES_MAX: u8 = 100;
+const SERIES_PAUSE: Duration = Duration::from_secs(1);
 
-/// What a connection's earlier requests say about its commits.
+/// What a connection's requests say about its commits.
 #[derive(Clone, Copy, Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(in crate::server) struct CommitHabits {
-    /// Most consumers commit on a connection of its own, which carries no Metadata or `FindCoordinator` request.
     has_looked_up: bool,
     has_fetched: bool,
     /// The tools describe all groups first, and then reset them in one series.
     has_described_group: bool,
-    commits_since_lookup: u8,
+    is_first_commit: bool,
+    last_commit_at: Option<Instant>,
+    series_length: u8,
 }
 
 impl CommitHabits {
-    pub(in crate::server) const fn add(&mut self, api: ApiKey) {
+    pub(in crate::server) fn add(&mut self, api: ApiKey, now: Instant) {
         match api {
-            ApiKey::OffsetCommit => self.commits_since_lookup = self.commits_since_lookup.saturating_add(1),
+            ApiKey::OffsetCommit => {
+                let previous = self.last_commit_at.replace(now);
+                self.is_first_commit = previous.is_none();
+                let continues = previous.is_some_and(|at| now < at + SERIES_PAUSE);
+                self.series_length = if continues { self.series_length.saturating_add(1) } else { 1 };
+            }
             ApiKey::Fetch => self.has_fetched = true,
-            ApiKey::Metadata | ApiKey::FindCoordinator => (self.has_looked_up, self.commits_since_lookup) = (true, 0),
+            ApiKey::Metadata | ApiKey::FindCoordinator => (self.has_looked_up, self.series_length) = (true, 0),
             ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe | ApiKey::StreamsGroupDescribe => {
                 self.has_described_group = true;
             }
@@ -44,26 +55,37 @@ pub(in crate::server) fn submit(
     request: OffsetCommitRequest,
     slot: Slot,
 ) -> Work<OffsetCommitResponse> {
-    let CommitHabits { has_described_group, commits_since_lookup, .. } = context.commit_habits;
+    let CommitHabits { has_described_group, series_length, .. } = context.commit_habits;
     let may_reset_offsets = request.member_id.is_empty()
-        && (has_described_group || commits_since_lookup <= SERIES_MAX)
+        && (has_described_group || series_length <= SERIES_MAX)
         && !is_from_consumer(context, &request);
     let wrap = |to| RequestContext { may_reset_offsets, ..context.wrap(to, request) };
     Work::Submitted(slot.submit(|to| Input::Coordinator(coordinator::Input::OffsetCommit(wrap(to)))))
 }
 
-/// Whether the client fetches what it commits. That alone is no proof, because an administrator can share a default
-/// client id and a host with a consumer. The commit must also have a consumer's connection or a record's leader epoch.
+/// Each of three signs can also fit an administrator, who may share a default client id and a host with a consumer, or
+/// use a consumer to set offsets. A commit therefore needs two of them.
 fn is_from_consumer(context: &Context, request: &OffsetCommitRequest) -> bool {
     let Some((topic, committed)) = request.topics.first().and_then(|topic| Some((topic, topic.partitions.first()?)))
     else {
         return false;
     };
-    let CommitHabits { has_looked_up, has_fetched, .. } = context.commit_habits;
-    if has_looked_up && !has_fetched && committed.committed_leader_epoch < 0 {
-        return false;
+    let habits = context.commit_habits;
+    // A consumer commits on the connection of its fetches, or on one that carries no lookups.
+    let has_consumers_connection = habits.has_fetched || !habits.has_looked_up;
+    // A consumer takes the epoch from the last record that it has read.
+    let has_epoch = committed.committed_leader_epoch >= 0;
+    let fetches_partition = || {
+        let topic_id = context.handle().image().topic(&topic.name).map_or(topic_id(topic.topic_id), |topic| topic.id);
+        let partition = TopicPartition { topic_id, partition: committed.partition_index };
+        let fetches = context.shared.registry.fetches.of(partition);
+        fetches.iter().any(|(client, _)| client.id == context.client_id && client.host == context.client_host)
+    };
+    match (has_consumers_connection, has_epoch) {
+        (true, true) => true,
+        // A script that assigns a partition to set its offset also fetches it, but commits only once.
+        (true, false) => !habits.is_first_commit && fetches_partition(),
+        (false, true) => fetches_partition(),
+        (false, false) => false,
     }
-    let topic_id = context.handle().image().topic(&topic.name).map_or(topic_id(topic.topic_id), |topic| topic.id);
-    let fetches = context.shared.registry.fetches.of(TopicPartition { topic_id, partition: committed.partition_index });
-    fetches.iter().any(|(client, _)| client.id == context.client_id && client.host == context.client_host)
 }
