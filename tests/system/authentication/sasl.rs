@@ -2,14 +2,15 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use streamkeeper::client::admin::ListGroupsOptions;
 use streamkeeper::client::{Admin, AdminOptions, Security};
 
 use super::{MTLS_CONFIG, assert_accepted, assert_rejected, list_topics, sasl_config, wait_until};
-use crate::support::Process;
 use crate::support::secured::{PASSWORD, SecretsDir};
+use crate::support::{Launcher, Process, send_signal};
 
 /// Without PLAIN, `ann` is only a SCRAM user and can be deleted.
 const SCRAM_ONLY: &str = "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512";
@@ -80,6 +81,45 @@ fn keys_are_fetched_once_the_issuer_is_up_and_outlast_its_failures() {
     assert_accepted(list_with("file:ann.jwt"));
     secrets.write("served.json", r#"{"keys": []}"#);
     wait_until(|| list_with("file:ann.jwt").is_err());
+}
+
+#[test]
+fn keys_are_fetched_over_https_only_from_a_trusted_issuer() {
+    let secrets = SecretsDir::new();
+    let mut issuer = Command::new("timeout");
+    issuer.args("120 openssl s_server -WWW -accept 127.0.0.1:0 -cert server.pem".split(' '));
+    let mut issuer = issuer.current_dir(secrets.path()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut lines = BufReader::new(issuer.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let address = lines.find_map(|line| Some(line.strip_prefix("ACCEPT ")?.to_owned())).unwrap();
+    let list_if_trusting = |ca: &str| {
+        let server = secrets.start(&format!(
+            "sasl.oauthbearer.jwks.endpoint.url=https://{address}/jwks.json\n\
+             listener.name.sasl_ssl.oauthbearer.sasl.jaas.config=OAuthBearerLoginModule required \
+             ssl.truststore.location=\"{ca}\";"
+        ));
+        list_topics(&secrets, server.bootstrap(), &oauth_config("file:ann.jwt"))
+    };
+    let (trusted, untrusted) = (list_if_trusting("ca.crt"), list_if_trusting("other-ca.crt"));
+    send_signal(issuer.id(), "TERM");
+    issuer.wait().unwrap();
+    assert_accepted(trusted);
+    assert_rejected(untrusted, "not signed by any key");
+}
+
+#[test]
+fn import_reads_its_source_over_tls_and_sasl() {
+    let secrets = SecretsDir::new();
+    let server = secrets.start("");
+    secrets.write("client.properties", &sasl_config("SCRAM-SHA-512", "ann", PASSWORD));
+    secrets.write("records", "a book\na lamp\n");
+    let connection = format!("-b {} --command-config client.properties", server.bootstrap());
+    let records = std::fs::File::open(secrets.path().join("records")).unwrap();
+    secrets.run(secrets.cli(&format!("produce orders {connection}")).stdin(records)).unwrap();
+    let report = secrets.run(&mut secrets.cli(&format!("import copy {connection}"))).unwrap();
+    assert!(report.contains("not copied: the SCRAM passwords of ann"), "{report}");
+    let copy = Launcher::on(&secrets.path().join("copy")).quiet().start();
+    let consumed = secrets.run(&mut secrets.cli(&format!("consume orders -b {}", copy.bootstrap())));
+    assert_eq!(consumed.unwrap(), "a book\na lamp\n");
 }
 
 #[test]
