@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 use crate::server::context::Context;
 
-/// A longer series of commits comes from an application, and must not flood the history. A pause or a lookup ends it.
+/// A longer series of commits comes from an application, and must not flood the history. A lookup ends it, and so
+/// does a pause on a connection that carries lookups.
 const SERIES_MAX: u8 = 100;
 const SERIES_PAUSE: Duration = Duration::from_secs(1);
 
@@ -37,7 +38,7 @@ impl CommitHabits {
             ApiKey::OffsetCommit => {
                 let previous = self.last_commit_at.replace(now);
                 self.is_first_commit = previous.is_none();
-                let continues = previous.is_some_and(|at| now < at + SERIES_PAUSE);
+                let continues = previous.is_some_and(|at| !self.has_looked_up || now < at + SERIES_PAUSE);
                 self.series_length = if continues { self.series_length.saturating_add(1) } else { 1 };
             }
             ApiKey::Fetch => self.has_fetched = true,
