@@ -130,6 +130,11 @@ impl Coordinator {
         lsn.max(env.image.lsn)
     }
 
+    /// The id, sharing its memory with the stored group if there is one.
+    fn shared_id(&self, group_id: &str) -> GroupId {
+        self.groups.get_key_value(group_id).map_or_else(|| group_id.into(), |(id, _)| id.clone())
+    }
+
     /// Looks up a group, including a simple group that has lost its last offset and remains only in soft state.
     fn find<'a>(&'a self, soft: &'a Soft, group_id: &str) -> Option<&'a Group> {
         self.groups.get(group_id).or_else(|| soft.drained_groups.get(group_id))

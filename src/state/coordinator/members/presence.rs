@@ -145,8 +145,8 @@ pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heart
 
     let presence = &mut soft.presence;
     let key = (group_id.clone(), member_id.clone());
-    let link = presence.connect(&key, heartbeat, env.now);
-    let timed_out_at = presence.member_mut(&key).timed_out_at;
+    let Member { link, timed_out_at, .. } = *presence.members.entry(key.clone()).or_default();
+    let link = presence.connect(&key, link, heartbeat, env.now);
     timing.heartbeat_interval.is_set |= timed_out_at.is_some_and(|at| env.now < at.plus_ms(TIMED_OUT_MS));
     let member_count = presence.members.len();
     let settled_ms = pace::heartbeat_interval_ms(timing, member_count, false);
@@ -293,8 +293,7 @@ impl Presence {
     }
 
     /// Records the connection of a heartbeat, and returns its link. A held join's release has none, and is no witness.
-    fn connect(&mut self, key: &MemberKey, heartbeat: Heartbeat<'_>, now: TimestampMs) -> Link {
-        let previous = self.members.entry(key.clone()).or_default().link;
+    fn connect(&mut self, key: &MemberKey, previous: Link, heartbeat: Heartbeat<'_>, now: TimestampMs) -> Link {
         let Some(connection) = heartbeat.connection else { return Link::Unknown };
         if matches!(previous, Link::Open { id, .. } if id == connection) {
             return previous;

@@ -60,7 +60,7 @@ fn handle(
 ) -> Result<ShareGroupHeartbeatResponse, GroupError> {
     let request = &context.request;
     validate(request)?;
-    let group_id = &GroupId::from(&*request.group_id);
+    let group_id = &coordinator.shared_id(&request.group_id);
     let member_id = &MemberId::from(&*request.member_id);
     let empty_group = ShareGroup::default();
     let group = match request.member_epoch {

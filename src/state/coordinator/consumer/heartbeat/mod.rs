@@ -75,7 +75,7 @@ fn handle(
     GroupType::Consumer.check_enabled(&env.config)?;
     request::validate(context, &env.config.group_consumer_assignors)?;
     let mut request = MemberRequest::from_heartbeat(context);
-    let group_id = GroupId::from(&*context.request.group_id);
+    let group_id = coordinator.shared_id(&context.request.group_id);
     let existing_group = group_lookup?;
     if request.member_epoch < JOIN_EPOCH
         && let Some(group) = existing_group

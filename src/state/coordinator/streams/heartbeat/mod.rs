@@ -158,7 +158,7 @@ fn update_member(
     }
 
     let empty_group = StreamsGroup::default();
-    let group_id = GroupId::from(&*request.group_id);
+    let group_id = coordinator.shared_id(&request.group_id);
     let stored = existing.unwrap_or(&empty_group);
     let offered = OfferedTopology::of(request, stored, env);
     let update = topology_update::prepare(coordinator, soft, env, &group_id, request, &offered, &context.authorizer)?;
