@@ -6,11 +6,19 @@ use streamkeeper_base::memory::{StateKind, StateShare};
 use super::engine::Engine;
 use crate::metrics::Metrics;
 
+/// The percentage of a share above which each warning is logged. A single owner is stopped just below three quarters, and
+/// new owners at six sevenths.
+const WARNINGS: [(usize, &str); 2] = [
+    (66, "Requests that add to them may be refused."),
+    (85, "New ones are now refused, and their clients wait or fail."),
+];
+
 #[derive(Default)]
 pub(super) struct StateMonitor {
-    /// For each kind of state: its share as last published, and whether the warning has been logged.
-    shares: [(Option<StateShare>, bool); StateKind::ALL.len()],
+    /// For each kind of state: its share as last published, and how many of the [`WARNINGS`] have been logged.
+    shares: [(Option<StateShare>, usize); StateKind::ALL.len()],
     has_warned_of_groups: bool,
+    state_bytes_setting: Option<i64>,
 }
 
 impl StateMonitor {
@@ -26,24 +34,28 @@ impl StateMonitor {
             self.has_warned_of_groups = false;
         }
 
-        for (share, (published, has_warned)) in engine.state_shares().into_iter().zip(&mut self.shares) {
+        let (setting, bytes_max) = (engine.env.config.memory_state_bytes, engine.env.limits.state_bytes_max);
+        if std::mem::replace(&mut self.state_bytes_setting, setting) != setting
+            && setting.is_some_and(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX) > bytes_max)
+        {
+            tracing::warn!("memory.state.bytes counts as {bytes_max}; for more, raise the memory limit of the process");
+        }
+
+        for (share, (published, warning_count)) in engine.state_shares().into_iter().zip(&mut self.shares) {
             if published.replace(share) == Some(share) {
                 continue;
             }
             metrics.memory.set_state(share);
 
             let StateShare { kind, used_bytes, limit_bytes } = share;
-            // A single owner is stopped just below three quarters.
-            if used_bytes > limit_bytes / 3 * 2 && !*has_warned {
-                *has_warned = true;
-                tracing::warn!(
-                    used_bytes,
-                    limit_bytes,
-                    "{} Requests that add to them may be refused.",
-                    kind.shortage()
-                );
-            } else if used_bytes < limit_bytes / 2 {
-                *has_warned = false;
+            if used_bytes < limit_bytes / 2 {
+                *warning_count = 0;
+            }
+            while let Some((percent, consequence)) = WARNINGS.get(*warning_count)
+                && used_bytes > limit_bytes / 100 * percent
+            {
+                *warning_count += 1;
+                tracing::warn!(used_bytes, limit_bytes, "{} {consequence}", kind.shortage());
             }
         }
     }

@@ -139,7 +139,8 @@ impl Env {
     /// The share of `memory.state.bytes` for a kind of state that takes `used_bytes` now.
     pub(crate) fn state_share(&self, kind: StateKind, used_bytes: usize) -> StateShare {
         let configured = self.config.memory_state_bytes.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
-        StateShare::new(kind, used_bytes, configured.unwrap_or(self.limits.state_bytes))
+        let Limits { state_bytes, state_bytes_max, .. } = self.limits;
+        StateShare::new(kind, used_bytes, configured.map_or(state_bytes, |bytes| bytes.min(state_bytes_max)))
     }
 
     /// The wall-clock time of the current commit batch. It can go backwards between batches.

@@ -29,6 +29,8 @@ pub struct Limits {
     pub soft_bytes: usize,
     /// The default of `memory.state.bytes`.
     pub state_bytes: usize,
+    /// A higher `memory.state.bytes` counts as this.
+    pub state_bytes_max: usize,
     /// The most subscribed topics, summed over its members, with which a consumer group is assigned on the sequencer.
     pub inline_subscriptions: usize,
     /// The most list elements in a streams topology.
@@ -48,6 +50,7 @@ impl Limits {
             decision_bytes: Share::CHANGES.of(memory),
             soft_bytes: Share::GROUP_CACHE.of(memory),
             state_bytes: Share::state_bytes(memory),
+            state_bytes_max: Share::state_bytes_max(memory),
             inline_subscriptions: INLINE_SUBSCRIPTIONS_MAX,
             topology_elements: (memory / MEMORY_PER_TOPOLOGY_ELEMENT).min(TOPOLOGY_ELEMENTS_MAX),
         }

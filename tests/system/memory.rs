@@ -27,11 +27,15 @@ const BATCHES: i64 = 6;
 const POLICY_VIOLATION: i16 = ErrorCode::PolicyViolation.code();
 
 fn start_limited(launcher: &Launcher) -> Process {
+    Process::spawn(&mut limited_command(launcher))
+}
+
+fn limited_command(launcher: &Launcher) -> Command {
     require(&["prlimit"]);
     let serve = launcher.command();
     let mut command = Command::new("prlimit");
     command.args([&format!("--data={LIMIT_BYTES}"), "--core=0"]).arg(serve.get_program()).args(serve.get_args());
-    Process::spawn(&mut command)
+    command
 }
 
 /// Pipelines batches of 1 MB, as a producer with a backlog does.
@@ -190,8 +194,29 @@ async fn as_many_offsets_with_long_keys_as_are_accepted_can_be_rewritten_and_loa
 }
 
 #[tokio::test]
+async fn state_stays_within_the_memory_limit_if_its_setting_is_above_it() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let log = dir.path().join("log");
+    let launcher = Launcher::on(&dir.path().join("data")).set("memory.state.bytes", "2000000000");
+    let log_file = std::fs::File::create(&log).expect("a file can be created");
+    let server = Process::spawn(limited_command(&launcher).stderr(log_file));
+    let mut client = connect(server.bootstrap()).await;
+    create_topic(&mut client, "wide", 1_000).await;
+    let mut count = 0;
+    while try_commit_offsets(&mut client, &format!("group-{count}"), "wide", &[1; 1_000]).await == 0 {
+        count += 1;
+        assert!(count < 1_000, "the state outgrows the memory");
+    }
+    let log = std::fs::read_to_string(log).expect("the log is readable");
+    assert!(log.contains("memory.state.bytes counts as ") && log.contains("New ones are now refused"), "{log}");
+    server.kill();
+    let server = start_limited(&launcher);
+    assert_eq!(try_commit_offsets(&mut connect(server.bootstrap()).await, "group-0", "wide", &[2]).await, 0);
+}
+
+#[tokio::test]
 async fn assignments_of_many_large_groups_stay_within_the_memory_limit() {
-    for (subtopology_count, reason) in [(19, "too large for the broker"), (5, "other groups take the available memory")]
+    for (subtopology_count, reason) in [(7, "too large for the broker"), (4, "other groups take the available memory")]
     {
         let dir = tempfile::tempdir().expect("a temporary directory");
         // With its default, the limit on state would refuse these groups.

@@ -45,7 +45,7 @@ config_table! {
         memory_budget_bytes: Option<i64> = "memory.budget.bytes", unset, Bounds::AtLeast(1_048_576), fixed;
         /// Memory for stored state, such as groups, offsets, topics and producers, in bytes. Requests that would add
         /// more are refused. Defaults to the part of the cgroup limit or of the host's memory that nothing else may take,
-        /// which is at least a quarter.
+        /// which is at least a quarter. It can be raised to about two thirds of that limit.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
         /// Address of the HTTP server for the web UI, metrics and health checks, as `host:port`. An empty value
         /// disables it.

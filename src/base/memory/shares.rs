@@ -95,6 +95,12 @@ impl Share {
         limit - Self::RESERVED.iter().map(|share| share.count * share.of(limit)).sum::<usize>()
     }
 
+    /// The most that `memory.state.bytes` can be raised to. The other shares are rarely all full, but state that outgrows the
+    /// memory would abort every later startup too.
+    pub fn state_bytes_max(limit: usize) -> usize {
+        Self::state_bytes(limit).max(limit.saturating_sub(32 * MIB) / 3 * 2)
+    }
+
     /// The table in Markdown.
     pub fn table() -> String {
         let mut table = "| Use | Share | MiB of 128 MiB | Of 1 GiB | Of 16 GiB |\n|---|---|--:|--:|--:|\n".to_owned();

@@ -24,6 +24,7 @@ const LIMITS: Limits = Limits {
     decision_bytes: 1 << 20,
     soft_bytes: 256 << 10,
     state_bytes: usize::MAX,
+    state_bytes_max: usize::MAX,
     inline_subscriptions: usize::MAX,
     topology_elements: usize::MAX,
 };
