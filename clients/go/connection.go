@@ -49,7 +49,7 @@ func newSession(config options) *session {
 // state returns the server's session. A Server that was not created by Start has none, and gets a temporary one.
 func (s *Server) state() *session {
 	if s.session == nil {
-		return newSession(options{})
+		return newSession(options{binary: "streamkeeper"})
 	}
 	return s.session
 }
@@ -66,10 +66,18 @@ func numberVariable(t testing.TB, name, expected string) (uint64, bool) {
 	return number, text != ""
 }
 
+// externalKafka returns the address of the Kafka that the tests run against in place of Streamkeeper, or "".
+func externalKafka() string {
+	return os.Getenv("STREAMKEEPER_KAFKA")
+}
+
 // attach connects the server to the running broker at its URL.
 func (s *Server) attach(t testing.TB) {
 	t.Helper()
 	config := s.session
+	if externalKafka() != "" {
+		t.Fatalf("cannot attach to %s while STREAMKEEPER_KAFKA is set", config.url)
+	}
 	if len(config.ownBrokerOptions) > 0 {
 		t.Fatalf(`%s cannot be applied to the running broker at %s; pass URL("") to start a broker for this test`,
 			config.ownBrokerOptions[0], config.url)
@@ -116,6 +124,9 @@ func request[T any](t testing.TB, s *Server, method, path string, body any) (res
 	t.Helper()
 	s.join(t)
 	status, err := s.send(method, path, body, &result)
+	if status == http.StatusNotImplemented {
+		t.Skip(err.Error())
+	}
 	if status == http.StatusRequestTimeout {
 		// Explain the groups now, before the test's deferred calls close its clients.
 		s.explainFailure(t)
@@ -128,9 +139,9 @@ func request[T any](t testing.TB, s *Server, method, path string, body any) (res
 
 func (s *Server) send(method, path string, body, result any) (status int, err error) {
 	state := s.state()
-	if rest, isControl := strings.CutPrefix(path, controlPath); isControl && state.isShared {
+	if strings.HasPrefix(path, controlPath) && state.isShared {
 		// Under this prefix, the broker rejects whatever could disturb other tests.
-		path = controlPath + "/shared" + rest
+		path = controlPath + "/shared" + strings.TrimPrefix(path, controlPath)
 	}
 	var text []byte
 	if body != nil {

@@ -7,7 +7,6 @@ package streamkeeper
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -98,6 +97,9 @@ func Start(t testing.TB, opts ...Option) *Server {
 	for _, apply := range opts {
 		apply(&config)
 	}
+	if config.binary == "" {
+		config.binary = "streamkeeper"
+	}
 	server := &Server{session: newSession(config)}
 	server.session.owner = t.Name()
 	server.session.keepSeconds, _ = numberVariable(t, "STREAMKEEPER_KEEP", "a non-negative integer")
@@ -107,6 +109,10 @@ func Start(t testing.TB, opts ...Option) *Server {
 		server.attach(t)
 	}
 	server.join(t)
+	if externalKafka() != "" {
+		// This skips the test if that Kafka cannot follow an option.
+		server.call(t, http.MethodGet, controlPath, nil)
+	}
 	server.prepare(t)
 	server.beginTest(t)
 	return server
@@ -144,9 +150,6 @@ func (s *Server) prepare(t testing.TB) {
 
 func (s *Server) launch(t testing.TB, config options) {
 	t.Helper()
-	if config.binary == "" {
-		config.binary = "streamkeeper"
-	}
 	command := exec.Command(config.binary, "serve", "--ephemeral", "--dev", "--test-control", "--until-stdin-ends",
 		"--http=127.0.0.1:0", "--listen="+config.listen)
 	command.Args = append(command.Args, config.arguments...)
@@ -155,6 +158,9 @@ func (s *Server) launch(t testing.TB, config options) {
 	}
 	if config.hasSchemaRegistry {
 		command.Args = append(command.Args, "--schema-registry=127.0.0.1:0")
+	}
+	if address := externalKafka(); address != "" {
+		command.Args = append(command.Args, "--external-kafka="+address)
 	}
 	command.Env = append([]string{"STREAMKEEPER_LOG=warn"}, os.Environ()...)
 	// The server exits when this pipe closes, which happens even if this process is killed.
@@ -268,7 +274,10 @@ func (s *Server) WaitForGroupWith(t testing.TB, group, state string, wait Wait) 
 	if wait.Topic != "" {
 		path += "&topic=" + url.QueryEscape(wait.Topic)
 	}
-	s.wait(t, path, cmp.Or(wait.Timeout, waitTimeout))
+	if wait.Timeout == 0 {
+		wait.Timeout = waitTimeout
+	}
+	s.wait(t, path, wait.Timeout)
 }
 
 // WaitForFault waits until the fault with this id has affected hits requests.

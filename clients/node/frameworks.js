@@ -1,8 +1,9 @@
 /** Connects a fixture to Jest, Vitest or node:test, which each describe a test in their own way. */
 
+const { executionAsyncResource } = require('node:async_hooks');
 const { relative, sep } = require('node:path');
 const { describeFailure } = require('./failure.js');
-const { readSelection } = require('./running.js');
+const { readSelection, SkipError } = require('./running.js');
 
 /**
  * @import { Hooks } from './index'
@@ -12,10 +13,11 @@ const { readSelection } = require('./running.js');
  *   task: VitestTask & { file: { filepath: string }, fails?: boolean, result?: { state?: string, errors?: unknown[] } },
  *   onTestFinished?: (run: () => Promise<void>, limit?: number) => void,
  * }} VitestContext
- * @typedef {{ name: string, fullName?: string, passed: boolean, error?: Error, signal: AbortSignal }} NodeContext
+ * @typedef {{ name: string, fullName?: string, passed: boolean, error?: Error, signal: AbortSignal } & Skippable} NodeContext
+ * @typedef {{ skip: (reason: string) => void }} Skippable
  * @typedef {{ mode?: string, tasks?: Definition[], children?: Definition[] }} Definition A test, or a block of tests.
  * @typedef {{ name: string, parent?: JestBlock }} JestBlock
- * @typedef {JestBlock & { errors: unknown[], concurrent?: boolean }} JestTest
+ * @typedef {JestBlock & { errors: unknown[], concurrent?: boolean, status?: string }} JestTest
  * @typedef {(event: { name: string, test: JestTest }) => Promise<void>} JestHandler
  * @typedef {{ test: Test, endsInAfterEach?: boolean }} Run
  * @typedef {object} Fixture
@@ -29,6 +31,19 @@ const { readSelection } = require('./running.js');
 /** @param {string} file @param {string[]} titles */
 const fullName = (file, titles) => [relative(process.cwd(), file).replaceAll(sep, '/'), ...titles].join(' > ');
 
+/**
+ * Returns the reason if the first of a test's errors asks for a skip, and prints it. Vitest passes only copies of errors.
+ * @param {string} test
+ * @param {unknown} error
+ * @returns {string | undefined}
+ */
+const skipReason = (test, error) => {
+  const { name, message } = Object(error);
+  if (name !== 'StreamkeeperSkipError') return undefined;
+  process.stderr.write(`Streamkeeper: skipped ${test}: ${message}\n`);
+  return message;
+};
+
 /** @param {VitestContext} context @returns {Test} */
 const vitestTest = ({ task }) => {
   const titles = [task.name];
@@ -40,7 +55,12 @@ const vitestTest = ({ task }) => {
     return (task.result?.state === 'fail') === Boolean(task.fails) ? 'passed' : 'failed';
   };
   const failures = () => (task.result?.errors ?? []).map((error) => describeFailure(error, task.file.filepath));
-  return { name: fullName(task.file.filepath, titles), outcome, failures };
+  const name = fullName(task.file.filepath, titles);
+  const skipIfUnsupported = () => {
+    const note = skipReason(name, task.result?.errors?.[0]);
+    if (note) Object.assign(task.result ?? {}, { state: 'skip', pending: true, note, errors: undefined });
+  };
+  return { name, outcome, failures, skipIfUnsupported };
 };
 
 /** The tests of node:test that have called `skip` or `todo`. Their context says that they have passed. */
@@ -57,6 +77,29 @@ const watchSkips = (context) => {
   }
 };
 
+/** The prototype of the internal tests of node:test, from which its hooks inherit. @type {Skippable | undefined} */
+let nodeTestPrototype;
+
+/**
+ * In node:test, a skipped test that has thrown still fails the run, so this also clears the error of the internal test.
+ * If that cannot be reached, the test fails with the reason.
+ * @param {NodeContext} context
+ * @param {string} reason
+ */
+const skipFailedTest = (context, reason) => {
+  const prototype = nodeTestPrototype;
+  if (!prototype?.skip) return context.skip(reason);
+  const { skip } = prototype;
+  prototype.skip = function () {
+    skip.call(Object.assign(this, { passed: true, error: null }), reason);
+  };
+  try {
+    context.skip(reason);
+  } finally {
+    prototype.skip = skip;
+  }
+};
+
 /** @param {NodeContext} context @returns {Test} */
 const nodeTest = (context) => ({
   name: fullName(process.argv[1] ?? '.', [context.fullName ?? context.name]),
@@ -64,6 +107,10 @@ const nodeTest = (context) => ({
   // node:test wraps what the test has thrown.
   failures: () =>
     context.error ? [describeFailure(context.error.cause ?? context.error, process.argv[1] ?? '.')] : [],
+  skipIfUnsupported: () => {
+    const reason = skippedContexts.has(context) ? undefined : skipReason(context.name, context.error?.cause);
+    if (reason) skipFailedTest(context, reason);
+  },
   canHaveSubtests: true,
 });
 
@@ -91,9 +138,16 @@ const jestTest = (test) => {
   const { testPath } = matchers.state;
   // Snapshot matchers do not throw. Jest adds their errors to the test only after its last hook.
   const errors = () => [...test.errors, ...matchers.state.suppressedErrors];
+  const name = fullName(testPath, titles);
   return {
-    name: fullName(testPath, titles),
-    outcome: () => (errors().length > 0 ? 'failed' : 'passed'),
+    name,
+    outcome: () => (errors().length > 0 ? 'failed' : test.status === 'skip' ? 'skipped' : 'passed'),
+    skipIfUnsupported: () => {
+      if (!skipReason(name, jestError(test.errors[0]))) return;
+      test.errors.length = 0;
+      // Jest has no skips at run time, and sets the status after the last hook.
+      Object.defineProperty(test, 'status', { get: () => 'skip', set: () => {} });
+    },
     failures: () => errors().map((entry) => describeFailure(jestError(entry), testPath)),
     // Jest runs no `beforeEach` for a concurrent test, so such a test relies on what `beforeAll` has created.
     keepsData: test.concurrent,
@@ -130,6 +184,8 @@ class Adapter {
   #open = new Set();
   /** The end of the tests that node:test does not wait for. */
   #ending = Promise.resolve();
+  /** Set if the fixture's options make all tests skip. @type {SkipError | undefined} */
+  #skip;
 
   /** @param {Fixture} fixture @param {number | undefined} limit */
   constructor(fixture, limit) {
@@ -138,12 +194,18 @@ class Adapter {
   }
 
   async beforeAll() {
-    await this.#fixture.start();
+    try {
+      await this.#fixture.start();
+    } catch (error) {
+      if (!(error instanceof SkipError)) throw error;
+      this.#skip = error;
+    }
     jestHandlers()?.push(this.#onJestEvent);
   }
 
   /** @param {unknown} context the hook's argument in Vitest and node:test */
   async beforeEach(context) {
+    if (isNodeTest(context)) nodeTestPrototype = Object.getPrototypeOf(Object.getPrototypeOf(executionAsyncResource()));
     await this.#ending;
     const { key, test } = identify(context);
     // Before version 3, Vitest runs no hook after `skip()`, and `onTestFinished` only after the last retry.
@@ -158,6 +220,7 @@ class Adapter {
     const { key, test } = identify(context);
     // A test has no run if an earlier `beforeEach` has failed.
     const run = this.#runs.get(key);
+    test.skipIfUnsupported?.();
     try {
       const unfinishedWaits = await this.#fixture.explain(run?.test ?? test);
       if (unfinishedWaits) throw new Error(unfinishedWaits);
@@ -197,6 +260,7 @@ class Adapter {
   async #begin(key, run) {
     this.#runs.set(key, run);
     this.#open.add(key);
+    if (this.#skip) throw this.#skip;
     await this.#fixture.begin(run.test);
   }
 
@@ -210,6 +274,7 @@ class Adapter {
   async #end(key) {
     const run = this.#runs.get(key);
     if (run === undefined || !this.#open.delete(key)) return;
+    run.test.skipIfUnsupported?.();
     try {
       await this.#fixture.explain(run.test);
     } finally {

@@ -15,6 +15,7 @@ const { failureFields } = require('./failure.js');
  * @property {string} [name] The file and the full title. A test without a name is not reported.
  * @property {() => Outcome} outcome The outcome so far.
  * @property {() => Failure[]} [failures]
+ * @property {() => void} [skipIfUnsupported] Marks the test as skipped if it has failed with a `SkipError`.
  * @property {boolean} [canHaveSubtests]
  * @property {boolean} [keepsData] The broker is not reset before the test, or cleaned up after it.
  * @typedef {object} Broker
@@ -28,6 +29,11 @@ const OUTCOMES = ['skipped', 'passed', 'failed'];
 
 /** @param {Test} parent @param {Test} test */
 const isParent = (parent, test) => Boolean(parent.canHaveSubtests && test.name?.startsWith(`${parent.name} > `));
+
+/** The Kafka in STREAMKEEPER_KAFKA cannot do what a test needs. */
+class SkipError extends Error {
+  name = 'StreamkeeperSkipError';
+}
 
 class RunningTests {
   #broker;
@@ -155,3 +161,4 @@ exports.readSelection = () => {
 };
 
 exports.RunningTests = RunningTests;
+exports.SkipError = SkipError;

@@ -13,7 +13,7 @@ const { registerHooks } = require('./frameworks.js');
 const { Json, toJsonText } = require('./json.js');
 const { checkOptions } = require('./options.js');
 const { fromJson, toJson } = require('./records.js');
-const { RunningTests } = require('./running.js');
+const { RunningTests, SkipError } = require('./running.js');
 
 const STOP_MS = 10_000;
 const WAIT_MS = 30_000;
@@ -67,6 +67,7 @@ class Streamkeeper {
   #scheme = 'http:';
   #token;
   #chaos;
+  #externalKafka = process.env.STREAMKEEPER_KAFKA;
   #keepSeconds = numberVariable('STREAMKEEPER_KEEP');
   /** The options that were set and that apply only to a broker that this object starts. */
   #ownBrokerOptions;
@@ -106,6 +107,7 @@ class Streamkeeper {
       ...topics.map((topic) => `--topic=${topic}`),
       ...Object.entries(settings).map(([key, value]) => `--override=${key}=${value}`),
       ...(schemaRegistry ? [`--schema-registry=${FREE_PORT}`] : []),
+      ...(this.#externalKafka ? [`--external-kafka=${this.#externalKafka}`] : []),
     ];
   }
 
@@ -136,6 +138,8 @@ class Streamkeeper {
   async start() {
     await (this.#url ? this.#attach() : this.#launch());
     try {
+      // This skips the tests if that Kafka cannot follow an option.
+      if (this.#externalKafka) await this.#request('GET', CONTROL);
       await this.#prepare();
     } catch (error) {
       await this.stop();
@@ -382,6 +386,7 @@ class Streamkeeper {
   }
 
   async #attach() {
+    if (this.#externalKafka) throw new Error(`cannot attach to ${this.#url} while STREAMKEEPER_KAFKA is set`);
     if (this.#ownBrokerOptions.length > 0) {
       const problem = `${this.#ownBrokerOptions.join(' and ')} cannot be applied to the running broker at ${this.#url}`;
       throw new Error(`${problem}; pass url: '' to start a broker for these tests`);
@@ -515,6 +520,7 @@ class Streamkeeper {
       throw new Error(`status ${status}: ${content.trim().slice(0, 200)}`);
     }
     const result = JSON.parse(content);
+    if (status === 501) throw new SkipError(result.error);
     if (status !== 200 && status !== 408) throw new Error(result.error ?? result.reason);
     return result;
   }

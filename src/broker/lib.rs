@@ -3,6 +3,7 @@
 //! - `server`: listeners, connections, authentication, authorization, quotas and the request handlers.
 //! - `http`: metrics, health checks, the web UI's API, backups, the schema registry's API and test control.
 //! - `faults`: injected faults and chaos mode.
+//! - `external`: the proxy and the bookkeeping for tests that run against another Kafka.
 //! - `embed`: `Server` and `Fixture`, which start all of these.
 //! - `gateway`: the proxy that adds streams groups to another cluster.
 //!
@@ -10,7 +11,7 @@
 //!
 //! - Hard state changes only through the runtime's `Handle`.
 //! - A request is authorized before it is handled, and its memory is reserved before it is decoded.
-//! - `faults` imports none of the other modules, `server` only `faults`, and `http` only those two.
+//! - `faults` and `external` import none of the other modules, `server` only `faults`, and `http` only those three.
 //!
 //! Each module lists its own invariants.
 
@@ -18,6 +19,7 @@
 #![cfg_attr(not(all(feature = "gateway", feature = "registry")), allow(unused))]
 
 pub mod embed;
+mod external;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod faults;
 #[cfg(feature = "gateway")]

@@ -34,6 +34,14 @@ pub enum StartError {
     /// The configuration refers to an unknown task assignor, or two assignors have the same name.
     #[error("{0}")]
     Assignor(String),
+    /// A fixture's tests cannot run against the Kafka in `STREAMKEEPER_KAFKA`.
+    #[error("cannot run tests against the Kafka at {bootstrap}: {reason}")]
+    External {
+        /// The cluster's bootstrap addresses.
+        bootstrap: String,
+        /// What failed.
+        reason: String,
+    },
     /// An address is not of the form `HOST:PORT`.
     #[error("{0:?} is not an address of the form HOST:PORT")]
     Address(String),

@@ -12,6 +12,7 @@
 
 pub mod apis;
 pub mod batch;
+mod broker_addresses;
 pub mod consumer;
 pub mod coordinator_key;
 mod error_messages;
@@ -34,6 +35,7 @@ pub mod versions;
 
 pub use apis::exchange::Exchange;
 pub use apis::{ApiKey, Numbering, Request, Response, WireError};
+pub use broker_addresses::{BrokerAddress, broker_addresses};
 pub use error_messages::{ErrorMessages, shortened};
 pub use kafka_wire_core::{StrBytes, Uuid};
 pub use response_meter::{ResponseMeter, TooLarge};

@@ -16,6 +16,7 @@ mod clients;
 mod connect;
 mod differential;
 mod explore;
+mod external_kafka;
 mod first_send;
 mod gateway;
 mod groups;

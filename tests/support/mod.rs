@@ -8,6 +8,7 @@
     reason = "each test binary uses only some of the helpers, and a panic just fails the test"
 )]
 
+pub mod external_kafka;
 pub mod gateway;
 pub mod http;
 pub mod kafka;

@@ -18,6 +18,7 @@ use super::host::{Host, HostOptions};
 use super::location::DataLocation;
 use super::users::Users;
 use super::{commands, crashes};
+use crate::external::{ExternalOptions, ExternalRun};
 use crate::faults::Faults;
 use crate::faults::chaos::Chaos;
 use crate::http::access::{AccessRule, Deployment};
@@ -58,6 +59,7 @@ pub struct ServerBuilder {
     seed: Option<u64>,
     has_test_control: bool,
     chaos: Option<Chaos>,
+    external: Option<ExternalOptions>,
 }
 
 /// The bind address and advertised address of a Kafka listener.
@@ -257,6 +259,15 @@ impl ServerBuilder {
         self
     }
 
+    /// Runs a fixture's tests against the Kafka at `bootstrap`. If `unsupported` names an option that they need, they
+    /// are all skipped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn external_kafka(mut self, bootstrap: String, unsupported: Option<String>) -> Self {
+        self.external = Some(ExternalOptions { bootstrap, unsupported });
+        self
+    }
+
     /// Enables test control, on a free loopback port unless an HTTP address is set.
     pub(super) fn for_fixture(mut self) -> Self {
         self.http.get_or_insert_with(|| "127.0.0.1:0".to_owned());
@@ -281,7 +292,8 @@ impl ServerBuilder {
         builder.apply_config()?;
         builder.assignors.claim_names(&mut builder.config);
         builder.assignors.check(&builder.config).map_err(StartError::Assignor)?;
-        let (listeners, addresses) = builder.bind_listeners().await?;
+        let (listeners, mut addresses) = builder.bind_listeners().await?;
+        let external = Box::pin(builder.start_external(&mut addresses)).await?;
         let mut http = HttpListener::bind(builder.http.as_deref(), &builder.config, "HTTP listener").await?;
         let registry_listener = builder.bind_schema_registry().await?;
         let http_address = http.as_ref().map(|http| http.address);
@@ -303,6 +315,7 @@ impl ServerBuilder {
                 faults: Arc::clone(&faults),
                 connections: Arc::clone(&connections),
                 replacement: Arc::clone(&replacement),
+                external: external.as_ref().map(|run| Arc::clone(&run.kafka)),
             });
         }
         let backup_access = http.as_mut().and_then(|http| http.auth.grant_local_access(http.address));
@@ -344,7 +357,18 @@ impl ServerBuilder {
         if let Some(receiver) = command_receiver {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
-        Ok(Server { host, addresses, http_address, schema_registry, http_tasks })
+        Ok(Server { host, addresses, http_address, schema_registry, http_tasks, external })
+    }
+
+    /// Connects to the external Kafka, if there is one. Its proxy then replaces the advertised `addresses`.
+    async fn start_external(&self, addresses: &mut Vec<String>) -> Result<Option<ExternalRun>, StartError> {
+        let Some(options) = &self.external else { return Ok(None) };
+        let topics = self.topics.values().cloned().collect();
+        let run = ExternalRun::start(options.clone(), topics, self.config.num_partitions).await.map_err(|error| {
+            StartError::External { bootstrap: options.bootstrap.clone(), reason: error.to_string() }
+        })?;
+        *addresses = vec![run.bootstrap.clone()];
+        Ok(Some(run))
     }
 
     /// Describes the broker to the access rule of its HTTP listeners. `advertised` has the addresses of `listeners`.
@@ -513,6 +537,7 @@ pub struct Server {
     /// The address and URL of the schema registry.
     schema_registry: Option<(SocketAddr, String)>,
     http_tasks: Vec<JoinHandle<()>>,
+    pub(super) external: Option<ExternalRun>,
 }
 
 impl Server {
@@ -536,6 +561,7 @@ impl Server {
             seed: None,
             has_test_control: false,
             chaos: None,
+            external: None,
         }
     }
 
@@ -623,6 +649,9 @@ impl Server {
     pub async fn stop(self) -> Result<(), ServerFailed> {
         self.host.end_observation();
         self.host.close();
+        if let Some(run) = &self.external {
+            Box::pin(run.stop()).await;
+        }
         for task in self.http_tasks {
             // If the task panicked, the panic has already been reported.
             let _ = task.await;

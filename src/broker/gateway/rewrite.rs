@@ -7,7 +7,7 @@ use bytes::Bytes;
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::messages::ApiVersionsResponse;
 use streamkeeper_protocol::messages::api_versions_response::ApiVersion;
-use streamkeeper_protocol::{ApiKey, Response, StrBytes, WireError, message};
+use streamkeeper_protocol::{ApiKey, BrokerAddress, Response, WireError, broker_addresses, message};
 
 use super::active::ActiveGateway;
 use super::frames::{PREFIX_BYTES, invalid, starts_without_error};
@@ -74,10 +74,7 @@ pub(super) async fn rewrite_response(
         rewrite_api_versions(&mut versions.api_keys);
         is_changed = true;
     }
-    for BrokerAddress { id, host, port } in addresses(&mut response) {
-        if id < 0 || host.is_empty() {
-            continue;
-        }
+    for BrokerAddress { id, host, port } in broker_addresses(&mut response) {
         // If the port cannot be opened, advertise port 0, which makes only this broker unreachable. Advertising the
         // broker's real address would let clients bypass the gateway.
         *port = match listeners::open_for_broker(gateway, id, host, *port).await {
@@ -91,37 +88,6 @@ pub(super) async fn rewrite_response(
         is_changed = true;
     }
     if is_changed { response.encode(version, correlation_id).map_err(invalid) } else { Ok(frame) }
-}
-
-/// A broker's address in a response.
-struct BrokerAddress<'a> {
-    id: i32,
-    host: &'a mut StrBytes,
-    port: &'a mut i32,
-}
-
-fn addresses(response: &mut Response) -> Vec<BrokerAddress<'_>> {
-    macro_rules! of {
-        ($nodes:expr, $id:ident) => {
-            $nodes
-                .iter_mut()
-                .map(|node| BrokerAddress { id: node.$id, host: &mut node.host, port: &mut node.port })
-                .collect()
-        };
-    }
-    match response {
-        Response::Metadata(response) => of!(response.brokers, node_id),
-        Response::DescribeCluster(response) => of!(response.brokers, broker_id),
-        Response::Produce(response) => of!(response.node_endpoints, node_id),
-        Response::ShareFetch(response) => of!(response.node_endpoints, node_id),
-        Response::ShareAcknowledge(response) => of!(response.node_endpoints, node_id),
-        Response::FindCoordinator(response) => {
-            let mut all: Vec<_> = of!(response.coordinators, node_id);
-            all.push(BrokerAddress { id: response.node_id, host: &mut response.host, port: &mut response.port });
-            all
-        }
-        _ => Vec::new(),
-    }
 }
 
 fn rewrite_api_versions(apis: &mut Vec<ApiVersion>) {

@@ -23,7 +23,7 @@ pub struct GroupMember {
 }
 
 impl GroupMember {
-    fn new(id: &str, client_id: &str, host: &str, partitions: impl Iterator<Item = PartitionKey>) -> Self {
+    pub(super) fn new(id: &str, client_id: &str, host: &str, partitions: impl Iterator<Item = PartitionKey>) -> Self {
         let mut partitions: Vec<PartitionKey> = partitions.collect();
         partitions.sort();
         let host = host.trim_start_matches('/').to_owned();

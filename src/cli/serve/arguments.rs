@@ -61,6 +61,11 @@ pub(crate) struct ServeArguments {
     /// (see docs/test-control.md).
     #[arg(long)]
     pub(super) test_control: bool,
+    /// Run a fixture's tests against this Kafka: forward clients to it, and serve the test control API from it. The
+    /// fixtures set this from `STREAMKEEPER_KAFKA` (see docs/testing.md).
+    #[arg(long, value_name = "HOST:PORT", requires_all = ["ephemeral", "test_control"])]
+    #[arg(conflicts_with_all = ["chaos", "config", "env", "advertised_listener", "user", "users"])]
+    pub(super) external_kafka: Option<String>,
     /// Keep injecting the faults of a real cluster, to test an application. The seed fixes their schedule (see
     /// docs/faults.md).
     #[arg(long, value_name = "SEED")]

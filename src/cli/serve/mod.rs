@@ -128,11 +128,25 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     if arguments.test_control {
         builder = builder.test_control();
     }
+    if let Some(bootstrap) = &arguments.external_kafka {
+        builder = builder.external_kafka(bootstrap.clone(), own_broker_option(arguments));
+    }
     if let Some(seed) = arguments.chaos {
         let kinds = arguments.chaos_kinds.as_deref().unwrap_or(ChaosKind::ALL).iter().copied();
         builder = builder.chaos(Chaos::new(seed).intensity(arguments.chaos_intensity.unwrap_or_default()).kinds(kinds));
     }
     Ok(builder.config(config))
+}
+
+/// Describes the first option that an external Kafka cannot follow.
+fn own_broker_option(arguments: &ServeArguments) -> Option<String> {
+    let is_local =
+        |key: &str| key == "num.partitions" || key.starts_with("http.") || key.starts_with("schema.registry.");
+    if let Some((key, _)) = arguments.overrides.iter().find(|(key, _)| !is_local(key)) {
+        return Some(format!("the broker setting {key}"));
+    }
+    let fixed_address = arguments.listen.as_ref().filter(|address| address.port != 0 || address.host != "127.0.0.1")?;
+    Some(format!("a broker that listens on {fixed_address}"))
 }
 
 /// Whether this broker belongs to a single test run: it is ephemeral and `--listen` has port 0.

@@ -14,13 +14,14 @@ use streamkeeper_protocol::messages::find_coordinator_response::Coordinator;
 use streamkeeper_protocol::messages::metadata_response::MetadataResponseBroker;
 use streamkeeper_protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 use streamkeeper_protocol::{StrBytes, message};
+use streamkeeper_security::Stream;
 use tokio::time::Instant;
 
 use super::connect::{BrokerConnection, Retries};
 use super::erased::{AdminRequest, AnyRequest, AnyResponse, Api, BuildRequest};
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions, ByGroup, Node};
-use crate::{ClientError, Security};
+use crate::{Client, ClientError, Security};
 
 /// The first `FindCoordinator` version that supports batched lookups (KIP-699).
 const BATCHED_FIND_FROM: i16 = 4;
@@ -302,6 +303,11 @@ impl Cluster {
         }
         let connection = if first_error.is_none() { Some(connection) } else { None };
         NodeOutcome { node_id, connection, responses: Ok(responses) }
+    }
+
+    pub(super) async fn open_client(&self, address: &str) -> Result<Client<Box<dyn Stream>>, AdminError> {
+        let timeout = self.options.request_timeout;
+        BrokerConnection::open(address, &self.options, &self.security, timeout).await?.into_client(timeout).await
     }
 
     async fn open(&self, node_id: i32) -> Result<BrokerConnection, AdminError> {

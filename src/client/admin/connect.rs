@@ -65,6 +65,12 @@ impl BrokerConnection {
         })
     }
 
+    /// Authenticates, and returns the bare connection.
+    pub(super) async fn into_client(mut self, timeout: Duration) -> Result<Client<Box<dyn Stream>>, AdminError> {
+        self.authenticate_if_due(timeout).await.map_err(|error| connection_error(&self.address, error))?;
+        Ok(self.client)
+    }
+
     /// The newest version that both sides support.
     pub(super) fn version(&self, api: Api) -> Result<i16, AdminError> {
         let (min, max) = api.versions;

@@ -88,8 +88,9 @@ pub use self::transactions::TransactionalWriter;
 use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest, MetadataRequest};
 use streamkeeper_protocol::{Numbering, message};
+use streamkeeper_security::Stream;
 
-use super::{API_VERSIONS_VERSION, Security, api_versions_request};
+use super::{API_VERSIONS_VERSION, Client, Security, api_versions_request};
 
 /// Options for an admin client.
 #[derive(Clone, Debug)]
@@ -204,6 +205,12 @@ impl Admin {
         // With this backoff, the first retry would start after the deadline.
         admin.cluster.options.retry_backoff = admin.cluster.options.timeout;
         admin
+    }
+
+    /// Opens an authenticated connection to a broker, for the caller's own requests.
+    #[doc(hidden)]
+    pub async fn open_connection(&self, address: &str) -> Result<Client<Box<dyn Stream>>, AdminError> {
+        self.cluster.open_client(address).await
     }
 
     /// Prefers a different broker for the next request that any broker can handle.

@@ -1,15 +1,16 @@
 //! Creates topics and partitions.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use streamkeeper_base::config::NewTopic;
-use streamkeeper_base::types::CollectMap;
-use streamkeeper_protocol::message;
+use streamkeeper_base::types::{CollectMap, TopicId};
 use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use streamkeeper_protocol::messages::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
 };
+use streamkeeper_protocol::{message, topic_id};
 
 use super::error::{Subject, check};
 use super::topics::TopicResult;
@@ -25,11 +26,34 @@ impl Admin {
     /// Returns an [`AdminError`] if the whole request fails. Per-topic errors, such as `TOPIC_ALREADY_EXISTS`, are
     /// returned in the map.
     pub async fn create_topics(&mut self, topics: &[NewTopic]) -> Result<ByTopic<()>, AdminError> {
+        self.send_create_topics(topics, |_| ()).await
+    }
+
+    /// Creates a topic and returns its id, which is zero before Kafka 2.8.
+    #[doc(hidden)]
+    pub async fn create_topic_with_id(&mut self, topic: &NewTopic) -> Result<TopicId, AdminError> {
+        let id = OnceLock::new();
+        let on_created = |created| {
+            id.get_or_init(|| created);
+        };
+        let result = self.send_create_topics(std::slice::from_ref(topic), on_created).await?.remove(&topic.name);
+        result.ok_or_else(|| AdminError::NotAnswered(Subject::Topic(topic.name.clone())))??;
+        Ok(id.into_inner().unwrap_or_default())
+    }
+
+    async fn send_create_topics(
+        &mut self,
+        topics: &[NewTopic],
+        on_created: impl Fn(TopicId),
+    ) -> Result<ByTopic<()>, AdminError> {
         let build = |version, timeout_ms| {
             let topics = topics.iter().map(|topic| creatable_topic(topic, version)).collect();
             message!(CreateTopicsRequest { topics: topics, timeout_ms: timeout_ms })
         };
         let read = |response: &CreateTopicsResponse| {
+            for created in response.topics.iter().filter(|topic| topic.error_code == 0) {
+                on_created(topic_id(created.topic_id));
+            }
             let topics = response.topics.iter();
             topics
                 .map(|topic| TopicResult::new(&topic.name, topic.error_code, topic.error_message.as_deref()))

@@ -7,12 +7,12 @@ use streamkeeper_protocol::messages::delete_topics_request::DeleteTopicState;
 use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper_protocol::messages::metadata_response::MetadataResponseTopic;
 use streamkeeper_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
-use streamkeeper_protocol::{message, topic_id};
+use streamkeeper_protocol::{message, topic_id, wire_uuid};
 
 use super::connect::Retries;
 use super::erased::AdminRequest;
 use super::error::{Subject, check};
-use super::{Admin, AdminError, ByTopic, Node};
+use super::{Admin, AdminError, ByTopic, Node, all};
 
 /// The first `DeleteTopics` version that identifies topics by name or id.
 const DELETE_BY_NAME_OR_ID_FROM: i16 = 6;
@@ -152,14 +152,20 @@ impl Admin {
             }
             request
         };
-        let read = |response: &DeleteTopicsResponse| {
-            let topics = response.responses.iter().map(|topic| {
-                let name = topic.name.as_deref().unwrap_or_default();
-                TopicResult::new(name, topic.error_code, topic.error_message.as_deref())
-            });
-            topics.collect()
+        self.change_topics(build, deletion_results).await
+    }
+
+    /// Deletes the topic with this id, and no later one of the same name. If the id is zero, deletes it by name.
+    #[doc(hidden)]
+    pub async fn delete_topic_with_id(&mut self, name: &str, id: TopicId) -> Result<(), AdminError> {
+        if id == TopicId::ZERO {
+            return all(self.delete_topics(&[name]).await?).map(drop);
+        }
+        let build = |_, timeout_ms| {
+            let topic = message!(DeleteTopicState { name: None, topic_id: wire_uuid(id) });
+            message!(DeleteTopicsRequest { topics: vec![topic], timeout_ms: timeout_ms })
         };
-        self.change_topics(build, read).await
+        all(self.change_topics(build, deletion_results).await?).map(drop)
     }
 
     /// Sends a topic mutation to the controller, with retries. `build` creates the request from a version and a timeout
@@ -235,4 +241,12 @@ impl Admin {
         let partitions = partitions.collect_map();
         Ok(TopicDescription { name, topic_id: topic_id(topic.topic_id), is_internal: topic.is_internal, partitions })
     }
+}
+
+fn deletion_results(response: &DeleteTopicsResponse) -> Vec<TopicResult> {
+    let topics = response.responses.iter().map(|topic| {
+        let name = topic.name.as_deref().unwrap_or_default();
+        TopicResult::new(name, topic.error_code, topic.error_message.as_deref())
+    });
+    topics.collect()
 }

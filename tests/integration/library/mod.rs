@@ -11,6 +11,7 @@ mod coordinator;
 mod disconnects;
 mod draft;
 mod explain;
+mod external_kafka;
 mod failure_report;
 mod faults;
 mod fixture;

@@ -10,10 +10,11 @@ import subprocess
 import sys
 import threading
 import time
+import unittest
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import IO, Any, Literal
+from typing import IO, Any, Literal, NoReturn
 from urllib.parse import quote, urlsplit
 
 from streamkeeper._application import Application
@@ -88,6 +89,8 @@ class Streamkeeper:
         self._arguments += [f"--listen={listen}", *(f"--topic={topic}" for topic in self._topics)]
         self._arguments += [f"--override={key}={value}" for key, value in (settings or {}).items()]
         self._arguments += [f"--schema-registry={FREE_PORT}"] if schema_registry else []
+        self._external_kafka = os.environ.get("STREAMKEEPER_KAFKA")
+        self._arguments += [f"--external-kafka={self._external_kafka}"] if self._external_kafka else []
         self._schema_registry: str | None = None
         self._has_registry = schema_registry
         self._users = Users()
@@ -117,8 +120,10 @@ class Streamkeeper:
         else:
             self._launch()
         try:
+            if self._external_kafka:
+                self._request("GET", CONTROL)  # Skips the test if that Kafka cannot follow an option.
             self._prepare()
-        except StreamkeeperError:
+        except BaseException:
             self.stop()
             raise
         return self
@@ -451,6 +456,8 @@ class Streamkeeper:
             self._applications.pop().close()
 
     def _attach(self) -> None:
+        if self._external_kafka:
+            raise StreamkeeperError(f"cannot attach to {self._url} while STREAMKEEPER_KAFKA is set")
         if self._own_broker_options:
             raise StreamkeeperError(
                 f"{' and '.join(self._own_broker_options)} cannot be applied to the running broker at {self._url}; "
@@ -531,9 +538,18 @@ class Streamkeeper:
         result: dict[str, Any] = json.loads(text)
         if response.status == http.client.REQUEST_TIMEOUT:
             raise TimeoutError(result["reason"])
+        if response.status == http.client.NOT_IMPLEMENTED:
+            _skip(result["error"])
         if response.status != http.client.OK:
             raise StreamkeeperError(result.get("error") or result.get("reason"))
         return result
+
+
+def _skip(reason: str) -> NoReturn:
+    """Skip the test. pytest honors unittest's exception too, but its own is not caught by `except Exception`."""
+    if "PYTEST_CURRENT_TEST" in os.environ and "pytest" in sys.modules:
+        sys.modules["pytest"].skip(reason)
+    raise unittest.SkipTest(reason)
 
 
 def _number_variable(name: str) -> int | None:

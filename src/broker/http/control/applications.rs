@@ -41,6 +41,8 @@ pub(in crate::http) async fn open(call: &Call<'_>) -> HttpResult {
     let (id, bootstrap) =
         control.faults.applications.open(&name, supervisor_pid, restart_on_failure).await.map_err(conflict)?;
     control.faults.chaos.log_application();
+    // The application's own listener leads to the local broker.
+    let bootstrap = if control.external.is_some() { &control.bootstrap } else { &bootstrap };
     Ok(ok(&json!({ "id": id, "bootstrap": bootstrap, "replaces": control.bootstrap })))
 }
 

@@ -8,6 +8,7 @@ pub(super) mod applications;
 pub(super) mod chaos;
 pub(super) mod commands;
 pub(super) mod expire;
+pub(super) mod external;
 pub(super) mod faults;
 pub(crate) mod fixtures;
 pub(super) mod shared;
@@ -24,6 +25,7 @@ use super::HttpContext;
 use super::body::{JSON_BYTES_MAX, JsonBody, RECORDS_BYTES_MAX};
 use super::call::{Call, Handler};
 use super::responses::{HttpError, HttpResult, ok};
+use crate::external::ExternalKafka;
 use crate::faults::Faults;
 use crate::server::ConnectionRegistry;
 pub(crate) use commands::{Command, CommandRequest};
@@ -38,6 +40,8 @@ pub struct Control {
     pub(crate) connections: Arc<ConnectionRegistry>,
     /// Locked for writing while the runtime is being replaced.
     pub(crate) replacement: Arc<RwLock<()>>,
+    /// Set if the tests run against another Kafka.
+    pub(crate) external: Option<Arc<ExternalKafka>>,
 }
 
 /// What a test control route affects. Routes that are not `Exclusive` also exist under the [`shared`] prefix.

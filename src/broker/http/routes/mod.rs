@@ -28,7 +28,10 @@ pub(super) fn is_probe(path: &str) -> bool {
 /// Authenticates and handles a request. `has_certificate` is set if the client presented a valid certificate.
 pub(super) async fn respond(request: Request<Incoming>, has_certificate: bool, context: &HttpContext) -> HttpResponse {
     let (head, body) = request.into_parts();
-    let Target { access, handler, arguments } = Target::of(&head);
+    let Target { access, operation, mut handler, arguments } = Target::of(&head);
+    if let Some(kafka) = context.control.as_ref().and_then(|control| control.external.as_ref()) {
+        handler = handler.map(|own| control::external::handler(kafka, operation, own));
+    }
 
     let admission = match access {
         Access::Open => Ok(()),
@@ -71,6 +74,8 @@ fn into_response(result: HttpResult) -> HttpResponse {
 /// What the table says about a request.
 struct Target {
     access: Access,
+    /// The row's operation id, or empty.
+    operation: &'static str,
     /// `None` if no row has the request's method and path.
     handler: Option<Handler>,
     arguments: Result<Arguments, HttpError>,
@@ -82,11 +87,16 @@ impl Target {
         let routes = || ROUTES.iter().filter(|route| route.matches_path(&path));
         if let Some(route) = routes().find(|route| route.matches_method(&head.method)) {
             let arguments = route.arguments(&path, head.uri.query().unwrap_or_default());
-            return Self { access: route.access, handler: Some(route.handler), arguments };
+            return Self {
+                access: route.access,
+                operation: route.operation_id,
+                handler: Some(route.handler),
+                arguments,
+            };
         }
 
         let access = routes().next().map_or_else(|| access_to_unknown_path(&path), |route| route.access);
-        Self { access, handler: None, arguments: Ok(Arguments::default()) }
+        Self { access, operation: "", handler: None, arguments: Ok(Arguments::default()) }
     }
 }
 

@@ -13,6 +13,16 @@ pub(crate) enum WaitCondition {
     Records { topic: String, count: u64 },
 }
 
+impl WaitCondition {
+    /// The reason why the condition can never be met, if there is one.
+    pub(in crate::http) fn conflict(&self) -> Option<&'static str> {
+        match self {
+            Self::Group { wait, topic, .. } => wait.conflict(topic.is_some()),
+            Self::Records { .. } => None,
+        }
+    }
+}
+
 /// The state that satisfied a wait.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
@@ -31,8 +41,19 @@ pub(crate) enum WaitOutcome {
 }
 
 /// The result of checking the condition once.
-pub(super) enum CheckResult {
+pub(in crate::http) enum CheckResult {
     Met(WaitOutcome),
     /// The condition is not met, for this reason.
     NotMet(String),
+}
+
+impl CheckResult {
+    /// The result of a wait for `count` records. `records` is `None` if the topic does not exist.
+    pub(in crate::http) fn of_count(topic: &str, records: Option<u64>, count: u64) -> Self {
+        match records {
+            Some(records) if records >= count => Self::Met(WaitOutcome::Records { topic: topic.to_owned(), records }),
+            Some(records) => Self::NotMet(format!("topic {topic} has {records} of {count} records")),
+            None => Self::NotMet(format!("topic {topic} does not exist")),
+        }
+    }
 }

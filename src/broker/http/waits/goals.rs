@@ -24,12 +24,12 @@ pub enum GroupGoal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GroupWait {
-    pub(super) goal: Goal,
-    pub(super) members: Option<usize>,
+    pub(in crate::http) goal: Goal,
+    pub(in crate::http) members: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Goal {
+pub(in crate::http) enum Goal {
     Stable,
     Consuming,
     Empty,

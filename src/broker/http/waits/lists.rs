@@ -3,7 +3,7 @@
 /// Maximum number of items listed in a message. The rest are only counted.
 const LISTED_MAX: usize = 5;
 
-pub(super) fn format_list(noun: &str, items: &[String]) -> String {
+pub(in crate::http) fn format_list(noun: &str, items: &[String]) -> String {
     let (listed, omitted) = items.split_at(LISTED_MAX.min(items.len()));
     let names = listed.join(", ");
     let plural = if items.len() == 1 { "" } else { "s" };

@@ -23,12 +23,13 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use condition::CheckResult;
+pub(super) use condition::CheckResult;
 pub(crate) use condition::{WaitCondition, WaitOutcome};
 use consuming::ConsumingCheck;
-use goals::Goal;
+pub(super) use goals::Goal;
 pub use goals::{GroupGoal, GroupWait};
 use inputs::InputTopics;
+pub(super) use lists::format_list;
 use records::RecordCounter;
 use streamkeeper_client::Admin;
 use streamkeeper_runtime::Unavailable;
@@ -75,9 +76,7 @@ pub(crate) struct Waiter {
 impl Waiter {
     /// Waits until the condition is met, the timeout expires or the server stops.
     pub(crate) async fn wait_for(mut self, condition: WaitCondition) -> Result<WaitOutcome, WaitError> {
-        if let WaitCondition::Group { wait, topic, .. } = &condition
-            && let Some(conflict) = wait.conflict(topic.is_some())
-        {
+        if let Some(conflict) = condition.conflict() {
             return Err(WaitError::Invalid(conflict.to_owned()));
         }
         let stop = self.stop.clone();
@@ -196,13 +195,8 @@ async fn check(
             if time_left.is_zero() {
                 *counter = RecordCounter::default();
             }
-            Ok(match counter.count(running.handle.logs(), &image, topic, *count).await {
-                Some(records) if records >= *count => {
-                    CheckResult::Met(WaitOutcome::Records { topic: topic.clone(), records })
-                }
-                Some(records) => CheckResult::NotMet(format!("topic {topic} has {records} of {count} records")),
-                None => CheckResult::NotMet(format!("topic {topic} does not exist")),
-            })
+            let records = counter.count(running.handle.logs(), &image, topic, *count).await;
+            Ok(CheckResult::of_count(topic, records, *count))
         }
     }
 }

@@ -77,17 +77,25 @@ struct ReachedResponse {
 
 /// Waits until a group reaches the requested goal.
 pub(in crate::http) async fn for_group(call: &Call<'_>) -> HttpResult {
-    let mut group_wait = call.get(&GOAL)?;
-    if let Some(members) = call.get(&MEMBERS)? {
-        group_wait = group_wait.members(members);
-    }
-    wait(call, WaitCondition::Group { group: call.get(&GROUP)?, wait: group_wait, topic: call.get(&ONLY_TOPIC)? }).await
+    wait(call, group_condition(call)?).await
 }
 
 /// Waits until a topic has the requested number of records.
 pub(in crate::http) async fn for_topic(call: &Call<'_>) -> HttpResult {
+    wait(call, topic_condition(call)?).await
+}
+
+pub(in crate::http) fn group_condition(call: &Call<'_>) -> Result<WaitCondition, HttpError> {
+    let mut group_wait = call.get(&GOAL)?;
+    if let Some(members) = call.get(&MEMBERS)? {
+        group_wait = group_wait.members(members);
+    }
+    Ok(WaitCondition::Group { group: call.get(&GROUP)?, wait: group_wait, topic: call.get(&ONLY_TOPIC)? })
+}
+
+pub(in crate::http) fn topic_condition(call: &Call<'_>) -> Result<WaitCondition, HttpError> {
     let count = call.get(&RECORDS)?;
-    wait(call, WaitCondition::Records { topic: call.get(&TOPIC)?, count }).await
+    Ok(WaitCondition::Records { topic: call.get(&TOPIC)?, count })
 }
 
 async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
@@ -110,7 +118,7 @@ async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
     let waiter = Waiter { state: context.state.clone(), stop: context.stop.clone(), timeout, connections, faults };
     let result = waiter.wait_for(condition).await;
     Ok(match result {
-        Ok(outcome) => ok(&ReachedResponse { reached: true, found: outcome }),
+        Ok(outcome) => reached(outcome),
         Err(error) => not_reached(&error),
     })
 }
@@ -119,6 +127,11 @@ async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
 pub(in crate::http) fn acquire_permit(context: &HttpContext) -> Result<SemaphorePermit<'_>, HttpError> {
     let permit = context.wait_permits.try_acquire();
     permit.map_err(|_| HttpError::unavailable(format!("too many concurrent waits (the limit is {WAITS_MAX})")))
+}
+
+/// The response of a wait whose condition was met.
+pub(in crate::http) fn reached(found: waits::WaitOutcome) -> HttpResponse {
+    ok(&ReachedResponse { reached: true, found })
 }
 
 /// The response of a wait that ended before its condition was met.

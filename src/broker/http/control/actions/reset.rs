@@ -54,7 +54,7 @@ pub(in crate::http) async fn offsets(call: &Call<'_>) -> HttpResult {
     let topic = find_topic(handle, &body.topic)?;
     let partitions = match body.partition {
         Some(partition) => {
-            check_partition(&topic, partition).map_err(HttpError::bad_request)?;
+            check_partition(&topic.name, topic.partition_count, partition).map_err(HttpError::bad_request)?;
             partition..partition + 1
         }
         None => 0..topic.partition_count,

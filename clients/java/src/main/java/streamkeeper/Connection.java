@@ -68,7 +68,10 @@ final class Connection {
         }
     }
 
-    private static IllegalStateException error(int status, String message) {
+    private static RuntimeException error(int status, String message) {
+        if (status == HttpURLConnection.HTTP_NOT_IMPLEMENTED) {
+            return TestRun.skip(message);
+        }
         if (status == HttpURLConnection.HTTP_CLIENT_TIMEOUT) {
             return new IllegalStateException("timed out: " + message);
         }

@@ -157,6 +157,10 @@ public class Streamkeeper implements AutoCloseable {
         if (chaos == null && seed != null) {
             chaos = new Chaos(seed);
         }
+        String externalKafka = variable("STREAMKEEPER_KAFKA");
+        if (isAttached() && externalKafka != null) {
+            throw new IllegalStateException("cannot attach to " + url + " while STREAMKEEPER_KAFKA is set");
+        }
         if (isAttached()) {
             attach();
         } else {
@@ -168,6 +172,9 @@ public class Streamkeeper implements AutoCloseable {
             if (hasSchemaRegistry) {
                 all.add("--schema-registry=127.0.0.1:0");
             }
+            if (externalKafka != null) {
+                all.add("--external-kafka=" + externalKafka);
+            }
             process = new BrokerProcess(binary, all);
             bootstrap = (String) process.readyLine.get("bootstrap");
             http = (String) process.readyLine.get("http");
@@ -176,6 +183,10 @@ public class Streamkeeper implements AutoCloseable {
             Brokers.add(this);
         }
         try {
+            if (externalKafka != null) {
+                // This skips the test if that Kafka cannot follow an option.
+                get("/test/v1");
+            }
             betweenTests(this::prepare);
         } catch (RuntimeException error) {
             close();

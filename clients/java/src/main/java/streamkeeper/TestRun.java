@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.Collections;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.WeakHashMap;
@@ -23,7 +24,7 @@ public final class TestRun {
     static final AtomicInteger SKIPPED_DYNAMIC_TESTS = new AtomicInteger();
 
     /** What JUnit 5, JUnit 4 and TestNG throw to skip a test. */
-    private static final Set<String> SKIPS = Set.of(
+    private static final List<String> SKIPS = List.of(
             "org.opentest4j.TestAbortedException",
             "org.junit.internal.AssumptionViolatedException",
             "org.testng.SkipException");
@@ -100,6 +101,20 @@ public final class TestRun {
         } finally {
             finish(thrown);
         }
+    }
+
+    /** Returns the exception that skips a test, in the first framework that is on the class path. */
+    static RuntimeException skip(String reason) {
+        // JUnit 5 reports only the number of aborted tests to some build tools.
+        System.err.println("Streamkeeper: skipped: " + reason);
+        for (String name : SKIPS) {
+            try {
+                return (RuntimeException) Class.forName(name).getConstructor(String.class).newInstance(reason);
+            } catch (ReflectiveOperationException absent) {
+                // Try the next framework.
+            }
+        }
+        return new IllegalStateException(reason);
     }
 
     /** Whether a run has reported that its test failed with this. */

@@ -1,0 +1,46 @@
+package streamkeeper;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** STREAMKEEPER_KAFKA, with a second Streamkeeper as the cluster. */
+class ExternalKafkaTest {
+    private static Streamkeeper cluster;
+
+    static class Orders {
+        @RegisterExtension
+        static final StreamkeeperExtension kafka = new StreamkeeperExtension("orders");
+
+        @Test
+        void reachTheCluster() {
+            kafka.produce("orders", "a book");
+            assertEquals(1, cluster.records("orders").size());
+        }
+
+        @Test
+        void surviveACrash() {
+            kafka.crash();
+        }
+    }
+
+    static class WithSetting {
+        @RegisterExtension
+        static final StreamkeeperExtension kafka = new StreamkeeperExtension().setting("log.retention.ms", 1);
+
+        @Test
+        void needsItsOwnBroker() {}
+    }
+
+    @Test
+    void whatTheClusterCannotDoIsSkipped() {
+        try (Streamkeeper started = new Streamkeeper().start()) {
+            cluster = started;
+            Suite.runWith(Map.of("STREAMKEEPER_KAFKA", cluster.bootstrap()), Orders.class, WithSetting.class)
+                    .assertPassed(1)
+                    .assertPrinted("needs a restart of the broker", "needs the broker setting log.retention.ms");
+        }
+    }
+}

@@ -1,0 +1,20 @@
+/** Runs the tests in external/ with STREAMKEEPER_KAFKA. A second Streamkeeper stands in for the cluster. */
+
+import { exec } from 'node:child_process';
+import { promisify } from 'node:util';
+import { test } from 'vitest';
+import { Streamkeeper } from '../streamkeeper.js';
+
+test.concurrent.for([
+  ['npx jest tests/external/jest.test.js', '2 skipped, 1 passed'],
+  ['npx vitest run --root tests/external', '1 passed | 2 skipped'],
+  ['node --test-reporter=tap tests/external/node.test.js', '# pass 1\n# fail 0\n# cancelled 0\n# skipped 2'],
+])('%s', { timeout: 120_000 }, async ([command, summary], { expect, onTestFinished }) => {
+  const cluster = await new Streamkeeper().start();
+  onTestFinished(() => cluster.stop());
+  const env = { ...process.env, STREAMKEEPER_KAFKA: cluster.bootstrap, NO_COLOR: '1' };
+  const { stdout, stderr } = await promisify(exec)(command, { env });
+  for (const text of [summary, 'needs control of the clock', 'needs the broker setting log.retention.ms']) {
+    expect(stdout + stderr).toContain(text);
+  }
+});

@@ -1,0 +1,1 @@
+require('./define').defineTests(require('@jest/globals'));

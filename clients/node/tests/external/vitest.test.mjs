@@ -1,0 +1,4 @@
+import * as vitest from 'vitest';
+import { defineTests } from './define.js';
+
+defineTests(vitest);

@@ -1,0 +1,44 @@
+"""STREAMKEEPER_KAFKA, with a second Streamkeeper as the cluster."""
+
+from __future__ import annotations
+
+import pytest
+from confluent_kafka import Producer
+
+from streamkeeper import Streamkeeper, StreamkeeperError
+
+
+@pytest.fixture
+def cluster(streamkeeper: Streamkeeper, monkeypatch: pytest.MonkeyPatch) -> Streamkeeper:
+    monkeypatch.setenv("STREAMKEEPER_KAFKA", streamkeeper.bootstrap)
+    return streamkeeper
+
+
+def test_records_reach_the_cluster_and_are_deleted(cluster: Streamkeeper) -> None:
+    with Streamkeeper(schema_registry=True) as server:
+        producer = Producer({"bootstrap.servers": server.bootstrap})
+        producer.produce("bills", "a book")
+        producer.flush()
+        server.register_schema("prices-value", {"type": "map", "values": "long"})
+        server.produce("prices", {"book": 5})
+        assert [record.text for record in cluster.records("bills")] == ["a book"]
+        assert [record.data for record in server.records("prices")] == [{"book": 5}]
+    with pytest.raises(StreamkeeperError, match="topic prices does not exist"):
+        cluster.records("prices")
+
+
+@pytest.mark.usefixtures("cluster")
+def test_what_the_cluster_cannot_do_is_skipped() -> None:
+    with Streamkeeper() as server, pytest.raises(pytest.skip.Exception, match="needs control of the clock"):
+        server.advance(1)
+    with pytest.raises(pytest.skip.Exception, match=r"needs the broker setting log\.retention\.ms"):
+        Streamkeeper(settings={"log.retention.ms": 1}).start()
+    with pytest.raises(pytest.skip.Exception, match="needs chaos mode"):
+        Streamkeeper(chaos=7).start()
+
+
+def test_conflicts_are_errors(cluster: Streamkeeper) -> None:
+    with pytest.raises(StreamkeeperError, match="topic orders exists in the Kafka of STREAMKEEPER_KAFKA"):
+        Streamkeeper("orders").start()
+    with pytest.raises(StreamkeeperError, match="while STREAMKEEPER_KAFKA is set"):
+        Streamkeeper(url=cluster.http).start()

@@ -1,0 +1,152 @@
+//! Forwards the connections of a test's clients, with one loopback listener for each broker of the cluster.
+//!
+//! Like a broker, it handles one request of a connection at a time. It adds the cluster's TLS and SASL.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use streamkeeper_base::platform::net;
+use streamkeeper_client::admin::Node;
+use streamkeeper_client::http::AnyError;
+use streamkeeper_client::{Client, ClientError};
+use streamkeeper_protocol::apis::Header;
+use streamkeeper_protocol::errors::{error_response, set_error_message};
+use streamkeeper_protocol::{ApiKey, BrokerAddress, Numbering, Request, Response, broker_addresses};
+use streamkeeper_security::Stream;
+use tokio::net::{TcpListener, TcpStream};
+
+use super::requests::{Names, code_of};
+use super::{ExternalKafka, warn};
+
+pub(super) const HOST: &str = "127.0.0.1";
+/// The clients and the brokers have their own timeouts.
+const IDLE_TIMEOUT: Duration = Duration::from_hours(24);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+static NEXT_CONNECTION_ID: AtomicU64 = AtomicU64::new(0);
+
+struct Connection<'a> {
+    kafka: &'a Arc<ExternalKafka>,
+    id: u64,
+    broker: Client<Box<dyn Stream>>,
+}
+
+/// Returns the port that leads to a broker, and opens it on first use. The future is boxed because it is recursive.
+pub(super) fn port_for(kafka: &Arc<ExternalKafka>, broker: String) -> BoxFuture<'_, io::Result<u16>> {
+    async move {
+        let mut ports = kafka.ports.lock().await;
+        if let Some(port) = ports.get(&broker) {
+            return Ok(*port);
+        }
+        let listener = net::listen(HOST, 0).await?;
+        let port = listener.local_addr()?.port();
+        ports.insert(broker.clone(), port);
+        tokio::spawn(kafka.stop.clone().run_until_cancelled_owned(accept(Arc::clone(kafka), listener, broker)));
+        Ok(port)
+    }
+    .boxed()
+}
+
+async fn accept(kafka: Arc<ExternalKafka>, listener: TcpListener, broker: String) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => drop(tokio::spawn(serve(Arc::clone(&kafka), stream, broker.clone()))),
+            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+        }
+    }
+}
+
+async fn serve(kafka: Arc<ExternalKafka>, stream: TcpStream, broker: String) {
+    let id = NEXT_CONNECTION_ID.fetch_add(1, Ordering::Relaxed);
+    // A client that reconnects during a reset waits here for its end.
+    let closing = {
+        let _turn = kafka.turn.lock().await;
+        kafka.state.lock().connections.clone()
+    };
+    tokio::select! {
+        biased;
+        () = closing.cancelled() => {}
+        Err(error) = forward_all(&kafka, id, stream, &broker) => {
+            if !matches!(error.downcast_ref(), Some(ClientError::Io(_))) {
+                warn(&format!("closed a client's connection to {broker}: {error}"));
+            }
+        }
+    }
+    kafka.state.lock().fetches.remove(&id);
+}
+
+/// Ends only with an error.
+async fn forward_all(kafka: &Arc<ExternalKafka>, id: u64, stream: TcpStream, broker: &str) -> Result<(), AnyError> {
+    stream.set_nodelay(true)?;
+    let mut client = Client::over(stream);
+    client.set_timeout(IDLE_TIMEOUT);
+    let mut connection = Connection { kafka, id, broker: kafka.template.open_connection(broker).await? };
+    connection.broker.set_timeout(IDLE_TIMEOUT);
+    loop {
+        let request = client.read_frame().await?;
+        if let Some(response) = connection.forward(request).await? {
+            client.send_raw(&response).await?;
+        }
+    }
+}
+
+impl Connection<'_> {
+    /// Takes a request without its size prefix, and returns the complete response if there is one.
+    async fn forward(&mut self, frame: Bytes) -> Result<Option<Bytes>, AnyError> {
+        let kafka = self.kafka;
+        let (Header { api, version, correlation_id, client_id, .. }, body) =
+            Header::decode(&frame, Numbering::default())?;
+        let Some(api) = api.filter(|api| *api != ApiKey::ApiVersions || version <= api.served().1) else {
+            return Ok(Some(with_size(&self.round_trip(&frame).await?)?));
+        };
+        let mut request = Request::decode(api, version, body)?;
+        let has_response = !matches!(&request, Request::Produce(produce) if produce.acks == 0);
+
+        let names = Names::of(&mut request, version);
+        let needs_turn = matches!(api, ApiKey::CreateTopics | ApiKey::DeleteTopics);
+        let rejected_topics = match kafka.admit(&request, &names).await {
+            Ok(rejected_topics) => rejected_topics,
+            Err(error) => {
+                let mut response = error_response(&request, version, code_of(&error));
+                set_error_message(&mut response, &error.to_string());
+                return Ok(has_response.then(|| response.encode(version, correlation_id)).transpose()?);
+            }
+        };
+        if matches!(api, ApiKey::Fetch | ApiKey::ShareFetch) {
+            kafka.note_fetch(self.id, client_id.as_deref().unwrap_or_default(), &names);
+        }
+        if !has_response {
+            self.broker.send_raw(&with_size(&frame)?).await?;
+            return Ok(None);
+        }
+
+        let _turn = if needs_turn { Some(kafka.turn.lock().await) } else { None };
+        let response_frame = self.round_trip(&frame).await?;
+        // The rejection of a version has the layout of version 0.
+        if api == ApiKey::ApiVersions && response_frame.get(4..6) != Some(&[0, 0]) {
+            return Ok(Some(with_size(&response_frame)?));
+        }
+        let (_, mut response) = Response::decode(api, version, response_frame)?;
+        kafka.review(&request, &mut response, &names, &rejected_topics);
+        for BrokerAddress { id, host, port } in broker_addresses(&mut response) {
+            let broker = Node { id, host: host.to_string(), port: *port, rack: None };
+            *port = port_for(kafka, broker.address()).await?.into();
+            *host = HOST.into();
+        }
+        Ok(Some(response.encode(version, correlation_id)?))
+    }
+
+    async fn round_trip(&mut self, frame: &[u8]) -> Result<Bytes, AnyError> {
+        self.broker.send_raw(&with_size(frame)?).await?;
+        Ok(self.broker.read_frame().await?)
+    }
+}
+
+fn with_size(frame: &[u8]) -> Result<Bytes, AnyError> {
+    Ok([&i32::try_from(frame.len())?.to_be_bytes(), frame].concat().into())
+}

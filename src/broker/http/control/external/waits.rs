@@ -1,0 +1,182 @@
+//! Waits for a group or a topic by polling the cluster.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use streamkeeper_client::Admin;
+use streamkeeper_client::admin::{GroupDetails, GroupState, TopicPartition};
+use streamkeeper_client::records::FetchedRecord;
+use tokio::time::Instant;
+
+use super::groups::{describe_state, members_of, offsets};
+use super::records::{scan, whole};
+use super::usable;
+use crate::external::ExternalKafka;
+use crate::http::call::Call;
+use crate::http::control::enabled;
+use crate::http::control::fixtures::GroupOffset;
+use crate::http::responses::{HttpError, HttpResult};
+use crate::http::waits::changelogs::is_changelog_name;
+use crate::http::waits::records::COUNT_LIMIT_MIN;
+use crate::http::waits::routes::{self, TIMEOUT, Timeout, acquire_permit, not_reached, reached};
+use crate::http::waits::{CheckResult, Goal, WaitOutcome, format_list};
+use crate::http::{GroupWait, WaitCondition, WaitError};
+
+const PAUSE: Duration = Duration::from_millis(50);
+
+pub(super) async fn for_group(call: &Call<'_>) -> HttpResult {
+    wait(call, routes::group_condition(call)?).await
+}
+
+pub(super) async fn for_topic(call: &Call<'_>) -> HttpResult {
+    wait(call, routes::topic_condition(call)?).await
+}
+
+async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
+    if let Some(conflict) = condition.conflict() {
+        return Err(HttpError::bad_request(conflict));
+    }
+    let Timeout(timeout) = call.get(&TIMEOUT)?;
+    let deadline = Instant::now() + timeout;
+    let _permit = acquire_permit(call.context)?;
+    let mut admin = usable(call)?.admin();
+    while !call.context.stop.is_cancelled() {
+        let kafka = usable(call)?;
+        let failure = enabled(call.context)?.faults.applications.failure();
+        let result = match &condition {
+            WaitCondition::Records { topic, count } => check_records(kafka, &mut admin, topic, *count).await?,
+            WaitCondition::Group { group, wait, topic } => {
+                check_group(kafka, &mut admin, group, *wait, topic.as_deref()).await?
+            }
+        };
+        let reason = match (result, failure) {
+            (CheckResult::Met(outcome), _) => return Ok(reached(outcome)),
+            (CheckResult::NotMet(reason), Some(failure)) => format!("{failure}, and {reason}"),
+            (CheckResult::NotMet(reason), None) if Instant::now() >= deadline => reason,
+            (CheckResult::NotMet(_), None) => {
+                tokio::time::sleep(PAUSE).await;
+                continue;
+            }
+        };
+        return Ok(not_reached(&WaitError::TimedOut(reason)));
+    }
+    Ok(not_reached(&WaitError::Stopping))
+}
+
+async fn check_records(
+    kafka: &ExternalKafka,
+    admin: &mut Admin,
+    name: &str,
+    count: u64,
+) -> Result<CheckResult, HttpError> {
+    let Some(topic) = kafka.topic(name).await? else { return Ok(CheckResult::of_count(name, None, count)) };
+    let mut records = 0;
+    let add = |_: &FetchedRecord<'_>| {
+        records += 1;
+        if records < count.max(COUNT_LIMIT_MIN) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    };
+    scan(admin, whole(&topic), add).await?;
+    Ok(CheckResult::of_count(name, Some(records), count))
+}
+
+async fn check_group(
+    kafka: &ExternalKafka,
+    admin: &mut Admin,
+    name: &str,
+    wait: GroupWait,
+    topic: Option<&str>,
+) -> Result<CheckResult, HttpError> {
+    let met = |state: GroupState, members| {
+        let state = state.to_string();
+        CheckResult::Met(WaitOutcome::Group { group: name.to_owned(), state, members, nearest: None })
+    };
+    let Some(group) = kafka.group(admin, name).await? else {
+        let missing = CheckResult::NotMet(format!("group {name} does not exist"));
+        return Ok(if wait.goal == Goal::Empty { met(GroupState::Dead, 0) } else { missing });
+    };
+    let count = group.members.len();
+    let unmet_reason = match (wait.goal, wait.members) {
+        (Goal::Empty, _) => (count > 0).then(|| describe_state(&group)),
+        (_, Some(expected)) if expected != count => Some(format!("{}, not {expected}", describe_state(&group))),
+        (Goal::CaughtUp, None) => describe_lag(kafka, admin, &group, topic).await?,
+        _ if !is_stable(&group) => Some(describe_state(&group)),
+        (Goal::CaughtUp, _) => describe_lag(kafka, admin, &group, topic).await?,
+        (Goal::Consuming, _) => describe_unfetched(kafka, &group).await?,
+        (Goal::Stable, None) => None,
+        (Goal::Stable, Some(_)) => describe_unassigned(kafka, &group).await?,
+    };
+    Ok(unmet_reason.map_or_else(|| met(group.group.state, count), CheckResult::NotMet))
+}
+
+fn is_stable(group: &GroupDetails) -> bool {
+    group.group.state == GroupState::Stable && !group.members.is_empty()
+}
+
+/// Between the two rounds of a cooperative rebalance, a group is stable, but the revoked partitions have no owner.
+async fn describe_unassigned(kafka: &ExternalKafka, group: &GroupDetails) -> Result<Option<String>, HttpError> {
+    let assigned: Vec<_> = members_of(group).into_iter().flat_map(|member| member.partitions).collect();
+    let topics: BTreeSet<_> = assigned.iter().map(|(topic, _)| topic).collect();
+    let mut unassigned = Vec::new();
+    for name in topics {
+        let Some(topic) = kafka.topic(name).await? else { continue };
+        let indexes = topic.partitions.into_keys().filter(|index| !assigned.contains(&(name.clone(), *index)));
+        unassigned.extend(indexes.map(|index| format!("{name}-{index}")));
+    }
+    Ok(describe(group, "has not assigned", &unassigned))
+}
+
+async fn describe_unfetched(kafka: &ExternalKafka, group: &GroupDetails) -> Result<Option<String>, HttpError> {
+    let name = &group.group.group_id;
+    let members = members_of(group);
+    if members.iter().all(|member| member.partitions.is_empty()) {
+        return Ok(Some(format!("{name} has no assigned partitions")));
+    }
+    let mut unfetched = Vec::new();
+    for member in members {
+        for (topic, index) in member.partitions.into_iter().filter(|(topic, _)| !is_changelog_name(name, topic)) {
+            let partition = TopicPartition::new(topic, index);
+            if !kafka.has_fetched(&member.client_id, &partition) {
+                unfetched.push(partition.to_string());
+            }
+        }
+    }
+    Ok(describe_unassigned(kafka, group).await?.or_else(|| describe(group, "has not fetched", &unfetched)))
+}
+
+async fn describe_lag(
+    kafka: &ExternalKafka,
+    admin: &mut Admin,
+    group: &GroupDetails,
+    only_topic: Option<&str>,
+) -> Result<Option<String>, HttpError> {
+    let name = &group.group.group_id;
+    // Consumers that assign partitions to themselves may read only some partitions of a topic.
+    let has_had_members = !group.protocol.is_empty();
+    let mut inputs = Vec::new();
+    if let Some(topic) = only_topic {
+        let Some(topic) = kafka.topic(topic).await? else { return Ok(Some(format!("topic {topic} does not exist"))) };
+        inputs.extend(whole(&topic).into_keys());
+    }
+    let offsets = offsets(kafka, admin, group, has_had_members, inputs).await?;
+    if offsets.iter().all(|offset| offset.committed.is_none()) {
+        return Ok(Some(format!("{name} has no committed offsets")));
+    }
+    let mut lagging = Vec::new();
+    for GroupOffset { topic, partition, committed, end, lag } in offsets {
+        let is_own_changelog = committed.is_none() && is_changelog_name(name, &topic);
+        let is_covered = only_topic.map_or(!is_own_changelog, |only| only == topic);
+        if is_covered && (lag > 0 || committed > Some(end)) {
+            let position = committed.map_or("no committed offset".to_owned(), |at| format!("committed offset {at}"));
+            lagging.push(format!("{topic}-{partition} ({position}, end offset {end})"));
+        }
+    }
+    // Members that wait for their first assignment may have subscribed to further topics.
+    let is_joining = !group.members.is_empty() && !is_stable(group);
+    Ok(describe(group, "has not caught up on", &lagging).or_else(|| is_joining.then(|| describe_state(group))))
+}
+
+fn describe(group: &GroupDetails, problem: &str, partitions: &[String]) -> Option<String> {
+    let name = &group.group.group_id;
+    (!partitions.is_empty()).then(|| format!("{name} {problem} {}", format_list("partition", partitions)))
+}
