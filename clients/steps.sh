@@ -152,6 +152,7 @@ go_example() {
   example go go >orders_test.go
   go mod init orders 2>/dev/null
   run_readme_command go "$1"
+  go mod tidy 2>"$work/output" || { cat "$work/output" && return 1; }
   env -u STREAMKEEPER_BINARY go test -count 1 ./...
 }
 

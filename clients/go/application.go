@@ -1,7 +1,6 @@
 package streamkeeper
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -44,7 +43,7 @@ func (s *Server) Run(t testing.TB, command Command) *Application {
 		t.Fatal(`Run needs a broker that the fixture has started; pass URL("") to Start`)
 	}
 	s.join(t)
-	supervisor := exec.Command(cmp.Or(state.binary, "streamkeeper"), "supervise", "--http="+s.HTTP)
+	supervisor := exec.Command(state.binary, "supervise", "--http="+s.HTTP)
 	if command.Dir != "" {
 		supervisor.Args = append(supervisor.Args, "--dir="+command.Dir)
 	}

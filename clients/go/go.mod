@@ -1,3 +1,3 @@
 module streamkeeper
 
-go 1.22
+go 1.18

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -48,6 +47,12 @@ type reportedTest struct {
 	outcome outcome
 	// skips is the number of its subtests that were skipped.
 	skips int
+}
+
+func (r *reportedTest) record(result outcome) {
+	if result > r.outcome {
+		r.outcome = result
+	}
 }
 
 // usersByAddress holds the users of each attached broker, which several Servers may share.
@@ -88,7 +93,7 @@ func (s *Server) leave(t testing.TB, name string) {
 	if users.reported == nil {
 		return
 	}
-	users.reported.outcome = max(users.reported.outcome, outcomeOf(t))
+	users.reported.record(outcomeOf(t))
 	if outcomeOf(t) == skipped && name != users.reported.name {
 		users.reported.skips++
 	}
@@ -134,7 +139,7 @@ func (s *Server) replaceData(t testing.TB, method string, replace func()) {
 	}
 	if previous := state.users.reported; previous != nil && previous.name != t.Name() {
 		// A subtest takes over from its parent.
-		previous.outcome = max(previous.outcome, outcomeOf(previous.test))
+		previous.record(outcomeOf(previous.test))
 		s.endTest(t)
 	}
 	replace()
@@ -181,12 +186,14 @@ func skipIfLeftOut(t testing.TB) {
 		return
 	}
 	lines, name := strings.Split(string(selection), "\n"), fullName(t)
-	isRelated := func(other string) bool {
-		return strings.HasPrefix(other+"/", name+"/") || strings.HasPrefix(name, other+"/")
+	isListed, isRelated := false, false
+	for _, other := range lines[1:] {
+		isListed = isListed || other == name
+		isRelated = isRelated || strings.HasPrefix(other+"/", name+"/") || strings.HasPrefix(name, other+"/")
 	}
-	isNeeded := !slices.Contains(lines[1:], name)
+	isNeeded := !isListed
 	if lines[0] == "only" {
-		isNeeded = slices.ContainsFunc(lines[1:], isRelated)
+		isNeeded = isRelated
 	}
 	if !isNeeded {
 		t.Skip("this run of streamkeeper chaos has no fault for the test")
