@@ -93,7 +93,8 @@ const fn row(
     Row { name, fault, kind, trigger, apis, likely_at }
 }
 
-/// Those that have found the most bugs come first.
+/// Those that have found the most bugs come first, unless they are slow. A revocation waits for two heartbeats, and
+/// `kill_app_after_commit` for a commit interval.
 #[rustfmt::skip]
 pub(super) const FAULTS: &[Row] = {
     use ChaosFault as F;
@@ -105,10 +106,10 @@ pub(super) const FAULTS: &[Row] = {
         row("lost_response",         F::LostResponse,       K::LostResponse, Request,  &[],         &[Produce]),
         row("final_error",           F::FinalError,         K::FinalError,   Request,  &[Produce],  &[Produce]),
         row("kill_app",              F::KillApp,            K::KillApp,      Request,  &[],         &[OffsetCommit, EndTxn, ShareAcknowledge]),
-        row("revoke_after",          F::RevokeAfter,        K::Revoke,       Delivery, &[Fetch],    &[Fetch]),
         row("fence",                 F::Fence,              K::Fence,        Request,  &[],         &[OffsetCommit, TxnOffsetCommit]),
-        row("kill_app_after_commit", F::KillAppAfterCommit, K::KillApp,      Request,  &[Produce],  &[Produce]),
         row("abort",                 F::Abort,              K::Abort,        Request,  &[],         &[AddOffsetsToTxn, TxnOffsetCommit, EndTxn]),
+        row("revoke_after",          F::RevokeAfter,        K::Revoke,       Delivery, &[Fetch],    &[Fetch]),
+        row("kill_app_after_commit", F::KillAppAfterCommit, K::KillApp,      Request,  &[Produce],  &[Produce]),
         row("unknown_topic",         F::UnknownTopic,       K::Error,        Creation, &[Metadata], &[Metadata]),
         row("outage",                F::Outage(Duration::ZERO), K::Error,    Request,  &[Produce],  &[Produce]),
         row("stop_app",              F::StopApp,            K::StopApp,      Request,  &[],         &[Produce]),
