@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_broker::faults::chaos::exploration::{RunPlan, TestOutcome, WHOLE_COMMAND};
+use streamkeeper_broker::faults::chaos::plan::PlannedFault;
 use streamkeeper_broker::faults::chaos::table::writes_records;
 use streamkeeper_protocol::ApiKey;
 use tokio::time::Instant;
@@ -76,6 +77,10 @@ pub struct Explorer {
     pub(super) stop: Option<Stop>,
     pub(super) started: Instant,
     pub(super) limit: Limit,
+    /// The faults that were injected in runs that hung, each with its test.
+    pub(super) hung_faults: Vec<(String, PlannedFault)>,
+    /// The number of runs in progress that have one of those faults.
+    pub(super) hang_replay_count: usize,
     /// The number of runs that have ended.
     pub(super) runs: u64,
     /// The number of results that come from a reused process.
@@ -123,6 +128,8 @@ impl Explorer {
             started,
             limit: Limit::Stall(duration * 3 + TIME_FOR_FAULTS + options.scope.outage.unwrap_or_default()),
             runs: 1 + u64::from(plan.is_one_test),
+            hung_faults: Vec::new(),
+            hang_replay_count: 0,
             repeated_runs: 0,
             controls: BTreeMap::new(),
             search_runs: 0,

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::explore::Explorer;
 use super::notice;
 use super::report::Report;
+use super::run::Limit;
 use super::search::Verdict;
 
 const NEWS_INTERVAL: Duration = Duration::from_millis(200);
@@ -47,14 +48,14 @@ pub(super) fn line(explorer: &Explorer) -> String {
     let left: usize = searches().map(|search| search.remaining() + search.open_count).sum();
     let broken = explorer.verdicts().filter(|verdict| *verdict == Verdict::Broken).count();
     let seconds = explorer.started.elapsed().as_secs();
-    let estimate = time_left(explorer, tried, left).map_or_else(String::new, |time| {
-        if time < MINUTES_FROM {
-            format!(", about {} s left", time.as_secs())
-        } else {
-            format!(", about {} min left", time.as_secs() / 60)
-        }
-    });
-    format!("{seconds} s: tried {tried} of {} faults, broken tests {broken}{estimate}", tried + left)
+    let (Limit::Total(limit) | Limit::Stall(limit)) = explorer.limit;
+    let outlook = match time_left(explorer, tried, left) {
+        _ if explorer.hang_replay_count > 0 => format!(", confirming a hang, {} s a run", limit.as_secs()),
+        Some(time) if time < MINUTES_FROM => format!(", about {} s left", time.as_secs()),
+        Some(time) => format!(", about {} min left", time.as_secs() / 60),
+        None => String::new(),
+    };
+    format!("{seconds} s: tried {tried} of {} faults, broken tests {broken}{outlook}", tried + left)
 }
 
 /// Assumes that the remaining faults take as long as those so far.

@@ -122,10 +122,17 @@ impl<'a, R: Runner> Worker<'a, R> {
     ) -> Result<SuiteRun, ChaosError> {
         let plan = self.explorer.borrow().plan(attempts);
         let limit = self.explorer.borrow().limit;
+        let replays_hang =
+            self.explorer.borrow().hung_faults.iter().any(|(test, fault)| plan.trials.get(test) == Some(fault));
+        self.explorer.borrow_mut().hang_replay_count += usize::from(replays_hang);
         let started = Instant::now();
         let mut run = self.runner.run(&plan, selection, process, limit).await?;
         let mut explorer = self.explorer.borrow_mut();
         explorer.runs += 1;
+        explorer.hang_replay_count -= usize::from(replays_hang);
+        if run.exit == Exit::TimedOut {
+            explorer.hung_faults.extend(attempts.keys().filter_map(|test| Some((test.clone(), run.fault(test)?))));
+        }
         if process == Process::New {
             explorer.startup_time = explorer.startup_time.min(started.elapsed());
         }

@@ -68,7 +68,7 @@ fn generate(rng: &mut Rng) -> Model {
         0 => tests[special].name = WHOLE_COMMAND.to_owned(),
         1 => tests[special].failure_period = Some(2 + u32::try_from(rng.below(6)).unwrap()),
         2 => (tests[special].failure_period, stops_at_failure) = (Some(1), false),
-        3 => tests.insert(0, Test { start: Start::Setup, request_count: 1 + rng.below(3), ..Test::default() }),
+        3 => tests.insert(special, Test { start: Start::Setup, request_count: 1 + rng.below(3), ..Test::default() }),
         _ => {}
     }
     plant_bugs(&mut tests, rng);
@@ -280,16 +280,30 @@ fn the_first_finding_is_announced_and_can_end_the_search() {
     assert!(Report::new(&explorer).announcement(finding).starts_with("\nBROKEN a\n"));
 }
 
+/// The line of progress, this long after the recording.
+fn progress_after(model: &Model, time: Duration) -> String {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    runtime.block_on(async {
+        let mut jobs = [Job::new(model)];
+        let explorer = RefCell::new(Explorer::record(&mut jobs[0], options()).await.unwrap());
+        jobs::explore(&explorer, &mut jobs, tokio::time::sleep(time)).await.unwrap();
+        progress::line(&explorer.borrow())
+    })
+}
+
 #[test]
 fn the_progress_has_the_time_left() {
     let model = Model { tests: vec![three_tests().tests.remove(1)], ..Model::default() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    runtime.block_on(async {
-        let mut jobs = [Job::new(&model)];
-        let explorer = RefCell::new(Explorer::record(&mut jobs[0], options()).await.unwrap());
-        jobs::explore(&explorer, &mut jobs, tokio::time::sleep(Duration::from_millis(11_100))).await.unwrap();
-        assert_eq!(progress::line(&explorer.borrow()), "12 s: tried 10 of 30 faults, broken tests 0, about 22 s left");
-    });
+    let line = progress_after(&model, Duration::from_millis(11_100));
+    assert_eq!(line, "12 s: tried 10 of 30 faults, broken tests 0, about 22 s left");
+}
+
+#[test]
+fn the_progress_says_when_it_confirms_a_hang() {
+    let model = one_bug(2, Some(lost_response(1)), Harm::Hang);
+    let lines = [50, 100, 200, 281].map(|seconds| progress_after(&model, Duration::from_secs(seconds)));
+    let is_told = lines.each_ref().map(|line| line.ends_with(", confirming a hang, 93 s a run"));
+    assert_eq!(is_told, [false, true, true, false], "{lines:?}");
 }
 
 #[test]
