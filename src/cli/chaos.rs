@@ -10,7 +10,8 @@ use streamkeeper_base::signals::StopSignals;
 use streamkeeper_base::stdout::print;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_broker::faults::chaos::ChaosKind;
-use streamkeeper_broker::faults::chaos::plan::DURATION_MAX;
+use streamkeeper_broker::faults::chaos::exploration::WHOLE_COMMAND;
+use streamkeeper_broker::faults::chaos::plan::{DURATION_MAX, PlannedFault};
 use streamkeeper_testing::explorer::{
     self, Acceptance, ChaosError, NO_VERDICT, Options, Report, ReportDirectory, Scope, Shard, notice,
 };
@@ -63,6 +64,12 @@ pub(super) struct ChaosArguments {
     /// Start the command for every run, instead of letting its test framework repeat the tests.
     #[arg(long)]
     isolate: bool,
+    /// Instead of searching, run the command with this fault from a finding, and print its output.
+    #[arg(long, value_name = "FAULT")]
+    replay: Option<PlannedFault>,
+    /// The test that gets the fault of --replay [default: the requests outside the tests].
+    #[arg(long, value_name = "NAME", requires = "replay")]
+    test: Option<String>,
     /// Internal: supervise one start of the command.
     #[arg(long, value_name = "DIR", hide = true)]
     supervise: Option<PathBuf>,
@@ -121,6 +128,12 @@ pub(super) fn run(arguments: &ChaosArguments) -> Result<ExitCode, ChaosError> {
 
 async fn explore_and_report(arguments: &ChaosArguments) -> Result<ExitCode, ChaosError> {
     let mut signals = StopSignals::new()?;
+    if let Some(fault) = arguments.replay {
+        let test = arguments.test.as_deref().unwrap_or(WHOLE_COMMAND);
+        let replayed = explorer::replay(&arguments.command, arguments.options(), test, fault, &mut signals).await?;
+        print(replayed.text)?;
+        return Ok(replayed.exit_code.into());
+    }
     let directory = arguments.report_dir.clone().map(ReportDirectory::prepare).transpose()?;
     let (explorer, stopped) =
         explorer::run(&arguments.command, arguments.jobs, arguments.options(), &mut signals).await?;

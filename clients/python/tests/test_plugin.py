@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import re
+import shlex
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -159,9 +161,10 @@ def count(request):
 """
 
 
-def search(directory: Path, tests: str) -> subprocess.CompletedProcess[str]:
+def search(directory: Path, tests: str, *options: str) -> subprocess.CompletedProcess[str]:
     (directory / "test_it.py").write_text(SHOP + tests)
-    command = [sys.executable, "-m", "streamkeeper", "chaos", "--kinds=lost_response", sys.executable, "-m", "pytest"]
+    command = [sys.executable, "-m", "streamkeeper", "chaos", "--kinds=lost_response", *options]
+    command += [sys.executable, "-m", "pytest"]
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     variables["TMPDIR"] = str(directory)
     return subprocess.run(command, cwd=directory, env=variables, capture_output=True, text=True)
@@ -195,6 +198,78 @@ def test_prices(shop):
     run = search(tmp_path, tests)
     assert run.returncode == 1, run.stdout + run.stderr
     assert "With this fault, test_it.py::test_prices fails" in run.stdout
+
+
+def assert_replayed(directory: Path, tests: str, report: str) -> None:
+    [options] = re.findall(r"--replay .*", report)
+    run = search(directory, tests, *shlex.split(options))
+    assert run.returncode == 1, run.stdout + run.stderr
+    assert "assert 2 == 1" in run.stdout
+
+
+@pytest.mark.parametrize(
+    ("scope", "server"), [("class", "streamkeeper"), ("module", "streamkeeper_server"), ("session", "streamkeeper")]
+)
+def test_a_bug_in_a_shared_fixture_breaks_no_test(tmp_path: Path, scope: str, server: str) -> None:
+    tests = f"""
+@pytest.fixture(scope="{scope}")
+def prices(streamkeeper_server):
+    send(streamkeeper_server, "prices")
+    return streamkeeper_server.records("prices")
+
+def test_earlier(streamkeeper):
+    send(streamkeeper, "orders")
+
+class TestShop:
+    def test_first(self, prices, {server}):
+        send({server}, "orders")
+
+    def test_prices(self, prices, {server}):
+        assert len(prices) == 1
+"""
+    run = search(tmp_path, tests)
+    assert re.findall(r"^BROKEN (.*)", run.stdout, re.MULTILINE) == ["the rest of the command"], run.stdout
+    assert "With this fault, test_it.py::TestShop::test_prices fails" in run.stdout
+    assert "between test_it.py::test_earlier and test_it.py::TestShop::test_first" in run.stdout
+    assert_replayed(tmp_path, tests, run.stdout)
+
+
+def test_a_bug_in_the_teardown_of_a_shared_fixture_breaks_no_test(tmp_path: Path) -> None:
+    tests = """
+@pytest.fixture(scope="module")
+def audit(streamkeeper_server):
+    yield
+    send(streamkeeper_server, "audit")
+    count = len(streamkeeper_server.records("audit"))
+    assert count == 1
+
+def test_last(audit, streamkeeper):
+    send(streamkeeper, "orders")
+"""
+    run = search(tmp_path, tests)
+    assert re.findall(r"^BROKEN (.*)", run.stdout, re.MULTILINE) == ["the rest of the command"], run.stdout
+    assert "PASSED test_it.py::test_last" in run.stdout
+    assert 'test="" check="AssertionError at assert count == 1"' in run.stdout
+    assert_replayed(tmp_path, tests, run.stdout)
+
+
+def test_a_shared_fixture_does_not_take_the_fault_of_a_test_that_runs_alone(tmp_path: Path) -> None:
+    tests = """
+@pytest.fixture(scope="module")
+def shop(streamkeeper_server):
+    send(streamkeeper_server, "prices")
+    return streamkeeper_server
+
+def test_first(shop): pass
+
+@pytest.mark.parametrize("topic", ["orders"], ids=["it's new"])
+def test_flawed(shop, topic):
+    send(shop, topic)
+    assert len(shop.records(topic)) == 1
+"""
+    run = search(tmp_path, tests)
+    assert re.findall(r"^BROKEN (.*)", run.stdout, re.MULTILINE) == ["test_it.py::test_flawed[it's new]"], run.stdout
+    assert_replayed(tmp_path, tests, run.stdout)
 
 
 def test_a_subtest_that_a_fault_skips_is_no_pass(tmp_path: Path) -> None:

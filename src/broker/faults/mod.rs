@@ -267,7 +267,7 @@ impl Faults {
         if self.observer.has_faults() {
             in_place(true, || self.observer.check_before_deletion(handle, request));
         }
-        if self.needs_tallies() {
+        if self.chaos.needs_observation() {
             in_place(true, || self.observer.tally_before_deletion(handle, request));
         }
     }
@@ -279,41 +279,44 @@ impl Faults {
         }
         let begun = self.chaos.begin_test(name, language);
         if begun.is_new_run {
-            self.observer.clear();
+            self.begin_observation(handle);
             self.applications.forget_closed();
-            if let Some(handle) = handle.filter(|_| self.chaos.is_exploring()) {
-                self.observer.start_tallies(handle);
-            }
         }
         begun.id
     }
 
     /// Ends a test. Returns false if no test had this id. `handle` is `None` if the broker is down.
     pub(crate) fn end_test(&self, id: u64, result: TestResult, handle: Option<&Handle>) -> bool {
-        self.chaos.end_test(id, result, self.report_for_exploration(handle))
+        let was_running = !self.chaos.can_begin_run();
+        let exists = self.chaos.end_test(id, result, self.report_for_exploration(handle));
+        if was_running && self.chaos.can_begin_run() && self.chaos.is_exploring() {
+            self.begin_observation(handle);
+        }
+        exists
+    }
+
+    /// Forgets what the broker has observed so far.
+    fn begin_observation(&self, handle: Option<&Handle>) {
+        self.observer.clear();
+        if let Some(handle) = handle.filter(|_| self.chaos.is_exploring()) {
+            self.observer.start_tallies(handle);
+        }
     }
 
     /// Tells `streamkeeper chaos` what the broker has observed outside the announced tests, or in one that has not ended.
     pub(crate) fn end_observation(&self, handle: Option<&Handle>) {
-        if self.chaos.awaits_observation() {
-            self.chaos.log(TestEvent::Observed(self.report_for_exploration(handle)));
-        }
+        self.chaos.log(TestEvent::Observed(self.report_for_exploration(handle)));
     }
 
     /// The report for `streamkeeper chaos`. It is empty unless that command can use it, because it reads the logs.
     fn report_for_exploration(&self, handle: Option<&Handle>) -> Observation {
-        let Some(handle) = handle.filter(|_| self.needs_tallies()) else { return Observation::default() };
+        let Some(handle) = handle.filter(|_| self.chaos.needs_observation()) else { return Observation::default() };
         let mut observed = Observation::default();
         if self.observer.has_faults() {
             observed = in_place(true, || self.observer.report(handle, None));
             observed.text.push_str(&self.applications.output(FINDING_LINES_MAX));
         }
         Observation { tallies: in_place(true, || self.observer.tallies(handle)), ..observed }
-    }
-
-    /// `streamkeeper chaos` compares the topics after a fault with those of its recording.
-    fn needs_tallies(&self) -> bool {
-        self.chaos.is_recording() || (self.chaos.is_exploring() && self.observer.has_faults())
     }
 
     /// Consumes one occurrence of the first pending fault that matches a request.

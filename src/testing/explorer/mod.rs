@@ -10,6 +10,7 @@ mod finding;
 mod investigation;
 mod jobs;
 mod progress;
+mod replay;
 mod report;
 mod run;
 mod scope;
@@ -29,6 +30,7 @@ pub use acceptance::Acceptance;
 pub use error::ChaosError;
 pub(crate) use explore::Explorer;
 pub use explore::Options;
+pub use replay::{Replayed, replay};
 pub use report::{NO_VERDICT, Report, ReportDirectory};
 pub use scope::{Scope, Shard};
 use streamkeeper_base::signals::StopSignals;
@@ -46,22 +48,17 @@ pub async fn run(
     options: Options,
     signals: &mut StopSignals,
 ) -> Result<(Explorer, io::Result<()>), ChaosError> {
-    if std::env::var_os("STREAMKEEPER_URL").is_some_and(|url| !url.is_empty()) {
-        return Err(ChaosError::Attached);
-    }
     let mut suites: Vec<Suite<'_>> = (0..jobs).map(|_| Suite::new(command)).collect();
     let result = explore(&mut suites, options, signals).await;
     let stopped = futures_util::future::try_join_all(suites.iter_mut().map(Suite::stop)).await;
     Ok((result?, stopped.map(drop)))
 }
 
-async fn explore(
-    suites: &mut [Suite<'_>],
-    options: Options,
-    signals: &mut StopSignals,
-) -> Result<Explorer, ChaosError> {
+async fn record(suite: &mut Suite<'_>, options: Options, signals: &mut StopSignals) -> Result<Explorer, ChaosError> {
+    if std::env::var_os("STREAMKEEPER_URL").is_some_and(|url| !url.is_empty()) {
+        return Err(ChaosError::Attached);
+    }
     notice("Running the tests without faults, to record their requests.\n");
-    let suite = suites.first_mut().expect("there is at least one job");
     let explorer = tokio::select! {
         recorded = Explorer::record(suite, options) => recorded?,
         () = signals.received() => return Err(ChaosError::Stopped),
@@ -72,8 +69,16 @@ async fn explore(
         notice(&printable_lines(end));
         return Err(error);
     }
+    Ok(explorer)
+}
 
-    let explorer = RefCell::new(explorer);
+async fn explore(
+    suites: &mut [Suite<'_>],
+    options: Options,
+    signals: &mut StopSignals,
+) -> Result<Explorer, ChaosError> {
+    let suite = suites.first_mut().expect("there is at least one job");
+    let explorer = RefCell::new(record(suite, options, signals).await?);
     tokio::select! {
         result = jobs::explore(&explorer, suites, signals.received()) => result?,
         () = progress::show(&explorer) => {}

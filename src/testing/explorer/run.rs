@@ -55,7 +55,7 @@ pub(super) struct SuiteRun {
     pub(super) exit: Exit,
     /// The command's stdout and stderr.
     pub(super) output: Rc<str>,
-    /// [`WHOLE_COMMAND`] has what happened before each broker's first test.
+    /// [`WHOLE_COMMAND`] has what happened outside each broker's tests.
     pub(super) tests: BTreeMap<String, TestLog>,
     pub(super) broker_count: usize,
     pub(super) selection: Selection,
@@ -74,11 +74,11 @@ pub(super) struct SuiteRun {
 pub(super) struct TestLog {
     pub(super) language: Option<Language>,
     pub(super) has_overlapped: bool,
-    /// The tests that begin with this one's data, or whose setup counts as part of this one.
+    /// The tests that begin with this one's data, or whose setup can read it.
     pub(super) followers: BTreeSet<String>,
     /// The faults that apply to the recorded requests.
     pub(super) applicable: Vec<PlannedFault>,
-    /// Like `applicable`, for the requests before the first test of a broker.
+    /// Like `applicable`, for the requests outside the tests of a broker that has any.
     pub(super) setup: Vec<PlannedFault>,
     pub(super) request_count: usize,
     /// The number of applications that the test has started, and of those with a request that can get a fault.
@@ -105,8 +105,10 @@ pub(super) struct TestLog {
 pub(super) struct Injected {
     pub(super) fault: PlannedFault,
     pub(super) description: String,
-    /// Whether the test had ended.
-    pub(super) is_late: bool,
+    /// For a fault outside the tests, the last test before it on its broker.
+    pub(super) previous_test: Option<String>,
+    /// For a fault outside the tests, the first test after it on its broker.
+    pub(super) next_test: Option<String>,
 }
 
 impl TestLog {
@@ -115,8 +117,9 @@ impl TestLog {
         self.applicable.iter().chain(&self.setup)
     }
 
-    /// Adds an event that concerns only this test. `is_setup` is whether it precedes the first test of its broker.
-    fn add(&mut self, event: TestEvent, is_setup: bool, is_late: bool) {
+    /// Adds an event that concerns only this test. `neighbors` are the tests before and after one outside the tests.
+    fn add(&mut self, event: TestEvent, neighbors: [Option<&String>; 2]) {
+        let is_setup = neighbors.iter().any(Option::is_some);
         let recorded = if is_setup { &mut self.setup } else { &mut self.applicable };
         match event {
             TestEvent::Began(language) => self.language = language.or(self.language),
@@ -140,13 +143,16 @@ impl TestLog {
             }
             // Each broker of a test follows the same plan.
             TestEvent::Injected { fault, description } => {
-                self.injected.get_or_insert(Injected { fault, description, is_late });
+                let [previous_test, next_test] = neighbors.map(Option::<&String>::cloned);
+                self.injected.get_or_insert(Injected { fault, description, previous_test, next_test });
             }
             TestEvent::Observed(observed) => {
                 self.observed.push_str(&observed.text);
                 self.consequences.extend(observed.consequences);
                 for (topic, tally) in observed.tallies {
-                    self.tallies.entry(topic).or_insert(tally);
+                    let total = self.tallies.entry(topic).or_default();
+                    total.distinct_count = total.distinct_count.saturating_add(tally.distinct_count);
+                    total.has_uncommitted |= tally.has_uncommitted;
                 }
             }
             TestEvent::SkippedSubtests(count) => self.skipped_subtests = self.skipped_subtests.saturating_add(count),
@@ -164,17 +170,12 @@ impl SuiteRun {
     pub(super) fn add_broker(&mut self, entries: Vec<LogEntry>) {
         self.broker_count += 1;
         self.link_followers(&entries);
-        let has_tests = entries.iter().any(|entry| entry.test != WHOLE_COMMAND);
-        let mut is_late = false;
+        let beginnings = entries.iter().filter(|entry| begins_test(entry));
+        let names: Vec<String> = beginnings.map(|entry| entry.test.clone()).collect();
+        let (mut previous, mut later) = (None, names.iter().peekable());
         for LogEntry { test, event } in entries {
             match &event {
-                TestEvent::Began(language) => {
-                    is_late = false;
-                    // The setup is written in the language of the tests.
-                    let setup = self.tests.entry(WHOLE_COMMAND.to_owned()).or_default();
-                    setup.language = setup.language.or(*language);
-                }
-                TestEvent::Ended(_) => is_late = true,
+                TestEvent::Began(_) if test != WHOLE_COMMAND => previous = later.next(),
                 TestEvent::Spared(pattern) => drop(self.spared.insert(pattern.clone())),
                 TestEvent::Exempt { client_id, faults } => {
                     let names = faults.iter().map(|planned| format!("{}:{}", planned.api.name(), planned.fault.name()));
@@ -182,8 +183,8 @@ impl SuiteRun {
                 }
                 _ => {}
             }
-            let is_setup = has_tests && test == WHOLE_COMMAND;
-            self.tests.entry(test).or_default().add(event, is_setup, is_late);
+            let neighbors = if test == WHOLE_COMMAND { [previous, later.peek().copied()] } else { [None, None] };
+            self.tests.entry(test).or_default().add(event, neighbors);
         }
     }
 
@@ -191,9 +192,9 @@ impl SuiteRun {
     fn link_followers(&mut self, entries: &[LogEntry]) {
         let mut previous: Option<&String> = None;
         let (mut was_reset, mut had_request) = (false, false);
-        for LogEntry { test, event } in entries.iter().filter(|entry| entry.test != WHOLE_COMMAND) {
+        for entry @ LogEntry { test, event } in entries {
             match event {
-                TestEvent::Began(_) => {
+                _ if begins_test(entry) => {
                     if let Some(previous) = previous.replace(test).filter(|_| had_request || !was_reset) {
                         self.tests.entry(previous.clone()).or_default().followers.insert(test.clone());
                     }
@@ -257,6 +258,10 @@ impl SuiteRun {
     }
 }
 
+fn begins_test(entry: &LogEntry) -> bool {
+    entry.test != WHOLE_COMMAND && matches!(entry.event, TestEvent::Began(_))
+}
+
 /// Whether an API's requests change state, and are sent because of what the test does.
 pub(super) fn is_write(api: ApiKey) -> bool {
     matches!(api.traffic(), Some(Traffic::Write))
@@ -264,6 +269,8 @@ pub(super) fn is_write(api: ApiKey) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_broker::faults::chaos::exploration::Observation;
+
     use super::*;
 
     /// Each event comes from its own broker.
@@ -293,15 +300,25 @@ mod tests {
     fn a_test_follows_another_unless_only_a_reset_is_between_them() {
         let follows = |between: Vec<TestEvent>| {
             let first = [TestEvent::Began(None), TestEvent::Reset, TestEvent::Ended(TestOutcome::Passed)];
-            let first = first.into_iter().chain(between).map(|event| LogEntry { test: "bills".to_owned(), event });
+            let first = first.into_iter().map(|event| LogEntry { test: "bills".to_owned(), event });
+            let between = between.into_iter().map(|event| LogEntry { test: WHOLE_COMMAND.to_owned(), event });
             let second = LogEntry { test: "orders".to_owned(), event: TestEvent::Began(None) };
             let mut run = SuiteRun::default();
-            run.add_broker(first.chain([second]).collect());
+            run.add_broker(first.chain(between).chain([second]).collect());
             run.tests["bills"].followers.contains("orders")
         };
         assert!(follows(Vec::new()));
         assert!(follows(vec![TestEvent::Request(Vec::new()), TestEvent::Reset]));
         assert!(!follows(vec![TestEvent::Reset]));
+    }
+
+    #[test]
+    fn the_tallies_of_all_periods_outside_the_tests_are_added() {
+        let observed = |distinct_count| {
+            let tallies = [("prices".to_owned(), Tally { distinct_count, has_uncommitted: false })].into();
+            TestEvent::Observed(Observation { tallies, ..Observation::default() })
+        };
+        assert_eq!(run_of([observed(0), observed(2), observed(1)]).tests["bills"].tallies["prices"].distinct_count, 3);
     }
 
     #[test]

@@ -241,7 +241,7 @@ impl Search {
             && self.recording.applicable.is_empty()
             && !self.recording.setup.is_empty()
         {
-            // Nothing was written before the tests, and the other requests have moved into them.
+            // Nothing was written outside the tests, and the other requests have moved into them.
             return None;
         } else if !has_injected && self.remaining() + self.open_count == 0 {
             Verdict::Undecided

@@ -85,12 +85,12 @@ impl Explorer {
     pub(super) fn has_survived(&self, test: &str, run: &SuiteRun) -> bool {
         let reach = self.reach(test);
         let is_elsewhere = |failed: &String| {
-            !reach.contains(failed) && self.tests.get(failed).is_some_and(|it| it.verdict() == Some(Verdict::Broken))
+            // A teardown can check what any test has done.
+            let is_reached = reach.contains(failed) || failed == WHOLE_COMMAND;
+            !is_reached && self.tests.get(failed).is_some_and(|it| it.verdict() == Some(Verdict::Broken))
         };
-        // What fails after the end of a test shows only in the exit code, which the other failure has decided.
-        let is_late = run.tests.get(test).and_then(|log| log.injected.as_ref()).is_some_and(|it| it.is_late);
         let is_independent = matches!(run.selection, Selection::Only(_)) && self.selecting == Selecting::On;
-        is_independent && !is_late && self.has_result(test, run) && self.failed_tests(run).iter().all(is_elsewhere)
+        is_independent && self.has_result(test, run) && self.failed_tests(run).iter().all(is_elsewhere)
     }
 
     pub(super) const fn has_dependent_test(&self) -> bool {

@@ -17,6 +17,22 @@ const START: &str = r#"
 "#;
 const SEND: &str = r#"echo book | "$0" produce orders -b "$bootstrap""#;
 const CHECK: &str = r#"[ "$("$0" consume orders -b "$bootstrap")" = book ]"#;
+/// Defines `run_test NAME SCRIPT`, which announces a test as a fixture does.
+const RUN_TEST: &str = r#"
+    http=$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')
+    post() {
+        bash -c 'exec 3<>"/dev/tcp/${0%:*}/${0##*:}"
+            printf "POST /test/v1/$1 HTTP/1.0\r\nHost: $0\r\nContent-Length: ${#2}\r\n\r\n$2" >&3
+            cat <&3' "$http" "$@" >/dev/null
+    }
+    run_test() {
+        post tests "{\"name\":\"$1\"}"
+        id=$((id + 1))
+        if eval "$2"; then outcome=passed; else outcome=failed; fi
+        post "tests/$id/end" "{\"outcome\":\"$outcome\"}"
+        [ $outcome = passed ]
+    }
+"#;
 
 struct Outcome {
     code: Option<i32>,
@@ -58,9 +74,9 @@ fn an_outage_finds_an_ignored_send_result() {
         1,
         &[
             "BROKEN the whole command",
-            "The test fails with this fault:",
+            "With this fault, the whole command fails:",
             "It failed again in 2 of 2 replays, and passed 4 runs without faults.",
-            r#"POST /test/v1/chaos/replay {"faults":"Produce#1:outage=60000ms"}"#,
+            "--replay 'Produce#1:outage=60000ms'\n",
         ],
     );
 }
@@ -172,21 +188,33 @@ fn a_finding_is_printed_while_the_search_continues() {
 }
 
 #[test]
-fn a_write_before_or_after_the_tests_gets_faults() {
-    let test = r#"
-        http=$(echo "$ready" | sed 's/.*"http":"\([^"]*\)".*/\1/')
-        post() {
-            bash -c 'exec 3<>"/dev/tcp/${0%:*}/${0##*:}"
-                printf "POST /test/v1/$1 HTTP/1.0\r\nHost: $0\r\nContent-Length: ${#2}\r\n\r\n$2" >&3
-                cat <&3' "$http" "$@"
-        }
-        post tests '{"name":"bills"}'
-        post tests/1/end '{"outcome":"passed"}'
-    "#;
+fn a_fault_outside_the_tests_is_blamed_on_no_test_and_is_replayed() {
+    let bill = r#"run_test bills 'echo bill | "$0" produce bills -b "$bootstrap"'"#;
     let send = format!("{SEND} 2>/dev/null");
-    explore("--kinds final_error", &[START, &send, test, CHECK], &[]).assert(1, &["BROKEN the rest of the command"]);
-    explore("--kinds final_error", &[START, test, &send, CHECK], &[])
-        .assert(1, &["BROKEN bills", "after the end of the test"]);
+    let check = format!("run_test orders '{CHECK}'");
+    for (steps, place) in [
+        ([&send, bill, &check], "in the setup before bills."),
+        ([bill, &send, &check], "in the setup or teardown between bills and orders."),
+        ([bill, &send, CHECK], "in the teardown or setup after bills."),
+    ] {
+        let script = [&[START, r#""$0" topics create bills -b "$bootstrap""#, RUN_TEST], &steps[..]].concat();
+        let parts = ["BROKEN the rest of the command", "PASSED bills", place, "--replay 'Produce#1:final_error'\n"];
+        explore("--kinds final_error", &script, &[]).assert(1, &parts);
+        explore("--replay Produce#1:final_error", &script, &[])
+            .assert(1, &["The command failed with", "Never retried"]);
+    }
+}
+
+#[test]
+fn the_requests_outside_the_tests_are_counted_together() {
+    let setup = r#"echo price | "$0" produce orders -b "$bootstrap""#;
+    let script = [START, RUN_TEST, setup, &format!("run_test bills '{SEND}'"), &format!("{SEND} || exit 1")];
+    let replay = |options: &str| explore(&format!("--replay {options}"), &script, &[]);
+    replay("Produce#2:final_error").assert(1, &["The command failed with Produce#2:final_error"]);
+    replay("Produce#1:lost_response --test bills").assert(0, &["The command passed with Produce#1:lost_response"]);
+    replay("Produce#3:final_error").assert(3, &["Produce#3:final_error was not injected"]);
+    replay("Produce#2:final_error --test bills").assert(3, &["was not injected"]);
+    replay("Produce#1:explode").assert(2, &["the fault must be one of"]);
 }
 
 #[test]

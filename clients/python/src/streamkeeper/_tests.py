@@ -84,6 +84,12 @@ class TestReporter:
             if self._running == 0:
                 self._flush()
 
+    def end_early(self) -> None:
+        """Report the current test ahead of its `end`, unless others are running."""
+        with self._lock:
+            if self._running == 1:
+                self._flush()
+
     def stop(self) -> None:
         """Report the current test, because its broker is about to stop."""
         if self.before_stop is not None:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import nullcontext, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import pytest
 
@@ -38,7 +38,7 @@ def streamkeeper(streamkeeper_server: Streamkeeper) -> Iterator[Streamkeeper]:
 
 
 class _Test:
-    """A test, and the servers on which it has begun."""
+    """A test, and the servers on which it has begun. Fixtures with a wider scope are not part of it."""
 
     def __init__(self, item: pytest.Item) -> None:
         self.item = item
@@ -47,6 +47,7 @@ class _Test:
         self.fixtures: list[pytest.FixtureDef[object]] = [overrides[-1] for overrides in definitions.values()]
         self.servers: list[Streamkeeper] = []
         self.is_explained = False
+        self.phase: Literal["shared setup", "running", "teardown", "shared teardown"] = "shared setup"
 
     def begin(self, servers: Iterable[Streamkeeper]) -> None:
         for server in servers:
@@ -54,6 +55,20 @@ class _Test:
                 continue
             server._reporter.begin(self.item.nodeid)
             self.servers.append(server)
+
+    def start(self) -> None:
+        """Begin on the servers that are already running, unless their reset is still to come."""
+        self.phase = "running"
+        if not self.awaits_reset():
+            self.begin(self.long_lived_servers())
+
+    def before_shared_teardown(self) -> None:
+        """Report the outcome, so that a search does not blame the test for a fixture that it shares with others."""
+        if self.phase == "teardown":
+            self.phase = "shared teardown"
+            for server in self.servers:
+                self.cancel_timeout()
+                server._reporter.end_early()
 
     def awaits_reset(self) -> bool:
         """Whether the test must not begin before its `streamkeeper` fixture has reset the server."""
@@ -68,8 +83,11 @@ class _Test:
 
     def fail(self, error: BaseException) -> None:
         if self.servers:
-            # Before pytest 7, an item has no `path`.
-            self.record("failed", describe(error, getattr(self.item, "path", Path())))
+            self.record("failed", self.describe(error))
+
+    def describe(self, error: BaseException) -> Failure:
+        # Before pytest 7, an item has no `path`.
+        return describe(error, getattr(self.item, "path", Path()))
 
     def notice_teardown_error(self) -> None:
         """Fail the test if an exception is propagating."""
@@ -77,6 +95,8 @@ class _Test:
         if not isinstance(error, (Exception, pytest.fail.Exception)):
             return
         self.fail(error)
+        if self.phase == "shared teardown":
+            _add_other_failure(self.describe(error).check)
         if not self.is_explained:
             for text in self.explain():
                 self.item.add_report_section("teardown", "Streamkeeper", text)
@@ -148,10 +168,15 @@ def pytest_runtestloop(session: pytest.Session) -> None:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Begin the test on the servers that are already running, before its other fixtures use them."""
-    test = _tests[item] = _Test(item)
-    if not test.awaits_reset():
-        test.begin(test.long_lived_servers())
+    """Follow a test. It begins with its first fixture of function scope, or else with its call."""
+    _tests[item] = _Test(item)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_call(item: pytest.Item) -> None:
+    """Begin a test that no fixture has begun."""
+    if (test := _tests.get(item)) is not None:
+        test.start()
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -160,17 +185,23 @@ def pytest_fixture_setup(
 ) -> Generator[None, Any, None]:
     """Begin the test on a server as soon as a fixture provides it."""
     test = _test_of(request)
+    is_long_lived = fixturedef.scope != "function"
+    if test is not None and test.phase == "shared setup" and not is_long_lived:
+        with suppress(StreamkeeperError):  # The test's call raises it.
+            test.start()
     if test is not None and (test.servers or test.long_lived_servers()):
         _watch_teardown(request)
     result = yield
+    if is_long_lived and os.environ.get("STREAMKEEPER_CHAOS_DIR"):
+        # The finalizer that is added last runs first.
+        request.addfinalizer(lambda: _before_shared_teardown(request))
     server = None if result.excinfo else result.get_result()
     if not isinstance(server, Streamkeeper):
         return
-    is_long_lived = fixturedef.scope != "function"
     if is_long_lived:
         _servers[fixturedef] = server
         request.addfinalizer(lambda: _servers.pop(fixturedef, None))
-    if test is not None and not (is_long_lived and test.awaits_reset()):
+    if test is not None and test.phase == "running" and not (is_long_lived and test.awaits_reset()):
         test.begin([server, *test.long_lived_servers()])
 
 
@@ -178,6 +209,7 @@ def pytest_fixture_setup(
 def pytest_runtest_teardown(item: pytest.Item) -> None:
     """Notice if a server stops because of an error in its own fixture, as at the end of a `with` block."""
     if (test := _tests.get(item)) is not None:
+        test.phase = "teardown"
         for server in test.servers:
             server._reporter.before_stop = test.before_stop
 
@@ -185,6 +217,18 @@ def pytest_runtest_teardown(item: pytest.Item) -> None:
 def _test_of(request: pytest.FixtureRequest) -> _Test | None:
     """Return the test for which a fixture runs. For a fixture with a wider scope, that is the latest test."""
     return _tests.get(request.node) or next(reversed(list(_tests.values())), None)
+
+
+def _before_shared_teardown(request: pytest.FixtureRequest) -> None:
+    if (test := _test_of(request)) is not None:
+        test.before_shared_teardown()
+
+
+def _add_other_failure(name: str) -> None:
+    """Tell `streamkeeper chaos` of a failure that no broker learns of. Another one would account for the exit code."""
+    if directory := os.environ.get("STREAMKEEPER_CHAOS_DIR"):
+        with suppress(FileNotFoundError), Path(directory, "other-failures").open("a", encoding="utf-8") as names:
+            print(name, file=names)
 
 
 def _watch_teardown(request: pytest.FixtureRequest) -> None:
@@ -208,6 +252,9 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     """Add the explanation of its groups to a failed test's report, before its fixtures are torn down."""
     report: pytest.TestReport = (yield).get_result()
     test = _tests.get(item) or _Test(item)
+    if report.when == "setup" and not report.passed and item in _tests:
+        with suppress(StreamkeeperError):  # The report has the first error.
+            test.begin(test.long_lived_servers())
     if report.failed and call.excinfo is not None:
         # pytest holds back the errors of unittest's `tearDown` and cleanups, possibly until the broker has stopped.
         for info in (call.excinfo, *(getattr(item, "_excinfo", None) or ())):
@@ -215,10 +262,8 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     elif report.failed or report.when == "call":
         test.record(report.outcome)
     is_known = any(report.when == "teardown" or server._reporter.is_open for server in test.servers)
-    if report.failed and not is_known and (directory := os.environ.get("STREAMKEEPER_CHAOS_DIR")):
-        # No broker learns of this failure, and another one would account for the exit code.
-        with suppress(FileNotFoundError), Path(directory, "other-failures").open("a", encoding="utf-8") as names:
-            print(item.nodeid, file=names)
+    if report.failed and not is_known:
+        _add_other_failure(item.nodeid)
     if report.when == "teardown":
         _tests.pop(item, None)
         for server in test.servers:

@@ -37,10 +37,8 @@ pub(super) struct Controller {
     tests: BTreeMap<u64, String>,
     /// Set if `streamkeeper chaos` directs this broker. Its plan then takes the place of any seed.
     exploration: Option<Exploration>,
-    /// In an exploration, the test that has ended last. Its plan continues until the next test begins.
-    ended_test: Option<String>,
-    /// Whether a fault was injected since that test ended.
-    has_late_fault: bool,
+    /// While an explored test is running, the run of [`WHOLE_COMMAND`]. It continues after each test.
+    suspended_run: Option<Run>,
 }
 
 impl Controller {
@@ -122,8 +120,8 @@ impl Controller {
             }
         }
         if is_alone {
-            self.run = Some(self.run_for_test(&name));
-            self.ended_test = None;
+            let previous = self.run.replace(self.run_for_test(&name));
+            self.suspended_run = previous.filter(|_| self.is_exploring());
         }
         if self.tests.len() == TESTS_MAX {
             self.tests.pop_first();
@@ -132,7 +130,7 @@ impl Controller {
         BegunTest { id, is_new_run: is_alone }
     }
 
-    /// Ends a test, and its plan unless that belongs to an exploration. Returns false if no test had this id.
+    /// Ends a test and its plan. Returns false if no test had this id.
     pub(super) fn end_test(&mut self, id: u64, result: TestResult, observed: Observation) -> bool {
         let Some(name) = self.tests.remove(&id) else { return (1..=self.last_test_id).contains(&id) };
         if let Some(exploration) = &mut self.exploration {
@@ -147,24 +145,13 @@ impl Controller {
             return true;
         }
         if self.is_exploring() {
-            self.ended_test = Some(name);
-            self.has_late_fault = false;
+            self.run = self.suspended_run.take();
             self.run.iter_mut().for_each(Run::end_outages);
             self.set_paused(false);
         } else {
             self.run = self.run.take().filter(Run::is_seeded).or_else(|| self.replaced_seed.take().map(Run::seeded));
         }
         true
-    }
-
-    /// Whether an explored test has ended, and the next one has not begun.
-    pub(super) const fn is_between_tests(&self) -> bool {
-        self.ended_test.is_some()
-    }
-
-    /// Whether `streamkeeper chaos` lacks an account of what has happened so far.
-    pub(super) const fn awaits_observation(&self) -> bool {
-        self.is_exploring() && (!self.is_between_tests() || self.has_late_fault)
     }
 
     /// Whether the requests from now on can belong to another test than those so far.
@@ -174,7 +161,8 @@ impl Controller {
 
     /// Whether a request is left to chance. Between tests, the number of idle requests depends only on timing.
     pub(super) fn ignores(&self, api: ApiKey) -> bool {
-        self.is_between_tests() && is_sent_while_idle(api)
+        let is_between_tests = self.is_exploring() && self.can_begin_run() && self.last_test_id > 0;
+        is_between_tests && is_sent_while_idle(api)
     }
 
     /// Whether a client's request gets no faults. Of an application that the test is stopping, only sends get any,
@@ -227,23 +215,23 @@ impl Controller {
         planned
     }
 
-    pub(super) fn log_injected(&mut self, fault: PlannedFault, description: String) {
-        self.has_late_fault = self.is_between_tests();
-        self.log(TestEvent::Injected { fault, description });
-    }
-
     pub(super) fn log_if_recording(&mut self, event: TestEvent) {
         if self.is_recording() {
             self.log(event);
         }
     }
 
-    /// Logs an event of the oldest running test, or else of the last one, if `streamkeeper chaos` directs this broker.
+    /// Logs an event of the current test, if `streamkeeper chaos` directs this broker.
     pub(super) fn log(&mut self, event: TestEvent) {
         if let Some(exploration) = &mut self.exploration {
-            let test = self.tests.values().next().or(self.ended_test.as_ref()).map_or(WHOLE_COMMAND, String::as_str);
-            exploration.log(test, event);
+            exploration.log(current_test(&self.tests), event);
         }
+    }
+
+    /// Whether `streamkeeper chaos` needs an account of the current test. It compares one that has a fault with its recording.
+    pub(super) fn needs_observation(&self) -> bool {
+        let Some(Exploration { plan, .. }) = &self.exploration else { return false };
+        plan.is_recording || plan.trials.contains_key(current_test(&self.tests))
     }
 
     pub(super) fn is_recording(&self) -> bool {
@@ -265,6 +253,11 @@ impl Controller {
         run.report.state = report.state;
         run
     }
+}
+
+/// The test to which requests belong. Between two tests, the broker cannot tell one's teardown from the other's setup.
+fn current_test(running: &BTreeMap<u64, String>) -> &str {
+    running.values().next().map_or(WHOLE_COMMAND, String::as_str)
 }
 
 fn explored_run(exploration: &Exploration, test: &str) -> Run {

@@ -21,7 +21,7 @@ pub const DIRECTORY_VARIABLE: &str = "STREAMKEEPER_CHAOS_DIR";
 pub const PLAN_FILE: &str = "plan.json";
 /// The start of the name of each broker's log.
 pub const LOG_PREFIX: &str = "broker-";
-/// The name of the test that gets a broker's requests before its first announced test.
+/// The name of the test that gets a broker's requests outside its announced tests.
 pub const WHOLE_COMMAND: &str = "";
 
 /// The faults for one run of the test suite.
@@ -160,7 +160,6 @@ pub enum TestEvent {
     /// The number of subtests that have skipped their checks.
     SkippedSubtests(u32),
     Error(TestError),
-    /// The requests until the next test begins still count as this test's.
     Ended(TestOutcome),
 }
 

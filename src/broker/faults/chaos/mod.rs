@@ -141,9 +141,9 @@ impl ChaosControl {
         self.update(|controller| controller.end_test(id, result, observed))
     }
 
-    /// See [`Controller::awaits_observation`].
-    pub(super) fn awaits_observation(&self) -> bool {
-        self.controller.lock().awaits_observation()
+    /// See [`Controller::needs_observation`].
+    pub(super) fn needs_observation(&self) -> bool {
+        self.controller.lock().needs_observation()
     }
 
     /// See [`Controller::can_begin_run`].
@@ -151,23 +151,14 @@ impl ChaosControl {
         self.controller.lock().can_begin_run()
     }
 
-    /// Whether `streamkeeper chaos` records the requests.
-    pub(super) fn is_recording(&self) -> bool {
-        self.controller.lock().is_recording()
-    }
-
     /// Passes an event of the current test to `streamkeeper chaos`.
     pub(super) fn log(&self, event: TestEvent) {
         self.controller.lock().log(event);
     }
 
-    /// Tells `streamkeeper chaos` that the test has started an application. One that starts between tests may send its
-    /// first request in the next.
+    /// Tells `streamkeeper chaos` that the test has started an application.
     pub(crate) fn log_application(&self) {
-        let mut controller = self.controller.lock();
-        if !controller.is_between_tests() {
-            controller.log_if_recording(TestEvent::ApplicationStarted);
-        }
+        self.controller.lock().log_if_recording(TestEvent::ApplicationStarted);
     }
 
     /// Whether this is the first recorded request on its connection in this test.
@@ -408,7 +399,7 @@ impl ChaosControl {
         run.report.record(event.clone());
         run.reaction_end = Some(Instant::now() + REACTION_TIME);
         let description = format!("{} (client {:?})", event.detail, event.client_id);
-        controller.log_injected(fault, description);
+        controller.log(TestEvent::Injected { fault, description });
     }
 }
 

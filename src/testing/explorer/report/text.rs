@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, pluralize, printable, quoted};
+use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, pluralize, printable, quoted, shell_quoted};
 use streamkeeper_broker::faults::chaos::exploration::{Language, WHOLE_COMMAND};
 use streamkeeper_broker::faults::chaos::plan::PlannedFault;
 use streamkeeper_broker::faults::chaos::table::ChaosFault;
@@ -27,15 +27,11 @@ const BYPASSED: &str = "Pass the fixture's bootstrap address unchanged in an arg
     to the test itself, spare it in the file for --accept.";
 const IGNORED_SEND: &str = "If the application has reported the failed send to its caller, accept this failure. If the \
     client only feeds the test, check its sends, or spare it.";
-const LATE_FAULT: &str =
-    "The fault came after the end of the test, where a replay does not reach. Check a fix with another search.";
 /// How librdkafka and its bindings spell this error.
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
 const HIDDEN_BY_CLUSTER: &str = "A client reported that all brokers are down. If that is why the test failed, a second broker would have hidden it.";
 const REVOKED: &str = "If one of the test's own timeouts expired, allow three more heartbeat intervals.";
-const ONE_TEST: &str =
-    r#"If the command resets the broker or announces tests, first send POST /test/v1/tests {"name":"all"}"#;
 
 impl Report<'_> {
     pub fn text(&self) -> String {
@@ -132,12 +128,13 @@ impl Report<'_> {
             (false, true) => "fails",
             (false, false) => "failed",
         };
-        lines.push(if failure.cause.failed_test == failure.test {
+        lines.push(if failure.cause.failed_test == failure.test && failure.test != WHOLE_COMMAND {
             format!("The test {verb} with this fault:")
         } else {
             format!("With this fault, {} {verb}:", self.title(&failure.cause.failed_test))
         });
         lines.push(format!("  {}: {}", injected.fault, injected.description));
+        lines.extend(place_outside_tests(injected));
         if !failure.observed.trim().is_empty() {
             lines.push("The broker saw:".to_owned());
             lines.extend(failure.observed.lines().map(|line| format!("  {line}")));
@@ -155,7 +152,7 @@ impl Report<'_> {
             lines.push("The fault may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
             return lines;
         }
-        lines.extend(self.reproduction(&failure.test, injected));
+        lines.extend(self.reproduction(&failure.test, injected.fault));
         if failed_replays < replays {
             lines.push(
                 "The failure also depends on timing or on other tests, so check a fix with several runs.".to_owned(),
@@ -169,34 +166,29 @@ impl Report<'_> {
         lines
     }
 
-    /// A fault's text has no quotes or backslashes, so it needs no escaping in any language.
-    fn reproduction(&self, test: &str, injected: &Injected) -> Vec<String> {
-        if injected.is_late {
-            return vec![LATE_FAULT.to_owned()];
+    fn reproduction(&self, test: &str, fault: PlannedFault) -> Vec<String> {
+        let mut options = format!("  --replay {}", shell_quoted(&fault.to_string()));
+        if test != WHOLE_COMMAND {
+            options = format!("{options} --test={}", shell_quoted(test));
         }
-        let faults = self.replay(injected.fault);
-        let line = match self.explorer.recording.tests.get(test).and_then(|log| log.language) {
-            Some(Language::Python) => format!("streamkeeper.replay_chaos(\"{faults}\")"),
-            Some(Language::Java) if test == WHOLE_COMMAND => format!("kafka.replayChaos(\"{faults}\");"),
-            Some(Language::Java) => {
-                let advice = "To reproduce it, add this annotation to the test method:";
-                return vec![advice.to_owned(), format!("  @streamkeeper.ReplayChaos(\"{faults}\")")];
-            }
-            Some(Language::Node) => format!("await server.replayChaos('{faults}');"),
-            Some(Language::Go) => format!("kafka.ReplayChaos(t, \"{faults}\")"),
-            Some(Language::Rust) => format!("kafka.replay_chaos(\"{faults}\").await?;"),
-            None => {
-                let advice = "To reproduce it, send this request after the broker has started:";
-                let request = format!("  POST /test/v1/chaos/replay {{\"faults\":\"{faults}\"}}");
-                let one_test = (test == WHOLE_COMMAND).then(|| ONE_TEST.to_owned());
-                return [advice.to_owned(), request].into_iter().chain(one_test).collect();
-            }
+        let mut lines = vec!["To reproduce it, add this to the options of `streamkeeper chaos`:".to_owned(), options];
+        let Some(language) = self.explorer.recording.tests.get(test).and_then(|log| log.language) else { return lines };
+
+        // A fault's text has no quotes or backslashes, so it needs no escaping in any language.
+        let faults = self.replay(fault);
+        let line = match language {
+            Language::Python => format!("streamkeeper.replay_chaos(\"{faults}\")"),
+            Language::Java => format!("@streamkeeper.ReplayChaos(\"{faults}\")"),
+            Language::Node => format!("await server.replayChaos('{faults}');"),
+            Language::Go => format!("kafka.ReplayChaos(t, \"{faults}\")"),
+            Language::Rust => format!("kafka.replay_chaos(\"{faults}\").await?;"),
         };
-        let place = match test {
-            WHOLE_COMMAND => "right after the broker has started",
-            _ => "before the test starts its clients or pauses chaos",
+        let advice = match language {
+            Language::Java => "add this annotation to its method",
+            _ => "call this on its broker, before it starts its clients or pauses chaos",
         };
-        vec![format!("To reproduce it, add this line {place}:"), format!("  {line}")]
+        lines.extend([format!("To keep the fault in the test, {advice}:"), format!("  {line}")]);
+        lines
     }
 
     fn output_lines(&self, failure: &Failure) -> Vec<String> {
@@ -205,6 +197,17 @@ impl Report<'_> {
         lines.extend(self.log_of(failure).map(|path| format!("The run's log: {path}")));
         lines
     }
+}
+
+fn place_outside_tests(injected: &Injected) -> Option<String> {
+    Some(match (&injected.previous_test, &injected.next_test) {
+        (None, None) => return None,
+        (None, Some(next)) => format!("The fault came in the setup before {next}."),
+        (Some(previous), None) => format!("The fault came in the teardown or setup after {previous}."),
+        (Some(previous), Some(next)) => {
+            format!("The fault came in the setup or teardown between {previous} and {next}.")
+        }
+    })
 }
 
 /// What to know before judging a failure after this fault.

@@ -40,7 +40,7 @@ pub(super) enum Start {
     Reset,
     /// The test begins with the data of the previous one.
     Kept,
-    /// This is no test, but a fixture that runs before the first one. It is named [`WHOLE_COMMAND`].
+    /// This is no test, but a fixture that runs outside the tests. It is named [`WHOLE_COMMAND`].
     Setup,
 }
 
