@@ -230,6 +230,7 @@ class TestShop:
     run = search(tmp_path, tests)
     assert re.findall(r"^BROKEN (.*)", run.stdout, re.MULTILINE) == ["the rest of the command"], run.stdout
     assert "With this fault, test_it.py::TestShop::test_prices fails" in run.stdout
+    assert "accept stored_twice:prices test=" in run.stdout
     assert "between test_it.py::test_earlier and test_it.py::TestShop::test_first" in run.stdout
     assert_replayed(tmp_path, tests, run.stdout)
 

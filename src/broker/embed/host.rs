@@ -288,6 +288,7 @@ impl Host {
         // A temporary directory is re-created before the shutdown, so that the server keeps running if the disk is
         // full. A persistent directory is replaced in place, which has to wait until after the shutdown.
         let new_temporary_dir = if is_temporary { Some(blocking(recreate.clone()).await?) } else { None };
+        self.end_observation();
         self.replace_runtime(Shutdown::Crash, async |instance, _, stopping| {
             let state = Self::predecessor_state(instance.runtime.handle()).await;
             let image = instance.runtime.handle().image();

@@ -303,7 +303,7 @@ impl Faults {
         }
     }
 
-    /// Tells `streamkeeper chaos` what the broker has observed outside the announced tests, or in one that has not ended.
+    /// Tells `streamkeeper chaos` what the broker has observed, before a test, a reset or a stop discards it.
     pub(crate) fn end_observation(&self, handle: Option<&Handle>) {
         self.chaos.log(TestEvent::Observed(self.report_for_exploration(handle)));
     }
