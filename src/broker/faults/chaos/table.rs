@@ -93,8 +93,8 @@ const fn row(
     Row { name, fault, kind, trigger, apis, likely_at }
 }
 
-/// Those that have found the most bugs come first, unless they are slow. A revocation waits for two heartbeats, and
-/// `kill_app_after_commit` for a commit interval.
+/// Those that have found the most bugs come first, and a second kill follows the other quick faults for consumers. Slow
+/// faults come later: a revocation waits for two heartbeats, and `kill_app_after_commit` for a commit interval.
 #[rustfmt::skip]
 pub(super) const FAULTS: &[Row] = {
     use ChaosFault as F;
@@ -105,8 +105,8 @@ pub(super) const FAULTS: &[Row] = {
         row("kill_app_after_write",  F::KillAppAfterWrite,  K::KillApp,      Request,  &[],         &[OffsetCommit, ShareAcknowledge]),
         row("lost_response",         F::LostResponse,       K::LostResponse, Request,  &[],         &[Produce]),
         row("final_error",           F::FinalError,         K::FinalError,   Request,  &[Produce],  &[Produce]),
-        row("kill_app",              F::KillApp,            K::KillApp,      Request,  &[],         &[OffsetCommit, EndTxn, ShareAcknowledge]),
         row("fence",                 F::Fence,              K::Fence,        Request,  &[],         &[OffsetCommit, TxnOffsetCommit]),
+        row("kill_app",              F::KillApp,            K::KillApp,      Request,  &[],         &[OffsetCommit, EndTxn, ShareAcknowledge]),
         row("abort",                 F::Abort,              K::Abort,        Request,  &[],         &[AddOffsetsToTxn, TxnOffsetCommit, EndTxn]),
         row("revoke_after",          F::RevokeAfter,        K::Revoke,       Delivery, &[Fetch],    &[Fetch]),
         row("kill_app_after_commit", F::KillAppAfterCommit, K::KillApp,      Request,  &[Produce],  &[Produce]),
