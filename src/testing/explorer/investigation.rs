@@ -21,7 +21,10 @@ const CONTROL_RUNS_IF_INTERMITTENT: u32 = 10;
 impl<R: Runner> Worker<'_, R> {
     /// Ends the attempt of a failed run in which only `test` had a fault.
     pub(super) async fn examine(&mut self, test: &str, attempt: Attempt, run: &SuiteRun) -> Result<(), ChaosError> {
-        let has_finding = self.investigate_run(test, run).await?;
+        let failed_tests = self.explorer.borrow().failed_tests(run);
+        let explained: Vec<Failure> =
+            failed_tests.iter().filter_map(|failed| self.unexplained.remove(failed)).collect();
+        let has_finding = self.investigate_run(test, run, &explained).await?;
         let mut explorer = self.explorer.borrow_mut();
         if !has_finding {
             explorer.record_pass(test, attempt, run);
@@ -35,7 +38,13 @@ impl<R: Runner> Worker<'_, R> {
     }
 
     /// Adds the failures of a run in which only `test` had a fault to the findings. Returns false if all are flaky.
-    pub(super) async fn investigate_run(&mut self, test: &str, run: &SuiteRun) -> Result<bool, ChaosError> {
+    /// `earlier` has the failures of the shared run that this one was split from.
+    pub(super) async fn investigate_run(
+        &mut self,
+        test: &str,
+        run: &SuiteRun,
+        earlier: &[Failure],
+    ) -> Result<bool, ChaosError> {
         let mut failed_tests = self.explorer.borrow().failed_tests(run);
         if let Some(own) = failed_tests.iter().position(|failed_test| failed_test == test) {
             failed_tests.swap(0, own);
@@ -43,7 +52,9 @@ impl<R: Runner> Worker<'_, R> {
         let mut has_finding = false;
         for failed_test in &failed_tests {
             let failure = self.explorer.borrow().failure(run, test, failed_test);
-            let standing = self.investigate(failure, &run.selection).await?;
+            let is_same = |other: &Failure| other.fault() == failure.fault() && other.cause == failure.cause;
+            let is_replay = !run.is_repeated && failure.injected.is_some() && earlier.iter().any(is_same);
+            let standing = self.investigate(failure, is_replay, &run.selection).await?;
             has_finding |= standing.is_some();
             if standing == Some(Standing::Confirmed) {
                 break;
@@ -52,16 +63,22 @@ impl<R: Runner> Worker<'_, R> {
         Ok(has_finding)
     }
 
-    /// Adds a failure to the findings. Returns `None` if the failed test is flaky.
+    /// Adds a failure to the findings. Returns `None` if the failed test is flaky. `is_replay` is whether it has repeated
+    /// an earlier failure in a new process, which is the first confirmation.
     pub(super) async fn investigate(
         &mut self,
         failure: Failure,
+        is_replay: bool,
         selection: &Selection,
     ) -> Result<Option<Standing>, ChaosError> {
         self.suspect = Some(Finding::new(failure.clone()));
         let mut standing = match self.known_standing() {
             Some(standing) => standing,
-            None => self.confirm(selection).await?,
+            None => {
+                let suspect = self.suspect_mut();
+                (suspect.replays, suspect.failed_replays) = (is_replay.into(), is_replay.into());
+                self.confirm(selection).await?
+            }
         };
         if self.suspect().replays > 0 && *selection != Selection::All && self.explorer.borrow().has_dependent_test() {
             // The replays may have failed because they lacked a test.

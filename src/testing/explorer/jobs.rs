@@ -97,12 +97,11 @@ impl<R: Runner> Worker<'_, R> {
                 let run = Rc::new(run);
                 groups.extend(split(group, &failed_tests).into_iter().map(|group| (group, Some(Rc::clone(&run)))));
             } else if let Some((test, attempt)) = group.pop_first() {
-                self.unexplained.retain(|failed_test, _| !failed_tests.contains(failed_test));
                 self.examine(&test, attempt, &run).await?;
             }
         }
         while let Some((_, failure)) = self.unexplained.pop_first() {
-            self.investigate(failure, &Selection::All).await?;
+            self.investigate(failure, false, &Selection::All).await?;
         }
         Ok(())
     }

@@ -155,7 +155,7 @@ impl<R: Runner> Worker<'_, R> {
         if self.explorer.borrow().has_dependent_test() || !self.explorer.borrow().has_result(test, &control) {
             return Ok(false);
         }
-        if self.investigate_run(test, &run).await? {
+        if self.investigate_run(test, &run, &[]).await? {
             self.explorer.borrow_mut().search(test).coverage.add(run.fault(test));
             if !self.explorer.borrow().is_cut_short(&run) {
                 results.extend(tried);

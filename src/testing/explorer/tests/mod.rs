@@ -253,11 +253,12 @@ fn a_test_runs_only_for_its_own_faults_and_confirmations() {
 }
 
 #[test]
-fn a_failure_in_one_test_repeats_no_other() {
+fn a_failure_in_a_shared_run_repeats_no_other_test_and_needs_only_two_replays() {
     let mut model = three_tests();
     model.tests[0].bugs[0].fault = Some(faults_at(1)[2]);
     assert_eq!(found(&explore(&model, options(), 1).unwrap()), planted(&model));
-    assert_eq!(run_counts(&model)[1], 1 + 30);
+    let (recording, confirmation) = (1, 2 + 4);
+    assert_eq!(run_counts(&model)[..2], [recording + 3 + confirmation, recording + 30]);
 }
 
 #[test]
