@@ -72,13 +72,12 @@ impl<R: Runner> Worker<'_, R> {
         selection: &Selection,
     ) -> Result<Option<Standing>, ChaosError> {
         self.suspect = Some(Finding::new(failure.clone()));
-        let mut standing = match self.known_standing() {
-            Some(standing) => standing,
-            None => {
-                let suspect = self.suspect_mut();
-                (suspect.replays, suspect.failed_replays) = (is_replay.into(), is_replay.into());
-                self.confirm(selection).await?
-            }
+        let mut standing = if let Some(standing) = self.known_standing() {
+            standing
+        } else {
+            let suspect = self.suspect_mut();
+            (suspect.replays, suspect.failed_replays) = (is_replay.into(), is_replay.into());
+            self.confirm(selection).await?
         };
         if self.suspect().replays > 0 && *selection != Selection::All && self.explorer.borrow().has_dependent_test() {
             // The replays may have failed because they lacked a test.

@@ -49,8 +49,8 @@ fn describe(run: &SuiteRun, test: &str, fault: PlannedFault) -> Replayed {
     let injected = run.tests.get(test).and_then(|log| Some((log.injected.as_ref()?, &log.observed)));
     let Some((injected, observed)) = injected else {
         let reason = "its request did not occur. Check --test, and the other options and the command of the search";
-        let text = format!("{}\n{fault} was not injected, because {reason}.\n", run.output);
-        return Replayed { text: printable_lines(&text), exit_code: NO_VERDICT };
+        let output = format!("{}\n{fault} was not injected, because {reason}.\n", run.output);
+        return Replayed { text: printable_lines(&output), exit_code: NO_VERDICT };
     };
     let (outcome, exit_code) = match run.exit {
         Exit::Success => ("passed", 0),
@@ -58,6 +58,6 @@ fn describe(run: &SuiteRun, test: &str, fault: PlannedFault) -> Replayed {
         Exit::TimedOut => ("hung", 1),
     };
     let description = &injected.description;
-    let text = format!("{}\n{observed}\nThe command {outcome} with {fault}: {description}\n", run.output);
-    Replayed { text: printable_lines(&text), exit_code }
+    let output = format!("{}\n{observed}\nThe command {outcome} with {fault}: {description}\n", run.output);
+    Replayed { text: printable_lines(&output), exit_code }
 }
