@@ -25,14 +25,11 @@ jobs:
       - uses: actions/checkout@v6
         with: { fetch-depth: 0, persist-credentials: false }
       - run: awk -F '"' '/^version = / { print "VERSION=" $2; exit }' Cargo.toml >>"$GITHUB_ENV"
-      - name: Check the tags
+      - name: Check the tag
         if: github.ref_type == 'tag'
         run: |
           if [ "$GITHUB_REF_NAME" != "v$VERSION" ]; then
             echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has version $VERSION." && exit 1
-          fi
-          if ! git tag --points-at HEAD | grep -Fx "clients/go/v$VERSION"; then
-            echo "::error::Go needs the tag clients/go/v$VERSION on this commit. Push it, and run the workflow again." && exit 1
           fi
       - name: Take the version's section of the changelog, with absolute links
         run: |
