@@ -266,7 +266,7 @@ impl Fixture {
             window_bytes: usize::MAX,
             client_id: "test".into(),
             connection: crate::connection_use::next_connection_id(),
-            may_reset_offsets: false,
+            commit_habits: super::handlers::offset_commit::CommitHabits::default(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             waiting_since: Arc::default(),
