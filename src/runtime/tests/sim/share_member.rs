@@ -297,7 +297,8 @@ impl Actor for ShareMember {
 
     fn process(&self) -> Option<Process> {
         let number = self.number;
-        Some(Process { number, group_type: GroupType::Share, client_hash: number, is_static: false, has_work: true })
+        let has_work = !self.assigned.is_empty();
+        Some(Process { number, group_type: GroupType::Share, client_hash: number, is_static: false, has_work })
     }
 
     fn kill(&mut self, restart_at: Option<i64>) {

@@ -4,7 +4,7 @@
 //! first when a request times out, and all three when it ends. A close reaches the broker after the earlier requests.
 
 use streamkeeper_state::ConnectionId;
-use streamkeeper_state::coordinator::ClosedConnection;
+use streamkeeper_state::coordinator::{ClosedConnection, GroupType};
 
 use super::fault_profile::ConnectionFault;
 use super::traffic::{Close, Process, Sender};
@@ -119,7 +119,9 @@ impl World {
 
     fn close_all(&mut self, actor: usize, is_by_proxy: bool) {
         let Some(Sender { process, heartbeat, producer }) = self.sockets[actor].open.take() else { return };
-        let fetcher = process.has_work.then(|| (self.next_connection_id(), true));
+        // A share member opens its session even without partitions.
+        let has_fetcher = process.has_work || process.group_type == GroupType::Share;
+        let fetcher = has_fetcher.then(|| (self.next_connection_id(), true));
         for (id, has_fetched) in [(heartbeat, false), (producer, false)].into_iter().chain(fetcher) {
             let has_pending_heartbeat = id == heartbeat && self.connections[actor].in_flight.is_some();
             let connection =

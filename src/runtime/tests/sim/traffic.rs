@@ -18,7 +18,7 @@ pub(super) struct Process {
     /// Stands for the client's host and client id.
     pub(super) client_hash: u64,
     pub(super) is_static: bool,
-    /// Whether the member has a reason to fetch.
+    /// Whether the member has partitions or active tasks.
     pub(super) has_work: bool,
 }
 
