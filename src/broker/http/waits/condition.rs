@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::goals::GroupWait;
+use super::reasons;
 
 /// The condition to wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +54,7 @@ impl CheckResult {
         match records {
             Some(records) if records >= count => Self::Met(WaitOutcome::Records { topic: topic.to_owned(), records }),
             Some(records) => Self::NotMet(format!("topic {topic} has {records} of {count} records")),
-            None => Self::NotMet(format!("topic {topic} does not exist")),
+            None => Self::NotMet(reasons::no_topic(topic)),
         }
     }
 }

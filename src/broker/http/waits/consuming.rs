@@ -16,7 +16,7 @@ use streamkeeper_runtime::{Handle, Unavailable};
 use streamkeeper_state::coordinator::GroupExplanation;
 
 use super::changelogs::may_be_own_changelog;
-use super::lists::format_list;
+use super::reasons::{format_list, no_partitions};
 use crate::http::explain::{group_ids, query_group};
 use crate::http::members::{GroupMember, PartitionKey, members_of};
 use crate::server::ConnectionRegistry;
@@ -58,7 +58,7 @@ impl ConsumingCheck {
     ) -> Result<Option<String>, Unavailable> {
         let members = members_of(explained, &handle.image());
         if members.iter().all(|member| member.partitions.is_empty()) {
-            return Ok(Some(format!("{group} has no assigned partitions")));
+            return Ok(Some(no_partitions(group)));
         }
         let (epoch, history) = match explained {
             GroupExplanation::Classic(group) => (group.generation, &group.history),

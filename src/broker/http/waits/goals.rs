@@ -36,6 +36,17 @@ pub(in crate::http) enum Goal {
     CaughtUp,
 }
 
+/// One part of a condition. The broker checks it in its own state, and an external Kafka through the admin client.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::http) enum Requirement {
+    NoMembers,
+    Stable,
+    /// The group is stable with the expected number of members, and no further round of a rebalance is due.
+    Rebalanced,
+    Fetched,
+    NoLag,
+}
+
 impl GroupWait {
     /// All states, with their names in the HTTP API and the CLI.
     #[doc(hidden)]
@@ -77,6 +88,18 @@ impl GroupWait {
     pub const fn members(mut self, count: usize) -> Self {
         self.members = Some(count);
         self
+    }
+
+    /// What the group must meet, in the order in which it is checked.
+    pub(in crate::http) const fn requirements(self) -> &'static [Requirement] {
+        match (self.goal, self.members) {
+            (Goal::Empty, _) => &[Requirement::NoMembers],
+            (Goal::Stable, None) => &[Requirement::Stable],
+            (Goal::Stable, Some(_)) => &[Requirement::Rebalanced],
+            (Goal::CaughtUp, None) => &[Requirement::NoLag],
+            (Goal::CaughtUp, Some(_)) => &[Requirement::Rebalanced, Requirement::NoLag],
+            (Goal::Consuming, _) => &[Requirement::Rebalanced, Requirement::Fetched],
+        }
     }
 
     /// The query parameters of this wait in the HTTP API.

@@ -15,9 +15,9 @@ use super::changelogs;
 use super::committed::{Committed, committed_offsets};
 use super::condition::{CheckResult, WaitOutcome};
 use super::consuming::ConsumingCheck;
-use super::goals::{Goal, GroupWait};
+use super::goals::{Goal, GroupWait, Requirement};
 use super::inputs::InputTopics;
-use super::lists::format_list;
+use super::reasons::{self, format_list};
 use super::records::has_records_from;
 use crate::http::explain::{Explanation, nearest_group, query_group, to_explanation, unknown_group};
 use crate::http::members::{PartitionKey, members_of};
@@ -34,10 +34,9 @@ pub(super) async fn check(
     consuming: &mut ConsumingCheck,
     inputs: &mut InputTopics,
 ) -> Result<CheckResult, Unavailable> {
-    let GroupWait { goal, members: expected_count } = wait;
     let explained = query_group(handle, group).await?;
     let Some(explanation) = to_explanation(handle, group, &explained) else {
-        if goal != Goal::Empty {
+        if wait.goal != Goal::Empty {
             return Ok(CheckResult::NotMet(unknown_group(handle, group)));
         }
         let nearest = nearest_group(handle, group).await?;
@@ -46,26 +45,18 @@ pub(super) async fn check(
         return Ok(CheckResult::Met(outcome));
     };
 
-    let unmet_reason = match goal {
-        Goal::Empty if explanation.members.is_empty() => None,
-        Goal::Empty => Some(format!("{group} still has {}", list_members(&explanation))),
-        Goal::Stable if expected_count.is_some() => describe_rebalance(&explained, &explanation, expected_count),
-        Goal::Stable if is_stable(&explained, &explanation) => None,
-        Goal::Stable => Some(describe_state(&explanation)),
-        Goal::CaughtUp if expected_count.is_none() => {
-            describe_lag(handle, &explained, &explanation, inputs, topic).await?
+    for requirement in wait.requirements() {
+        let unmet_reason = match requirement {
+            Requirement::NoMembers if explanation.members.is_empty() => None,
+            Requirement::NoMembers => Some(format!("{group} still has {}", list_members(&explanation))),
+            Requirement::Stable => (!is_stable(&explained, &explanation)).then(|| describe_state(&explanation)),
+            Requirement::Rebalanced => describe_rebalance(&explained, &explanation, wait.members),
+            Requirement::Fetched => consuming.describe_unfetched(handle, group, &explained).await?,
+            Requirement::NoLag => describe_lag(handle, &explained, &explanation, inputs, topic).await?,
+        };
+        if let Some(reason) = unmet_reason {
+            return Ok(CheckResult::NotMet(reason));
         }
-        Goal::CaughtUp => match describe_rebalance(&explained, &explanation, expected_count) {
-            Some(reason) => Some(reason),
-            None => describe_lag(handle, &explained, &explanation, inputs, topic).await?,
-        },
-        Goal::Consuming => match describe_rebalance(&explained, &explanation, expected_count) {
-            Some(reason) => Some(reason),
-            None => consuming.describe_unfetched(handle, group, &explained).await?,
-        },
-    };
-    if let Some(reason) = unmet_reason {
-        return Ok(CheckResult::NotMet(reason));
     }
     Ok(CheckResult::Met(WaitOutcome::Group {
         group: group.to_owned(),
@@ -187,13 +178,7 @@ impl Lagging {
     }
 
     pub(in crate::http) fn describe(&self) -> String {
-        let (topic, partition) = &self.key;
-        let position = match self.committed {
-            Committed::At(offset) => format!("committed offset {offset}"),
-            Committed::Pending => "commit pending".to_owned(),
-            Committed::Nothing => "no committed offset".to_owned(),
-        };
-        format!("{topic}-{partition} ({position}, end offset {})", self.log.bounds().high_watermark)
+        reasons::position(&self.key, self.committed, self.log.bounds().high_watermark.0)
     }
 }
 
@@ -211,10 +196,10 @@ async fn describe_lag(
     inputs.update(group, explained, &image, rebalance.is_none());
     let committed = committed_offsets(handle, group, explained).await?;
     if committed.is_empty() {
-        return Ok(Some(format!("{group} has no committed offsets")));
+        return Ok(Some(reasons::no_offsets(group)));
     }
     let unassigned = match only_topic.map(|name| (name, image.topic(name))) {
-        Some((name, None)) => return Ok(Some(format!("topic {name} does not exist"))),
+        Some((name, None)) => return Ok(Some(reasons::no_topic(name))),
         Some((name, Some(topic))) => (0..topic.partition_count).map(|index| (name.to_owned(), index)).collect(),
         None if rebalance.is_some() => inputs.partitions(explained, &committed, &image),
         None => BTreeSet::new(),
@@ -231,7 +216,7 @@ async fn describe_lag(
         let is_unassigned = !members.is_empty() && members.iter().all(|member| member.partitions.is_empty());
         return Ok(if is_unassigned { rebalance } else { None });
     }
-    Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &descriptions))))
+    Ok(reasons::lag(group, &descriptions))
 }
 
 /// Returns the group's inputs: the committed partitions, the assigned ones and `partitions`.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use streamkeeper_base::types::Offset;
 use streamkeeper_client::Admin;
 use streamkeeper_client::admin::{GroupDetails, GroupState, TopicPartition};
 use streamkeeper_client::records::FetchedRecord;
@@ -18,9 +19,10 @@ use crate::http::control::enabled;
 use crate::http::control::fixtures::GroupOffset;
 use crate::http::responses::{HttpError, HttpResult};
 use crate::http::waits::changelogs::is_changelog_name;
+use crate::http::waits::committed::Committed;
 use crate::http::waits::records::COUNT_LIMIT_MIN;
 use crate::http::waits::routes::{self, TIMEOUT, Timeout, acquire_permit, not_reached, reached};
-use crate::http::waits::{CheckResult, Goal, WaitOutcome, format_list};
+use crate::http::waits::{CheckResult, Goal, Requirement, WaitOutcome, reasons};
 use crate::http::{GroupWait, WaitCondition, WaitError};
 
 const PAUSE: Duration = Duration::from_millis(50);
@@ -96,17 +98,23 @@ async fn check_group(
         return Ok(if wait.goal == Goal::Empty { met(GroupState::Dead, 0) } else { missing });
     };
     let count = group.members.len();
-    let unmet_reason = match (wait.goal, wait.members) {
-        (Goal::Empty, _) => (count > 0).then(|| describe_state(&group)),
-        (_, Some(expected)) if expected != count => Some(format!("{}, not {expected}", describe_state(&group))),
-        (Goal::CaughtUp, None) => describe_lag(kafka, admin, &group, topic).await?,
-        _ if !is_stable(&group) => Some(describe_state(&group)),
-        (Goal::CaughtUp, _) => describe_lag(kafka, admin, &group, topic).await?,
-        (Goal::Consuming, _) => describe_unfetched(kafka, &group).await?,
-        (Goal::Stable, None) => None,
-        (Goal::Stable, Some(_)) => describe_unassigned(kafka, &group).await?,
-    };
-    Ok(unmet_reason.map_or_else(|| met(group.group.state, count), CheckResult::NotMet))
+    for requirement in wait.requirements() {
+        let unmet_reason = match (requirement, wait.members) {
+            (Requirement::NoMembers, _) => (count > 0).then(|| describe_state(&group)),
+            (Requirement::Rebalanced, Some(expected)) if expected != count => {
+                Some(format!("{}, not {expected}", describe_state(&group)))
+            }
+            (Requirement::Stable | Requirement::Rebalanced, _) if !is_stable(&group) => Some(describe_state(&group)),
+            (Requirement::Stable, _) => None,
+            (Requirement::Rebalanced, _) => describe_unassigned(kafka, &group).await?,
+            (Requirement::Fetched, _) => describe_unfetched(kafka, &group),
+            (Requirement::NoLag, _) => describe_lag(kafka, admin, &group, topic).await?,
+        };
+        if let Some(reason) = unmet_reason {
+            return Ok(CheckResult::NotMet(reason));
+        }
+    }
+    Ok(met(group.group.state, count))
 }
 
 fn is_stable(group: &GroupDetails) -> bool {
@@ -123,14 +131,14 @@ async fn describe_unassigned(kafka: &ExternalKafka, group: &GroupDetails) -> Res
         let indexes = topic.partitions.into_keys().filter(|index| !assigned.contains(&(name.clone(), *index)));
         unassigned.extend(indexes.map(|index| format!("{name}-{index}")));
     }
-    Ok(describe(group, "has not assigned", &unassigned))
+    Ok(reasons::in_partitions(&group.group.group_id, "has not assigned", &unassigned))
 }
 
-async fn describe_unfetched(kafka: &ExternalKafka, group: &GroupDetails) -> Result<Option<String>, HttpError> {
+fn describe_unfetched(kafka: &ExternalKafka, group: &GroupDetails) -> Option<String> {
     let name = &group.group.group_id;
     let members = members_of(group);
     if members.iter().all(|member| member.partitions.is_empty()) {
-        return Ok(Some(format!("{name} has no assigned partitions")));
+        return Some(reasons::no_partitions(name));
     }
     let mut unfetched = Vec::new();
     for member in members {
@@ -141,7 +149,7 @@ async fn describe_unfetched(kafka: &ExternalKafka, group: &GroupDetails) -> Resu
             }
         }
     }
-    Ok(describe_unassigned(kafka, group).await?.or_else(|| describe(group, "has not fetched", &unfetched)))
+    reasons::in_partitions(name, "has not fetched", &unfetched)
 }
 
 async fn describe_lag(
@@ -155,28 +163,23 @@ async fn describe_lag(
     let has_had_members = !group.protocol.is_empty();
     let mut inputs = Vec::new();
     if let Some(topic) = only_topic {
-        let Some(topic) = kafka.topic(topic).await? else { return Ok(Some(format!("topic {topic} does not exist"))) };
+        let Some(topic) = kafka.topic(topic).await? else { return Ok(Some(reasons::no_topic(topic))) };
         inputs.extend(whole(&topic).into_keys());
     }
     let offsets = offsets(kafka, admin, group, has_had_members, inputs).await?;
     if offsets.iter().all(|offset| offset.committed.is_none()) {
-        return Ok(Some(format!("{name} has no committed offsets")));
+        return Ok(Some(reasons::no_offsets(name)));
     }
     let mut lagging = Vec::new();
     for GroupOffset { topic, partition, committed, end, lag } in offsets {
         let is_own_changelog = committed.is_none() && is_changelog_name(name, &topic);
         let is_covered = only_topic.map_or(!is_own_changelog, |only| only == topic);
         if is_covered && (lag > 0 || committed > Some(end)) {
-            let position = committed.map_or("no committed offset".to_owned(), |at| format!("committed offset {at}"));
-            lagging.push(format!("{topic}-{partition} ({position}, end offset {end})"));
+            let committed = committed.map_or(Committed::Nothing, |offset| Committed::At(Offset(offset)));
+            lagging.push(reasons::position(&(topic, partition), committed, end));
         }
     }
     // Members that wait for their first assignment may have subscribed to further topics.
     let is_joining = !group.members.is_empty() && !is_stable(group);
-    Ok(describe(group, "has not caught up on", &lagging).or_else(|| is_joining.then(|| describe_state(group))))
-}
-
-fn describe(group: &GroupDetails, problem: &str, partitions: &[String]) -> Option<String> {
-    let name = &group.group.group_id;
-    (!partitions.is_empty()).then(|| format!("{name} {problem} {}", format_list("partition", partitions)))
+    Ok(reasons::lag(name, &lagging).or_else(|| is_joining.then(|| describe_state(group))))
 }
