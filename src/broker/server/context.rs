@@ -17,7 +17,7 @@ use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
 use super::waiting_since::WaitingSince;
 use super::{Endpoint, Shared};
-use crate::connection_use::{client_hash, next_connection_id};
+use crate::connection_use::{ConnectionUse, client_hash, next_connection_id};
 use crate::faults::applications::Caller;
 
 /// The context of one request.
@@ -45,6 +45,7 @@ pub(super) struct Context {
     pub(super) connection: ConnectionId,
     /// Includes the current request.
     pub(super) commit_habits: CommitHabits,
+    pub(super) used_for: ConnectionUse,
     /// Closes the connection's share sessions when the connection closes.
     pub(super) share_connection: Arc<ShareConnection>,
     /// The connection's last Metadata request for a missing topic.
@@ -82,6 +83,7 @@ impl Context {
             principal: Principal::default(),
             connection: next_connection_id(),
             commit_habits: CommitHabits::default(),
+            used_for: ConnectionUse::default(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             fetcher: Arc::default(),

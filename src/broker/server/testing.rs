@@ -267,6 +267,7 @@ impl Fixture {
             client_id: "test".into(),
             connection: crate::connection_use::next_connection_id(),
             commit_habits: super::handlers::offset_commit::CommitHabits::default(),
+            used_for: crate::connection_use::ConnectionUse::default(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             waiting_since: Arc::default(),

@@ -77,7 +77,7 @@ fn requester(input: &Input) -> Option<Requester> {
         Input::Coordinator(coordinator::Input::OffsetDelete(context)) => sender(context),
         Input::Coordinator(coordinator::Input::DeleteShareGroupOffsets(context)) => sender(context),
         Input::Coordinator(coordinator::Input::AlterShareGroupOffsets(context)) => sender(context),
-        Input::Coordinator(coordinator::Input::OffsetCommit(context)) if offsets::is_reset(context) => sender(context),
+        Input::Coordinator(coordinator::Input::OffsetCommit(context)) if context.may_reset_offsets => sender(context),
         Input::Transactions(transactions::Input::InitProducerId(context)) => sender(context),
         Input::Requested(by, _) => Requester::clone(by),
         _ => return None,

@@ -3,18 +3,12 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{GroupId, MetadataImage, ShareProgress, TopicName};
-use streamkeeper_protocol::messages::OffsetCommitRequest;
 use streamkeeper_protocol::shortened;
+use streamkeeper_state::Decision;
 use streamkeeper_state::coordinator::{Coordinator, Effect, Record};
-use streamkeeper_state::{Decision, RequestContext};
 
 use super::event::event;
 use super::{Events, truncated};
-
-/// Whether a commit comes from outside the group's members, and is not one in a series of a consumer.
-pub(super) fn is_reset(context: &RequestContext<OffsetCommitRequest>) -> bool {
-    context.may_reset_offsets && context.request.member_id.is_empty()
-}
 
 /// Logs the offsets that an administrative request is about to change, in one line per topic.
 pub(crate) fn log_resets(

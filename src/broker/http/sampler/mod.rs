@@ -117,6 +117,7 @@ impl Sampler {
             )
             .await;
             if let Ok(sample) = result {
+                // Before the sample is published, so that a restart cannot lose a lag that has been shown.
                 kept_starts.update(&running.handle, &sample).await;
                 let weight = u32::try_from(sample.weight).unwrap_or(u32::MAX);
                 pause = pause.max(PAUSE_PER_WEIGHT.saturating_mul(weight));

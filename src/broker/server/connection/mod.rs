@@ -53,7 +53,6 @@ use super::offload::{self, LONG_COST};
 use super::registry::Registration;
 use super::throttle::Throttle;
 use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
-use crate::connection_use::ConnectionUse;
 use crate::faults::applications::Caller;
 use crate::faults::{ObservedConnection, ObservedRequest};
 
@@ -158,7 +157,6 @@ pub(super) struct Connection<S> {
     stream: S,
     context: Context,
     client_hash: u64,
-    used_for: ConnectionUse,
     /// `None` on a listener without SASL.
     sasl: Option<SaslSession>,
     frames: FrameBuffer,
@@ -198,7 +196,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             under_test: faults::UnderTest::default(),
             stream,
             client_hash: context.client_hash(),
-            used_for: ConnectionUse::default(),
             context,
             sasl,
             frames: FrameBuffer::new(frame_bytes_max),
@@ -257,7 +254,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     fn report_close(&self) {
         let pending = self.in_flight.iter().map(|request| request.api);
-        if let Some(closed) = self.used_for.closed(self.context.connection, self.client_hash, pending) {
+        if let Some(closed) = self.context.used_for.closed(self.context.connection, self.client_hash, pending) {
             let input = move || Input::Coordinator(coordinator::Input::ConnectionClosed(closed));
             drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
         }
@@ -424,7 +421,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.context.version = header.version;
         self.context.frame_bytes = frame_bytes;
         self.context.commit_habits.add(api, self.last_activity);
-        self.used_for.add(api);
+        self.context.used_for.add(api);
         if api == ApiKey::SaslHandshake && self.sasl.is_none() {
             self.context.log_rejection(rejection_log::SASL_NOT_ENABLED);
         }

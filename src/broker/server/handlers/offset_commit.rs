@@ -21,10 +21,8 @@ const SERIES_PAUSE: Duration = Duration::from_secs(1);
 
 /// What a connection's requests say about its commits.
 #[derive(Clone, Copy, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(in crate::server) struct CommitHabits {
     has_looked_up: bool,
-    has_fetched: bool,
     /// The tools describe all groups first, and then reset them in one series.
     has_described_group: bool,
     is_first_commit: bool,
@@ -41,7 +39,6 @@ impl CommitHabits {
                 let continues = previous.is_some_and(|at| !self.has_looked_up || now < at + SERIES_PAUSE);
                 self.series_length = if continues { self.series_length.saturating_add(1) } else { 1 };
             }
-            ApiKey::Fetch => self.has_fetched = true,
             ApiKey::Metadata | ApiKey::FindCoordinator => (self.has_looked_up, self.series_length) = (true, 0),
             ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe | ApiKey::StreamsGroupDescribe => {
                 self.has_described_group = true;
@@ -73,7 +70,7 @@ fn is_from_consumer(context: &Context, request: &OffsetCommitRequest) -> bool {
     };
     let habits = context.commit_habits;
     // A consumer commits on the connection of its fetches, or on one that carries no lookups.
-    let has_consumers_connection = habits.has_fetched || !habits.has_looked_up;
+    let has_consumers_connection = context.used_for.has_fetched || !habits.has_looked_up;
     // A consumer takes the epoch from the last record that it has read.
     let has_epoch = committed.committed_leader_epoch >= 0;
     let fetches_partition = || {
