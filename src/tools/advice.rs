@@ -74,6 +74,9 @@ pub fn admin_error(error: &AdminError) -> String {
             _ if reason.is_none() && matches!(subject, Subject::Group(_)) => format!("{subject}: {}", message(error)),
             _ => message(error),
         },
+        AdminError::TimedOut { after, last } if is_closed_by_broker(last) => {
+            format!("gave up after {after:?}: {last}; the broker closed the connection, and its log says why")
+        }
         AdminError::TimedOut { after, last } if matches!(**last, AdminError::Connection { .. }) => {
             format!("gave up after {after:?}: {}", admin_error(last))
         }
@@ -88,6 +91,13 @@ pub fn admin_error(error: &AdminError) -> String {
         }
         _ => error.to_string(),
     }
+}
+
+fn is_closed_by_broker(error: &AdminError) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    let AdminError::Connection { error: cause, .. } = error else { return false };
+    let is_closed = |error: &io::Error| matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof);
+    matches!(&**cause, ClientError::Io(cause) if is_closed(cause)) && !error.needs_security_protocol()
 }
 
 fn suggests_wrong_address(error: &ClientError) -> bool {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TopicId};
 use streamkeeper_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper_protocol::messages::fetch_response::PartitionData;
@@ -65,6 +66,13 @@ impl Admin {
             match description {
                 Err(error) if error.is_unknown_topic() && retries_left > 0 => {
                     retries_left -= 1;
+                    // Metadata does not say why a limit prevents the creation.
+                    if retries_left == CREATION_RETRIES / 2
+                        && let Err(refusal) = self.validate_topic(&NewTopic::new(name)).await
+                        && matches!(refusal.code(), Some(ErrorCode::InvalidPartitions | ErrorCode::PolicyViolation))
+                    {
+                        return Err(refusal);
+                    }
                     retries.wait(Some(error)).await?;
                 }
                 Err(error) if error.is_retriable() => retries.wait(Some(error)).await?,

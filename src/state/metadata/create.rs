@@ -91,9 +91,10 @@ impl ClusterMetadata {
     }
 
     /// Auto-creates topics named in a `Metadata` request, up to the per-request limits. Topics beyond those limits are
-    /// created only if a later request names them again.
+    /// created only if a later request names them again. The response has only the first refusal.
     pub(super) fn auto_create_topics(&self, env: &mut Env, to: ReplyTo, topics: &[TopicName]) -> Decision<Self> {
         let mut batch = CreationBatch::new(self, env);
+        let mut first_refusal = None;
         for name in topics {
             if names::CLUSTER_METADATA == name.as_str() {
                 continue;
@@ -108,12 +109,13 @@ impl ClusterMetadata {
                     configs: Vec::new(),
                 }
             };
-            // On failure the topic stays unknown in the `Metadata` response.
-            let _ = batch.create_from_spec(env, &spec);
+            let refusal = batch.create_from_spec(env, &spec).err();
+            first_refusal = first_refusal.or(refusal.filter(|error| error.code != ErrorCode::TopicAlreadyExists));
         }
 
+        let topics = first_refusal.iter().map(|error| error_result(&CreatableTopic::default(), error)).collect();
         let caller = Caller::<CreateTopicsRequest>::internal(to);
-        self.respond(caller.reply(CreateTopicsResponse::default()), batch.records)
+        self.respond(caller.reply(message!(CreateTopicsResponse { topics: topics })), batch.records)
     }
 }
 
@@ -128,8 +130,7 @@ fn check_partition_limit(request: &CreateTopicsRequest, config: &Config) -> Resu
         };
         total = total.saturating_add(count);
         if total > PARTITIONS_PER_REQUEST_MAX {
-            let message = "Excessively large number of partitions per request.";
-            return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
+            return Err(MetadataError::too_many_partitions("partitions"));
         }
     }
     Ok(())
@@ -236,8 +237,7 @@ impl<'a> CreationBatch<'a> {
     ) -> Result<CreatedTopic, MetadataError> {
         self.partitions_created = self.partitions_created.saturating_add(i64::from(partition_count));
         if self.partitions_created > PARTITIONS_PER_REQUEST_MAX {
-            let message = "Excessively large number of partitions per request.";
-            return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
+            return Err(MetadataError::too_many_partitions("partitions"));
         }
         let total_partitions = check_max_partitions(self.total_partitions, i64::from(partition_count), &env.config)?;
 

@@ -69,8 +69,7 @@ impl ClusterMetadata {
             let additional = i64::from(topic.count).saturating_sub(i64::from(topic_image.partition_count));
             total = total.saturating_add(additional.max(0));
             if total > PARTITIONS_PER_REQUEST_MAX {
-                let message = "Excessively large number of additional partitions per request.";
-                return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
+                return Err(MetadataError::too_many_partitions("additional partitions"));
             }
         }
         Ok(())

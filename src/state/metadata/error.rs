@@ -3,6 +3,8 @@
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::{StrBytes, shortened};
 
+use super::PARTITIONS_PER_REQUEST_MAX;
+
 /// A protocol error code with an optional message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {}", code.name(), message.as_deref().unwrap_or(""))]
@@ -36,6 +38,13 @@ impl MetadataError {
     pub(crate) fn too_many_items(index: usize) -> Self {
         let message = (index == 0).then(|| "Unable to perform excessively large batch operation.".to_owned());
         Self { code: ErrorCode::PolicyViolation, message }
+    }
+
+    /// The error for a request that creates too many partitions. `what` is the noun in Kafka's message.
+    pub(super) fn too_many_partitions(what: &str) -> Self {
+        let message =
+            format!("Excessively large number of {what} per request. The limit is {PARTITIONS_PER_REQUEST_MAX}.");
+        Self::new(ErrorCode::PolicyViolation, message)
     }
 
     /// The message as a protocol string.

@@ -96,3 +96,25 @@ fn copy_that_retention_would_delete_is_rejected() {
     }
     assert_eq!(pipe(&broker.server, "streamkeeper produce hidden --json", "{\"value\":1}"), printed(""));
 }
+
+#[cfg(unix)]
+#[test]
+fn a_limit_of_the_broker_is_named_by_the_command_or_by_the_log() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let log = dir.path().join("log");
+    let launcher = Launcher::ephemeral(dir.path()).set("max.partitions", "1");
+    let server = launcher.set("socket.request.max.bytes", "10000").log(&log).start();
+    assert_eq!(pipe(&server, "streamkeeper produce first", "1"), printed(""));
+
+    let reason = "Adding 1 partition(s) would bring the total to 2, but max.partitions is 1.";
+    let (exit_code, error) = pipe(&server, "streamkeeper produce second", "1");
+    assert!(exit_code == 1 && error.contains(reason), "{error}");
+
+    let (exit_code, error) = pipe(&server, "streamkeeper produce first --timeout 1s", "x".repeat(20_000));
+    assert!(exit_code == 1 && error.contains("the broker closed the connection, and its log says why"), "{error}");
+
+    assert_eq!(server.terminate(), Some(0));
+    let log = std::fs::read_to_string(log).expect("the log is readable");
+    assert!(log.contains(&format!("a topic that it uses cannot be auto-created: {reason}")), "{log}");
+    assert!(log.contains("a request larger than 10000 bytes"), "{log}");
+}

@@ -52,7 +52,12 @@ fn with_auto_create<R: Into<Response> + 'static>(
         if let Ok(slot) = context.handle().reserve().await {
             // A topic that could not be created is reported as unknown, and the client retries.
             let create = |to| Box::new(Input::Metadata(metadata::Input::AutoCreateTopics { to, topics }));
-            let _ = slot.submit(|to| Input::Requested(context.requester(), create(to))).await;
+            let created = slot.submit(|to| Input::Requested(context.requester(), create(to))).await;
+            if let Ok(Response::CreateTopics(created)) = created
+                && let Some(reason) = created.topics.first().and_then(|topic| topic.error_message.as_deref())
+            {
+                context.log_rejection(&format!("a topic that it uses cannot be auto-created: {reason}"));
+            }
         }
         let (response, _) = build(&context);
         Outcome::Response(response)

@@ -208,7 +208,7 @@ fn response_encodes_in_every_version() {
 #[test]
 fn request_with_too_many_partitions_is_rejected_entirely() {
     let mut fixture = Fixture::new();
-    let text = "Excessively large number of partitions per request.";
+    let text = "Excessively large number of partitions per request. The limit is 10000.";
     for topics in [
         vec![new_topic("a", 10_001, &[])],
         vec![new_topic("a", i32::MAX, &[]), new_topic("b", i32::MAX, &[]), new_topic("c", 1, &[])],
@@ -372,17 +372,17 @@ fn create_partitions_errors_match_kafka() {
         (
             vec![increase_to("a", i32::MAX)],
             ErrorCode::PolicyViolation,
-            "Excessively large number of additional partitions per request.",
+            "Excessively large number of additional partitions per request. The limit is 10000.",
         ),
         (
             vec![increase_to("a", 10_003)],
             ErrorCode::PolicyViolation,
-            "Excessively large number of additional partitions per request.",
+            "Excessively large number of additional partitions per request. The limit is 10000.",
         ),
         (
             vec![increase_to("a", 6_000), increase_to("b", 6_000)],
             ErrorCode::PolicyViolation,
-            "Excessively large number of additional partitions per request.",
+            "Excessively large number of additional partitions per request. The limit is 10000.",
         ),
     ] {
         let results = create_partitions(&mut fixture, topics);
