@@ -73,6 +73,7 @@ pub use key::list_elements;
 pub use listeners::{SecurityProtocol, host_name};
 pub use names::{broker_key, is_broker_setting, listener_key, unknown_setting};
 pub use new_user::parse_user;
+pub use properties::{read_properties, with_java_names};
 pub use retention::keeps_more;
 pub use security::{IP_OVERRIDES, JAAS_FILE, security_key};
 pub use text::{LIST_BYTES_MAX, PROPERTIES_BYTES_MAX, check_decoded, read_bounded, unicode_text};

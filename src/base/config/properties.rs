@@ -1,8 +1,18 @@
 //! A parser for `.properties` files that behaves like `java.util.Properties`, and a lookup of the closest match for a
 //! mistyped key.
 
+use std::path::Path;
+
 use super::ConfigError;
-use super::text::{check_decoded, strip_bom};
+use super::text::{PROPERTIES_BYTES_MAX, check_decoded, properties_text, read_bounded, strip_bom};
+
+/// librdkafka's names for properties that the Java client also has.
+const CLIENT_ALIASES: [(&str, &str); 4] = [
+    ("metadata.broker.list", "bootstrap.servers"),
+    ("sasl.mechanisms", "sasl.mechanism"),
+    ("ssl.ca.location", "ssl.truststore.location"),
+    ("compression.codec", "compression.type"),
+];
 
 /// A key-value pair and its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +28,27 @@ pub struct Setting {
 /// The setting of `key` that applies, which is the last one.
 pub(super) fn last_setting<'a>(settings: &'a [Setting], key: &str) -> Option<&'a Setting> {
     settings.iter().rfind(|setting| setting.key == key)
+}
+
+/// Reads and parses a properties file.
+pub fn read_properties(path: impl AsRef<Path>) -> Result<Vec<Setting>, ConfigError> {
+    let name = path.as_ref().display().to_string();
+    let bytes = read_bounded(path, PROPERTIES_BYTES_MAX)
+        .map_err(|error| ConfigError::new("", format!("cannot read {name}: {error}")))?;
+    parse_properties(&name, &properties_text(&bytes))
+}
+
+/// Gives librdkafka's client properties the Java client's names, unless those are set too.
+#[must_use]
+pub fn with_java_names(mut settings: Vec<Setting>) -> Vec<Setting> {
+    for (alias, key) in CLIENT_ALIASES {
+        if last_setting(&settings, key).is_none() {
+            for setting in settings.iter_mut().filter(|setting| setting.key == alias) {
+                key.clone_into(&mut setting.key);
+            }
+        }
+    }
+    settings
 }
 
 /// Parses the contents of a properties file. `file` is the name to use in source locations.

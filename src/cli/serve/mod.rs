@@ -14,9 +14,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 pub(super) use self::arguments::{ServeArguments, parse_host_port, parse_key_value};
-use streamkeeper_base::config::{
-    Config, DEV_PLACE, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
-};
+use streamkeeper_base::config::{Config, DEV_PLACE, DEV_SETTINGS, Setting, read_properties};
 use streamkeeper_base::platform::process::Parent;
 use streamkeeper_base::platform::signals::is_hangup_ignored;
 use streamkeeper_base::platform::system::raise_open_file_limit;
@@ -211,10 +209,7 @@ fn print_ready_line(server: &Server) -> std::io::Result<()> {
 
 /// Reads the settings in a `.properties` file, if a path is given.
 pub(super) fn read_settings(path: Option<&Path>) -> Result<Vec<Setting>, ServeError> {
-    let Some(path) = path else { return Ok(Vec::new()) };
-    let bytes = read_bounded(path, PROPERTIES_BYTES_MAX)
-        .map_err(|error| ServeError::File { path: path.display().to_string(), error })?;
-    Ok(parse_properties(&path.display().to_string(), &properties_text(&bytes))?)
+    Ok(path.map(read_properties).transpose()?.unwrap_or_default())
 }
 
 /// Merges the settings of the file, `--dev`, `--env` and `--override`. Later sources override earlier ones.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use rustls::ClientConfig;
-use streamkeeper_base::config::{ConfigError, SecurityProtocol};
+use streamkeeper_base::config::{ConfigError, JAAS_FILE, SecurityProtocol, Setting, jaas_file};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_security::{Settings, Stream, tls};
 
@@ -55,6 +55,17 @@ impl Security {
             credentials: if protocol.has_sasl { Some(Arc::new(Credentials::new(&settings)?)) } else { None },
             #[cfg(any(test, feature = "test-support"))]
             dial: None,
+        })
+    }
+
+    /// Creates the configuration from a user's client properties. A JAAS file may also be named in `KAFKA_OPTS`.
+    #[doc(hidden)]
+    pub fn from_properties(properties: &[Setting]) -> Result<Self, ConfigError> {
+        let file = std::env::var("KAFKA_OPTS").ok().and_then(|options| jaas_file(&options));
+        let settings = properties.iter().map(|setting| (setting.key.as_str(), &setting.value));
+        Self::from_settings(file.iter().map(|file| (JAAS_FILE, file)).chain(settings)).map_err(|mut error| {
+            error.place = properties.iter().rfind(|setting| setting.key == error.key).map(|it| it.place.clone());
+            error
         })
     }
 

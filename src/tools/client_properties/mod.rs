@@ -6,38 +6,20 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) use self::support::ClientKind;
-use streamkeeper_base::config::{
-    JAAS_FILE, PROPERTIES_BYTES_MAX, SecurityProtocol, Setting, jaas_file, parse_properties, properties_text,
-    read_bounded,
-};
+use streamkeeper_base::config::{SecurityProtocol, Setting, read_properties, with_java_names};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::Security;
 
 use self::support::Support;
 use super::ToolError;
 
-/// librdkafka's names for properties that the Java client also has.
-const ALIASES: [(&str, &str); 4] = [
-    ("metadata.broker.list", "bootstrap.servers"),
-    ("sasl.mechanisms", "sasl.mechanism"),
-    ("ssl.ca.location", "ssl.truststore.location"),
-    ("compression.codec", "compression.type"),
-];
-
 /// The properties from files, followed by those from the command line. The last value of a key wins.
 #[derive(Debug)]
 pub(super) struct ClientProperties(Vec<Setting>);
 
 impl ClientProperties {
-    pub(super) fn new(mut settings: Vec<Setting>) -> Self {
-        for (alias, key) in ALIASES {
-            if !settings.iter().any(|setting| setting.key == key) {
-                for setting in settings.iter_mut().filter(|setting| setting.key == alias) {
-                    key.clone_into(&mut setting.key);
-                }
-            }
-        }
-        Self(settings)
+    pub(super) fn new(settings: Vec<Setting>) -> Self {
+        Self(with_java_names(settings))
     }
 
     fn find(&self, key: &str) -> Option<&Setting> {
@@ -78,15 +60,8 @@ impl ClientProperties {
         self.parse(key, "true or false", |value| value.to_lowercase().parse().ok())
     }
 
-    /// Builds the TLS and SASL settings. A JAAS file may also be named in `KAFKA_OPTS`.
     pub(super) fn security(&self) -> Result<Security, ToolError> {
-        let file = std::env::var("KAFKA_OPTS").ok().and_then(|options| jaas_file(&options));
-        let settings = self.0.iter().map(|setting| (setting.key.as_str(), &setting.value));
-        let jaas_setting = file.iter().map(|file| (JAAS_FILE, file));
-        Security::from_settings(jaas_setting.chain(settings)).map_err(|mut error| {
-            error.place = self.find(&error.key).map(|setting| setting.place.clone());
-            ToolError::failed(error.to_string())
-        })
+        Security::from_properties(&self.0).map_err(|error| ToolError::failed(error.to_string()))
     }
 
     /// Returns a warning for each property that affects Kafka's client but has no effect here. Warnings never
@@ -126,9 +101,7 @@ impl ClientProperties {
 
 /// Reads a properties file.
 pub(super) fn from_file(path: &str) -> Result<Vec<Setting>, ToolError> {
-    let bytes = read_bounded(path, PROPERTIES_BYTES_MAX)
-        .map_err(|error| ToolError::failed(format!("cannot read {path}: {error}")))?;
-    parse_properties(path, &properties_text(&bytes)).map_err(|error| ToolError::failed(error.to_string()))
+    read_properties(path).map_err(|error| ToolError::failed(error.to_string()))
 }
 
 /// Parses the `name=value` arguments of an option.
@@ -145,6 +118,8 @@ pub(super) fn from_arguments(option: &str, arguments: &[String]) -> Result<Vec<S
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::config::parse_properties;
+
     use super::*;
 
     fn check(text: &str, kind: ClientKind) -> Result<Vec<String>, String> {

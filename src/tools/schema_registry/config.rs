@@ -10,7 +10,8 @@ use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST, HeaderName, HeaderValue};
 use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
-use streamkeeper_base::config::{ConfigError, PROPERTIES_BYTES_MAX, parse_properties, properties_text, read_bounded};
+use streamkeeper_base::config::{ConfigError, read_properties};
+use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::url::HttpUrl;
 use streamkeeper_security::{Settings, tls};
 
@@ -71,13 +72,8 @@ impl fmt::Display for BaseUrl {
 impl RegistryConfig {
     /// The config of a bulk command, from an optional file of client properties.
     pub fn read(url: &str, file: Option<&str>) -> Result<Self, Box<dyn std::error::Error>> {
-        let mut properties = BTreeMap::new();
-        if let Some(path) = file {
-            let bytes =
-                read_bounded(path, PROPERTIES_BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))?;
-            let settings = parse_properties(path, &properties_text(&bytes))?;
-            properties.extend(settings.into_iter().map(|setting| (setting.key, setting.value)));
-        }
+        let settings = file.map(read_properties).transpose()?.into_iter().flatten();
+        let properties = settings.map(|setting| (setting.key, setting.value)).collect_map();
         Ok(Self::new(url, properties, Duration::from_mins(1))?)
     }
 

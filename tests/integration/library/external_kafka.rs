@@ -43,7 +43,7 @@ fn the_variables_select_a_secured_cluster_and_such_a_test_is_skipped() {
     let run = |password: &str| {
         let file = dir.path().join("client.properties");
         let login = format!(r#"sasl.jaas.config=ScramLoginModule required username="ann" password="{password}";"#);
-        let properties = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n{login}");
+        let properties = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanisms=SCRAM-SHA-256\n{login}");
         std::fs::write(&file, properties).expect("a writable directory");
         let mut test = Command::new(std::env::current_exe().expect("the test's path"));
         test.args(["--exact", "library::external_kafka::a_test_that_needs_the_server"]);
