@@ -6,16 +6,9 @@ use streamkeeper_base::memory::{StateKind, StateShare};
 use super::engine::Engine;
 use crate::metrics::Metrics;
 
-/// The percentage of a share above which each warning is logged. A single owner is stopped just below three quarters, and
-/// new owners at six sevenths.
-const WARNINGS: [(usize, &str); 2] = [
-    (66, "Requests that add to them may be refused."),
-    (85, "New ones are now refused, and their clients wait or fail."),
-];
-
 #[derive(Default)]
 pub(super) struct StateMonitor {
-    /// For each kind of state: its share as last published, and how many of the [`WARNINGS`] have been logged.
+    /// For each kind of state: its share as last published, and how many of its warnings have been logged.
     shares: [(Option<StateShare>, usize); StateKind::ALL.len()],
     has_warned_of_groups: bool,
     state_bytes_setting: Option<i64>,
@@ -51,9 +44,12 @@ impl StateMonitor {
             if used_bytes < limit_bytes / 2 {
                 *warning_count = 0;
             }
-            while let Some((percent, consequence)) = WARNINGS.get(*warning_count)
-                && used_bytes > limit_bytes / 100 * percent
-            {
+            // A single owner is stopped just below three quarters.
+            let warnings = [
+                (used_bytes > limit_bytes / 3 * 2, "Requests that add to them may be refused."),
+                (share.is_full(), "New ones are now refused, and their clients wait or fail."),
+            ];
+            while let Some((true, consequence)) = warnings.get(*warning_count) {
                 *warning_count += 1;
                 tracing::warn!(used_bytes, limit_bytes, "{} {consequence}", kind.shortage());
             }

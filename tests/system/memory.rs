@@ -209,6 +209,13 @@ async fn state_stays_within_the_memory_limit_if_its_setting_is_above_it() {
     }
     let log = std::fs::read_to_string(log).expect("the log is readable");
     assert!(log.contains("memory.state.bytes counts as ") && log.contains("New ones are now refused"), "{log}");
+    let (_, explanation) = http::json(server.http(), "GET", "/groups/group-0/explain", "");
+    assert!(explanation["warnings"].to_string().contains("short of memory for groups"), "{explanation}");
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| assert_eq!(http::get(server.http(), "/metrics").expect("a response").0, 200));
+        }
+    });
     server.kill();
     let server = start_limited(&launcher);
     assert_eq!(try_commit_offsets(&mut connect(server.bootstrap()).await, "group-0", "wide", &[2]).await, 0);

@@ -98,7 +98,7 @@ impl Share {
     /// The most that `memory.state.bytes` can be raised to. The other shares are rarely all full, but state that outgrows the
     /// memory would abort every later startup too.
     pub fn state_bytes_max(limit: usize) -> usize {
-        Self::state_bytes(limit).max(limit.saturating_sub(32 * MIB) / 3 * 2)
+        Self::state_bytes(limit).max(limit.saturating_sub(64 * MIB) / 3 * 2)
     }
 
     /// The table in Markdown.

@@ -81,7 +81,7 @@ impl StateKind {
     const fn remedy(self) -> &'static str {
         match self {
             Self::Groups => "Delete unused groups",
-            Self::Partitions => "Delete unused topics or old records, lower producer.id.expiration.ms",
+            Self::Partitions => "Delete unused topics, lower producer.id.expiration.ms and wait for its next check",
             Self::Topics => "Delete unused topics and group configs",
             Self::Transactions => "Reuse transactional ids, lower transactional.id.expiration.ms",
             Self::Access => "Delete unused entries",
@@ -123,6 +123,11 @@ impl StateShare {
     /// Whether a new owner may be added. New owners stop at six sevenths, which leaves the existing ones room to grow.
     pub fn may_add_owner(self, bytes: usize) -> bool {
         self.may_grow(self.used_bytes / 2, bytes)
+    }
+
+    /// Whether new owners are refused, if one takes a hundredth of the share.
+    pub fn is_full(self) -> bool {
+        !self.may_add_owner(self.limit_bytes / 100)
     }
 
     /// Whether any owner may grow by `added_bytes`. The caller then need not find the owner's size.

@@ -4,6 +4,7 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use streamkeeper_runtime::Status;
 use streamkeeper_runtime::metrics::StateNames;
+use tokio::sync::Mutex;
 
 use super::GATEWAY_ON_STANDBY;
 use super::call::Call;
@@ -12,6 +13,9 @@ use super::parameters::{GROUP, Parameter, ParameterValue};
 use super::responses::{HttpError, HttpResponse, HttpResult, ok, text, with_content_type};
 use crate::server::limits::{configured_max, limit_reached};
 use crate::server::{Running, ServerState};
+
+/// Held while the metrics are rendered, because the memory limit has room for only one large operation.
+static SCRAPE: Mutex<()> = Mutex::const_new(());
 
 pub(super) const STATES: Parameter<Option<RequestedStateNames>> = Parameter::new("states")
     .description("`kafka` uses the group state names of Kafka's exporter, and `both` adds them to the default names.");
@@ -87,7 +91,7 @@ fn status_response(state: &ServerState) -> HttpResponse {
     }
 }
 
-pub(super) fn metrics(call: &Call<'_>) -> HttpResult {
+pub(super) async fn metrics(call: &Call<'_>) -> HttpResult {
     let names = match call.get(&STATES)? {
         None => StateNames::SnakeCase,
         Some(RequestedStateNames(Some(names))) => names,
@@ -96,6 +100,7 @@ pub(super) fn metrics(call: &Call<'_>) -> HttpResult {
         }
     };
 
+    let _turn = SCRAPE.lock().await;
     let state = call.state();
     let rendered = match &state {
         ServerState::Running(running) => {
@@ -111,7 +116,10 @@ pub(super) fn metrics(call: &Call<'_>) -> HttpResult {
         ServerState::Loading | ServerState::ReloadFailed(_) => return Ok(status_response(&state)),
     };
     Ok(match rendered {
-        Ok(body) => with_content_type("text/plain; version=0.0.4; charset=utf-8", body.into()),
+        Ok(mut body) => {
+            body.shrink_to_fit();
+            with_content_type("text/plain; version=0.0.4; charset=utf-8", body.into())
+        }
         Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("{error}\n")),
     })
 }
