@@ -13,7 +13,7 @@ use streamkeeper_broker::faults::chaos::ChaosKind;
 use streamkeeper_broker::faults::chaos::exploration::WHOLE_COMMAND;
 use streamkeeper_broker::faults::chaos::plan::{DURATION_MAX, PlannedFault};
 use streamkeeper_testing::explorer::{
-    self, Acceptance, ChaosError, NO_VERDICT, Options, Report, ReportDirectory, Scope, Shard, notice,
+    self, Acceptance, ChaosError, NO_VERDICT, Options, Replay, Report, ReportDirectory, Scope, Shard, notice,
 };
 
 use super::values::parse_duration;
@@ -70,6 +70,9 @@ pub(super) struct ChaosArguments {
     /// The test that gets the fault of --replay [default: the requests outside the tests].
     #[arg(long, value_name = "NAME", requires = "replay")]
     test: Option<String>,
+    /// The test beside which a fault outside the tests must come.
+    #[arg(long, value_name = "NAME", requires = "replay", conflicts_with = "test")]
+    near: Option<String>,
     /// Internal: supervise one start of the command.
     #[arg(long, value_name = "DIR", hide = true)]
     supervise: Option<PathBuf>,
@@ -129,8 +132,12 @@ pub(super) fn run(arguments: &ChaosArguments) -> Result<ExitCode, ChaosError> {
 async fn explore_and_report(arguments: &ChaosArguments) -> Result<ExitCode, ChaosError> {
     let mut signals = StopSignals::new()?;
     if let Some(fault) = arguments.replay {
+        if arguments.report_dir.is_some() {
+            notice("A replay writes no report, so --report-dir keeps that of the search.\n");
+        }
         let test = arguments.test.as_deref().unwrap_or(WHOLE_COMMAND);
-        let replayed = explorer::replay(&arguments.command, arguments.options(), test, fault, &mut signals).await?;
+        let replay = Replay { fault, test, near: arguments.near.as_deref() };
+        let replayed = explorer::replay(&arguments.command, arguments.options(), replay, &mut signals).await?;
         print(replayed.text)?;
         return Ok(replayed.exit_code.into());
     }

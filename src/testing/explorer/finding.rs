@@ -10,7 +10,7 @@ use streamkeeper_broker::faults::chaos::plan::PlannedFault;
 use streamkeeper_broker::faults::chaos::table::ChaosFault;
 
 use super::excerpt::{excerpt, first_lines, go_check};
-use super::run::{Exit, Injected, SuiteRun, TestLog};
+use super::run::{Exit, Injected, Place, SuiteRun, TestLog};
 
 /// The symptom of a test that did not end.
 pub(super) const HANG: &str = "hang";
@@ -96,9 +96,15 @@ impl Failure {
         let message = failed_log.error.message.as_deref();
         let quote = message.map_or_else(|| excerpt(&run.output, failed_test), first_lines);
         let check = failed_log.error.check.clone().or_else(|| go_check(&quote).filter(|_| has_ended));
+        // Each broker gets the fault, but only that of the failed test matters.
+        let mut injected = log.injected.clone();
+        let has_failed_test = |place: &Place| place.tests.iter().any(|name| name == failed_test);
+        if let Some(injected) = injected.as_mut().filter(|injected| injected.places.iter().any(has_failed_test)) {
+            injected.places.retain(has_failed_test);
+        }
         Self {
             test: test.to_owned(),
-            injected: log.injected.clone(),
+            injected,
             cause: Cause { failed_test: failed_test.to_owned(), check, symptoms },
             is_reported: is_reported(log, recorded, message.unwrap_or(&quote.join("\n"))),
             observed: log.observed.clone(),
@@ -279,6 +285,19 @@ mod tests {
         assert!(is_reported(inside, "input", "timed out"));
         assert!(!is_reported(inside, "output", "expected 3 records\nProduce#1:final_error (UNKNOWN_SERVER_ERROR)"));
         assert!(!is_reported(application, "input", "UnknownServerException"));
+    }
+
+    #[test]
+    fn a_fault_outside_the_tests_is_placed_on_the_broker_of_the_failed_test() {
+        let mut run = SuiteRun::default();
+        for test in ["bills", "orders", "prices"] {
+            let fault = "Produce#1:lost_response".parse().unwrap();
+            let injected =
+                LogEntry { test: String::new(), event: TestEvent::Injected { fault, description: String::new() } };
+            run.add_broker(vec![injected, LogEntry { test: test.to_owned(), event: TestEvent::Began(None) }]);
+        }
+        let places = Failure::of(&run, &run, "", "orders").injected.unwrap().places;
+        assert_eq!(Vec::from_iter(places.iter().map(Place::to_string)), ["in the setup before orders"]);
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub use acceptance::Acceptance;
 pub use error::ChaosError;
 pub(crate) use explore::Explorer;
 pub use explore::Options;
-pub use replay::{Replayed, replay};
+pub use replay::{Replay, Replayed, replay};
 pub use report::{NO_VERDICT, Report, ReportDirectory};
 pub use scope::{Scope, Shard};
 use streamkeeper_base::signals::StopSignals;

@@ -1,6 +1,7 @@
 //! One run of the test suite: how it is requested, and what its brokers have logged.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -105,10 +106,40 @@ pub(super) struct TestLog {
 pub(super) struct Injected {
     pub(super) fault: PlannedFault,
     pub(super) description: String,
-    /// For a fault outside the tests, the last test before it on its broker.
-    pub(super) previous_test: Option<String>,
-    /// For a fault outside the tests, the first test after it on its broker.
-    pub(super) next_test: Option<String>,
+    /// For a fault outside the tests, where it came on each broker that has tests.
+    pub(super) places: BTreeSet<Place>,
+}
+
+/// A moment outside the tests of one broker.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place {
+    /// The broker's tests, in their order.
+    pub(super) tests: Rc<[String]>,
+    /// How many of them have begun.
+    begun_count: usize,
+}
+
+impl Place {
+    fn neighbors(&self) -> (Option<&String>, Option<&String>) {
+        let (earlier, later) = self.tests.split_at(self.begun_count);
+        (earlier.last(), later.first())
+    }
+
+    /// The next test, or else the previous one.
+    pub(super) fn near(&self) -> &str {
+        let (previous, next) = self.neighbors();
+        next.or(previous).map_or("", String::as_str)
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.neighbors() {
+            (Some(previous), Some(next)) => write!(out, "in the setup or teardown between {previous} and {next}"),
+            (Some(previous), None) => write!(out, "in the teardown or setup after {previous}"),
+            (None, _) => write!(out, "in the setup before {}", self.near()),
+        }
+    }
 }
 
 impl TestLog {
@@ -117,9 +148,9 @@ impl TestLog {
         self.applicable.iter().chain(&self.setup)
     }
 
-    /// Adds an event that concerns only this test. `neighbors` are the tests before and after one outside the tests.
-    fn add(&mut self, event: TestEvent, neighbors: [Option<&String>; 2]) {
-        let is_setup = neighbors.iter().any(Option::is_some);
+    /// Adds an event that concerns only this test. An event outside the tests has a `place`, if its broker has tests.
+    fn add(&mut self, event: TestEvent, place: Option<Place>) {
+        let is_setup = place.is_some();
         let recorded = if is_setup { &mut self.setup } else { &mut self.applicable };
         match event {
             TestEvent::Began(language) => self.language = language.or(self.language),
@@ -143,8 +174,8 @@ impl TestLog {
             }
             // Each broker of a test follows the same plan.
             TestEvent::Injected { fault, description } => {
-                let [previous_test, next_test] = neighbors.map(Option::<&String>::cloned);
-                self.injected.get_or_insert(Injected { fault, description, previous_test, next_test });
+                let injected = Injected { fault, description, places: BTreeSet::new() };
+                self.injected.get_or_insert(injected).places.extend(place);
             }
             TestEvent::Observed(observed) => {
                 self.observed.push_str(&observed.text);
@@ -171,11 +202,10 @@ impl SuiteRun {
         self.broker_count += 1;
         self.link_followers(&entries);
         let beginnings = entries.iter().filter(|entry| begins_test(entry));
-        let names: Vec<String> = beginnings.map(|entry| entry.test.clone()).collect();
-        let (mut previous, mut later) = (None, names.iter().peekable());
+        let mut place = Place { tests: beginnings.map(|entry| entry.test.clone()).collect(), begun_count: 0 };
         for LogEntry { test, event } in entries {
             match &event {
-                TestEvent::Began(_) if test != WHOLE_COMMAND => previous = later.next(),
+                TestEvent::Began(_) if test != WHOLE_COMMAND => place.begun_count += 1,
                 TestEvent::Spared(pattern) => drop(self.spared.insert(pattern.clone())),
                 TestEvent::Exempt { client_id, faults } => {
                     let names = faults.iter().map(|planned| format!("{}:{}", planned.api.name(), planned.fault.name()));
@@ -183,8 +213,8 @@ impl SuiteRun {
                 }
                 _ => {}
             }
-            let neighbors = if test == WHOLE_COMMAND { [previous, later.peek().copied()] } else { [None, None] };
-            self.tests.entry(test).or_default().add(event, neighbors);
+            let place = (test == WHOLE_COMMAND && !place.tests.is_empty()).then(|| place.clone());
+            self.tests.entry(test).or_default().add(event, place);
         }
     }
 

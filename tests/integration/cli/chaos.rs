@@ -192,16 +192,16 @@ fn a_fault_outside_the_tests_is_blamed_on_no_test_and_is_replayed() {
     let bill = r#"run_test bills 'echo bill | "$0" produce bills -b "$bootstrap"'"#;
     let send = format!("{SEND} 2>/dev/null");
     let check = format!("run_test orders '{CHECK}'");
-    for (steps, place) in [
-        ([&send, bill, &check], "in the setup before bills."),
-        ([bill, &send, &check], "in the setup or teardown between bills and orders."),
-        ([bill, &send, CHECK], "in the teardown or setup after bills."),
+    for (steps, place, near) in [
+        ([&send, bill, &check], "in the setup before bills.", "bills"),
+        ([bill, &send, &check], "in the setup or teardown between bills and orders.", "orders"),
+        ([bill, &send, CHECK], "in the teardown or setup after bills.", "bills"),
     ] {
         let script = [&[START, r#""$0" topics create bills -b "$bootstrap""#, RUN_TEST], &steps[..]].concat();
-        let parts = ["BROKEN the rest of the command", "PASSED bills", place, "--replay 'Produce#1:final_error'\n"];
+        let options = format!("--replay 'Produce#1:final_error' --near={near}\n");
+        let parts = ["BROKEN the rest of the command", "PASSED bills", place, &options];
         explore("--kinds final_error", &script, &[]).assert(1, &parts);
-        explore("--replay Produce#1:final_error", &script, &[])
-            .assert(1, &["The command failed with", "Never retried"]);
+        explore(&options.replace('\'', ""), &script, &[]).assert(1, &["The command failed with", "Never retried"]);
     }
 }
 
@@ -214,7 +214,15 @@ fn the_requests_outside_the_tests_are_counted_together() {
     replay("Produce#1:lost_response --test bills").assert(0, &["The command passed with Produce#1:lost_response"]);
     replay("Produce#3:final_error").assert(3, &["Produce#3:final_error was not injected"]);
     replay("Produce#2:final_error --test bills").assert(3, &["was not injected"]);
+    replay("Produce#1:lost_response --near orders").assert(3, &["did not come near orders"]);
     replay("Produce#1:explode").assert(2, &["the fault must be one of"]);
+}
+
+#[test]
+fn a_replay_has_no_verdict_if_a_check_is_skipped_or_fails_without_faults() {
+    let replay = |steps: &[&str]| explore("--replay Produce#1:final_error", &[&[START, RUN_TEST], steps].concat(), &[]);
+    replay(&[&format!("if {SEND}; then run_test orders '{CHECK}'; fi")]).assert(3, &["The command skipped a check"]);
+    replay(&[SEND, "run_test orders false"]).assert(3, &["The command fails without faults"]);
 }
 
 #[test]

@@ -31,6 +31,8 @@ const IGNORED_SEND: &str = "If the application has reported the failed send to i
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];
 const HIDDEN_BY_CLUSTER: &str = "A client reported that all brokers are down. If that is why the test failed, a second broker would have hidden it.";
+const SHARED_CLIENT: &str =
+    "The fault came during this test. The client may belong to an application or a fixture that the tests share.";
 const REVOKED: &str = "If one of the test's own timeouts expired, allow three more heartbeat intervals.";
 
 impl Report<'_> {
@@ -134,7 +136,10 @@ impl Report<'_> {
             format!("With this fault, {} {verb}:", self.title(&failure.cause.failed_test))
         });
         lines.push(format!("  {}: {}", injected.fault, injected.description));
-        lines.extend(place_outside_tests(injected));
+        lines.extend(injected.places.iter().map(|place| format!("The fault came {place}.")));
+        if failure.test != WHOLE_COMMAND && failure.cause.failed_test != failure.test {
+            lines.push(SHARED_CLIENT.to_owned());
+        }
         if !failure.observed.trim().is_empty() {
             lines.push("The broker saw:".to_owned());
             lines.extend(failure.observed.lines().map(|line| format!("  {line}")));
@@ -152,7 +157,7 @@ impl Report<'_> {
             lines.push("The fault may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
             return lines;
         }
-        lines.extend(self.reproduction(&failure.test, injected.fault));
+        lines.extend(self.reproduction(&failure.test, injected));
         if failed_replays < replays {
             lines.push(
                 "The failure also depends on timing or on other tests, so check a fix with several runs.".to_owned(),
@@ -166,10 +171,13 @@ impl Report<'_> {
         lines
     }
 
-    fn reproduction(&self, test: &str, fault: PlannedFault) -> Vec<String> {
+    fn reproduction(&self, test: &str, injected: &Injected) -> Vec<String> {
+        let fault = injected.fault;
         let mut options = format!("  --replay {}", shell_quoted(&fault.to_string()));
         if test != WHOLE_COMMAND {
             options = format!("{options} --test={}", shell_quoted(test));
+        } else if let Some(place) = injected.places.first() {
+            options = format!("{options} --near={}", shell_quoted(place.near()));
         }
         let mut lines = vec!["To reproduce it, add this to the options of `streamkeeper chaos`:".to_owned(), options];
         let Some(language) = self.explorer.recording.tests.get(test).and_then(|log| log.language) else { return lines };
@@ -197,17 +205,6 @@ impl Report<'_> {
         lines.extend(self.log_of(failure).map(|path| format!("The run's log: {path}")));
         lines
     }
-}
-
-fn place_outside_tests(injected: &Injected) -> Option<String> {
-    Some(match (&injected.previous_test, &injected.next_test) {
-        (None, None) => return None,
-        (None, Some(next)) => format!("The fault came in the setup before {next}."),
-        (Some(previous), None) => format!("The fault came in the teardown or setup after {previous}."),
-        (Some(previous), Some(next)) => {
-            format!("The fault came in the setup or teardown between {previous} and {next}.")
-        }
-    })
 }
 
 /// What to know before judging a failure after this fault.
