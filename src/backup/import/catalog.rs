@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::config::{Config, TopicConfig};
 use streamkeeper_base::types::access::ResourceType;
 use streamkeeper_base::types::printable::{pluralize, printable};
+use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{ClusterId, CollectMap, ErrorCode, TopicId};
 use streamkeeper_client::admin::{
     AclEntry, AclOperation, Admin, AdminError, CommittedOffset, ConfigResourceType, GroupListing, GroupState,
@@ -27,6 +28,8 @@ pub(super) struct Catalog {
     pub(super) topics: BTreeMap<String, Topic>,
     pub(super) logs: BTreeMap<TopicPartition, Log>,
     pub(super) groups: BTreeMap<String, Group>,
+    /// The transactional ids whose open transactions commit offsets. Kafka does not say of which groups.
+    pending_commits: BTreeSet<String>,
     pub(super) group_configs: BTreeMap<String, Configs>,
     pub(super) acls: BTreeSet<(ResourcePattern, AclEntry)>,
 }
@@ -74,6 +77,9 @@ impl Catalog {
             check_topic_access(admin, &acls).await?;
         }
         let described = describe_topics(admin, selected).await?;
+        // Before the groups, so that a commit is seen as pending or as done.
+        let mut open = admin.list_transactions(true).await?;
+        open.retain(|transaction| transaction.partitions.iter().any(|partition| partition.topic == OFFSETS_TOPIC));
         // Before the logs, so that the copy has every record that a group has committed.
         let groups = read_groups(admin, &described, selected.is_empty()).await?;
         Ok(Self {
@@ -81,6 +87,7 @@ impl Catalog {
             logs: read_logs(admin, &described).await?,
             topics: read_topics(admin, &described).await?,
             group_configs: read_group_configs(admin, &groups, selected.is_empty()).await?,
+            pending_commits: open.into_iter().map(|transaction| transaction.transactional_id).collect(),
             groups,
             acls,
         })
@@ -101,6 +108,7 @@ impl Catalog {
         report(changed_keys(&self.topics, &later.topics), "topic", "created, changed or deleted");
         report(topics_where(&|old, new| old.high_watermark != new.high_watermark), "topic", "new records");
         report(topics_where(&|old, _| old.end < old.high_watermark), "topic", "an open transaction");
+        report(later.pending_commits.iter().collect(), "transactional id", "an open transaction with offsets");
         let active = later.groups.iter().filter(|(_, group)| group.has_members);
         report(active.map(|(id, _)| id).collect(), "group", "members");
         report(changed_keys(&self.groups, &later.groups), "group", "new offsets or members");

@@ -135,12 +135,16 @@ async fn source_in_use_exits_with_3_and_the_next_run_copies_only_what_is_new() {
 
     member.leave().await;
     assert_eq!(producer.end(true).await, 0);
+    assert_eq!(producer.commit_offset("billing", "orders", 1).await, 0);
+    let (code, report) = it.import(&[]);
+    assert!(code == 3 && report.contains("an open transaction with offsets: transactional id job"), "{report}");
+    assert_eq!(producer.end(true).await, 0);
     tool(&it.source, "topics delete again gone");
     tool(&it.source, "topics create again");
     produce(&mut it.client, "again", 0, 1).await;
     delete_prefix(&mut it.client, "orders", 0, 1).await;
     let (code, report) = it.import(&[]);
-    assert!(code == 0 && report.contains("compared 3 new records"), "{report}");
+    assert!(code == 0 && report.contains("compared 1 new record"), "{report}");
 
     let target = it.start_target();
     assert_eq!(offsets(&target, 0), [1, 2, 3, 4]);
