@@ -167,7 +167,9 @@ func (s *Server) endTest(t testing.TB) {
 	if users.reported.skips > 0 {
 		result["skipped_subtests"] = users.reported.skips
 	}
-	if _, err := s.send(http.MethodPost, route, result, &struct{}{}); err != nil {
+	if status, err := s.send(http.MethodPost, route, result, &struct{}{}); status == http.StatusConflict {
+		t.Error(err)
+	} else if err != nil {
 		t.Log(err)
 	}
 	users.reported = nil

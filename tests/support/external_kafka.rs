@@ -53,6 +53,24 @@ async fn commit(admin: &mut Admin, group: &str, topic: &str) -> TestResult {
     Ok(())
 }
 
+fn init_request(id: &str) -> InitProducerIdRequest {
+    message!(InitProducerIdRequest { transactional_id: Some(id.into()), transaction_timeout_ms: 60_000 })
+}
+
+/// Kafka starts its transaction coordinator on first use.
+async fn await_transaction_coordinator(bootstrap: &str, id: &str) -> TestResult {
+    let find = message!(FindCoordinatorRequest { key: id.into(), key_type: 1 });
+    let mut client = connect(bootstrap).await;
+    let starting = async {
+        while call!(client, FindCoordinator 3, find.clone()).error_code != 0
+            || call!(client, InitProducerId 4, init_request(id)).error_code != 0
+        {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    Ok(tokio::time::timeout(TIMEOUT, starting).await?)
+}
+
 #[track_caller]
 fn assert_fails<T, E: ToString>(result: Result<T, E>, expected: &str) {
     let message = result.err().expect("an error").to_string();
@@ -69,19 +87,8 @@ pub async fn methods_work(cluster: &str) -> TestResult {
     kafka.produce("orders", [order.clone(), Record::tombstone("bob").partition(0)]).await?;
     assert_fails(kafka.produce("orders", [Record::new("").partition(2)]).await, "has no partition 2");
     assert_fails(kafka.create_topic("orders").await, "already exists");
-    // Kafka starts its transaction coordinator on first use.
-    let init =
-        message!(InitProducerIdRequest { transactional_id: Some("shop".into()), transaction_timeout_ms: 60_000 });
-    let find = message!(FindCoordinatorRequest { key: "shop".into(), key_type: 1 });
+    await_transaction_coordinator(kafka.bootstrap(), "shop").await?;
     let mut client = connect(kafka.bootstrap()).await;
-    let starting = async {
-        while call!(client, FindCoordinator 3, find.clone()).error_code != 0
-            || call!(client, InitProducerId 4, init.clone()).error_code != 0
-        {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, starting).await?;
     let mut producer = TxnProducer::new(kafka.bootstrap(), "shop").await;
     assert_eq!(producer.write("orders", 1, 1).await, 0);
     assert_eq!(producer.end(false).await, 0);
@@ -175,6 +182,16 @@ pub async fn other_jobs_are_safe(cluster: &str) -> TestResult {
     let (code, _) = produce(&mut connect(kafka.bootstrap()).await, "earlier", 0, 1).await;
     assert_eq!(code, ErrorCode::TopicAuthorizationFailed.code());
     assert_fails(kafka.wait_for_records("automatic", 0, TIMEOUT).await, "topic earlier exists");
+
+    let (_, test) = http::post(&address, "/test/v1/tests", &json!({"name": "pays"}));
+    let end = format!("/test/v1/tests/{}/end", test.get("id").expect("the test's id"));
+    assert_eq!(http::post(&address, &end, &json!({"outcome": "passed"})).0, 409);
+
+    await_transaction_coordinator(cluster, "payer").await?;
+    let mut payer = TxnProducer::new(cluster, "payer").await;
+    assert_eq!(payer.write("earlier", 0, 1).await, 0);
+    let code = call!(connect(kafka.bootstrap()).await, InitProducerId 4, init_request("payer")).error_code;
+    assert_eq!((code, payer.end(true).await), (ErrorCode::TransactionalIdAuthorizationFailed.code(), 0));
 
     assert_eq!(http::post(&address, "/test/v1/reset", &json!({})).0, 200);
     let others = ["earlier", "meanwhile", "replaced", "readers", "taken-over"];

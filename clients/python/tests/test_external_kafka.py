@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+from pathlib import Path
+
 import pytest
 from confluent_kafka import Producer
 
@@ -42,3 +46,21 @@ def test_conflicts_are_errors(cluster: Streamkeeper) -> None:
         Streamkeeper("orders").start()
     with pytest.raises(StreamkeeperError, match="while STREAMKEEPER_KAFKA is set"):
         Streamkeeper(url=cluster.http).start()
+
+
+PAYING_SUITE = """
+from confluent_kafka import Producer
+
+def test_pays(streamkeeper):
+    Producer({"bootstrap.servers": streamkeeper.bootstrap}).list_topics("payments")
+
+def test_next(streamkeeper): pass
+"""
+
+
+def test_a_test_fails_if_only_its_client_names_a_topic_of_others(cluster: Streamkeeper, tmp_path: Path) -> None:
+    cluster.create_topic("payments")
+    (tmp_path / "test_it.py").write_text(PAYING_SUITE)
+    run = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True)
+    for part in ["ERROR at teardown of test_pays", "topic payments exists in the Kafka", "2 passed, 1 error"]:
+        assert part in run.stdout, run.stdout

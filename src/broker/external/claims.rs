@@ -1,16 +1,11 @@
 //! Decides which topics and groups are the run's own.
 
-use std::time::Duration;
-
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{ErrorCode, TopicId};
 use streamkeeper_client::admin::{DescribeGroupsOptions, GroupDetails, TopicDescription, all};
 use streamkeeper_client::{Admin, AdminError};
-use tokio::time::Instant;
 
-use super::{ExternalError, ExternalKafka, TIMEOUT};
-
-const METADATA_PAUSE: Duration = Duration::from_millis(10);
+use super::{ExternalError, ExternalKafka};
 
 impl ExternalKafka {
     pub(super) fn owns_topic(&self, name: &str) -> bool {
@@ -58,16 +53,21 @@ impl ExternalKafka {
             created => created?,
         };
         self.state.lock().topics.insert(topic.name.clone(), id);
-
-        // The brokers learn of a topic after the controller has created it.
-        let deadline = Instant::now() + TIMEOUT;
-        while self.topic_in_turn(admin, &topic.name).await?.is_none() {
-            if Instant::now() >= deadline {
-                return Err(ExternalError::Failed(format!("the brokers do not list the new topic {}", topic.name)));
-            }
-            tokio::time::sleep(METADATA_PAUSE).await;
-        }
+        admin.await_topic(&topic.name, id).await?;
         Ok(true)
+    }
+
+    /// Fails if a new producer with this id would abort a transaction of someone else. Kafka keeps an id for days after
+    /// a run, so the id alone does not tell whose it is.
+    pub(super) async fn claim_transactional_id(&self, id: &str) -> Result<(), ExternalError> {
+        if !self.state.lock().transactional_ids.contains(id) {
+            let open = self.turn.lock().await.list_transactions(true).await?;
+            if open.iter().any(|transaction| transaction.transactional_id == id && transaction.is_ongoing()) {
+                return Err(ExternalError::OpenTransaction(id.to_owned()));
+            }
+            self.state.lock().transactional_ids.insert(id.to_owned());
+        }
+        Ok(())
     }
 
     /// Describes one of the run's groups. Returns `None` if it does not exist, and fails if it is someone else's.

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use streamkeeper_base::config::{NewTopic, PROPERTIES_BYTES_MAX, parse_properties, properties_text, read_bounded};
+use streamkeeper_base::config::{ConfigError, NewTopic, read_properties, with_java_names};
 use streamkeeper_base::types::TopicId;
 use streamkeeper_client::admin::TopicPartition;
 use streamkeeper_client::{Admin, AdminError, AdminOptions, Security};
@@ -51,6 +51,11 @@ pub(crate) enum ExternalError {
          run tests that share the name one at a time, or delete the {kind} if it is a leftover"
     )]
     Foreign { kind: &'static str, name: String },
+    #[error(
+        "transactional id {0} has an open transaction in the Kafka of STREAMKEEPER_KAFKA, and this run did not begin it; \
+         use another id, or wait for the transaction to end"
+    )]
+    OpenTransaction(String),
     #[error(transparent)]
     Admin(#[from] AdminError),
     #[error("{0}")]
@@ -81,6 +86,8 @@ struct State {
     deleted_topics: BTreeMap<String, TopicId>,
     /// The run's groups, with the ids of the members that its clients have had.
     groups: BTreeMap<String, BTreeSet<String>>,
+    /// The transactional ids that the run has used.
+    transactional_ids: BTreeSet<String>,
     /// The client ids and partitions that each open connection has fetched.
     fetches: BTreeMap<u64, BTreeSet<(String, TopicPartition)>>,
     /// Why the proxy first rejected a request of the current test.
@@ -205,14 +212,11 @@ impl ExternalKafka {
 }
 
 /// Reads the TLS and SASL settings from the client properties that [`CONFIG_VARIABLE`] names.
-fn security() -> Result<Security, String> {
+fn security() -> Result<Security, ConfigError> {
     let Some(path) = std::env::var(CONFIG_VARIABLE).ok().filter(|path| !path.is_empty()) else {
         return Ok(Security::default());
     };
-    let bytes = read_bounded(&path, PROPERTIES_BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))?;
-    let settings = parse_properties(&path, &properties_text(&bytes)).map_err(|error| error.to_string())?;
-    let pairs = settings.into_iter().map(|setting| (setting.key, setting.value));
-    Security::from_settings(pairs).map_err(|error| error.to_string())
+    Security::from_properties(&with_java_names(read_properties(path)?))
 }
 
 /// Prints a warning. A Rust test usually has no subscriber for logs, and its harness hides the output of `eprintln!`.

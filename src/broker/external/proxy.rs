@@ -16,7 +16,7 @@ use streamkeeper_client::http::AnyError;
 use streamkeeper_client::{Client, ClientError};
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::{error_response, set_error_message};
-use streamkeeper_protocol::{ApiKey, BrokerAddress, Numbering, Request, Response, broker_addresses};
+use streamkeeper_protocol::{ApiKey, BrokerAddress, Numbering, Request, Response, broker_addresses, topic_id};
 use streamkeeper_security::Stream;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -125,7 +125,7 @@ impl Connection<'_> {
             return Ok(None);
         }
 
-        let _turn = if needs_turn { Some(kafka.turn.lock().await) } else { None };
+        let mut turn = if needs_turn { Some(kafka.turn.lock().await) } else { None };
         let response_frame = self.round_trip(&frame).await?;
         // The rejection of a version has the layout of version 0.
         if api == ApiKey::ApiVersions && response_frame.get(4..6) != Some(&[0, 0]) {
@@ -133,6 +133,11 @@ impl Connection<'_> {
         }
         let (_, mut response) = Response::decode(api, version, response_frame)?;
         kafka.review(&request, &mut response, &names, &rejected_topics);
+        if let (Response::CreateTopics(created), Some(admin)) = (&response, &mut turn) {
+            for topic in created.topics.iter().filter(|topic| topic.error_code == 0 && kafka.owns_topic(&topic.name)) {
+                admin.await_topic(&topic.name, topic_id(topic.topic_id)).await?;
+            }
+        }
         for BrokerAddress { id, host, port } in broker_addresses(&mut response) {
             let broker = Node { id, host: host.to_string(), port: *port, rack: None };
             *port = port_for(kafka, broker.address()).await?.into();

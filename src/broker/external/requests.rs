@@ -69,6 +69,11 @@ impl ExternalKafka {
         for group in &names.groups {
             self.admit_group(request, group).await.inspect_err(|error| self.note_rejection(error))?;
         }
+        if let Request::InitProducerId(init) = request
+            && let Some(id) = init.transactional_id.as_deref()
+        {
+            self.claim_transactional_id(id).await.inspect_err(|error| self.note_rejection(error))?;
+        }
         if let Request::StreamsGroupHeartbeat(heartbeat) = request {
             for topic in internal_topics(heartbeat) {
                 self.state.lock().topics.entry(topic).or_insert(TopicId::ZERO);
@@ -106,9 +111,11 @@ impl ExternalKafka {
         Ok(())
     }
 
-    /// A client reports only an error code, so the reason is printed, and fails the test's next fixture call.
+    /// A client reports only an error code, so the reason is printed, and fails the test at its next fixture call or its end.
     fn note_rejection(&self, error: &ExternalError) {
-        if matches!(error, ExternalError::Foreign { .. }) && self.rejection().is_none() {
+        if matches!(error, ExternalError::Foreign { .. } | ExternalError::OpenTransaction(_))
+            && self.rejection().is_none()
+        {
             self.state.lock().rejection = Some(error.to_string());
             warn(&error.to_string());
         }
@@ -153,6 +160,7 @@ pub(super) fn code_of(error: &ExternalError) -> ErrorCode {
     match error {
         ExternalError::Foreign { kind: "group", .. } => ErrorCode::GroupAuthorizationFailed,
         ExternalError::Foreign { .. } => ErrorCode::TopicAuthorizationFailed,
+        ExternalError::OpenTransaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         ExternalError::Admin(error) => error.code().unwrap_or(ErrorCode::UnknownServerError),
         ExternalError::Failed(_) => ErrorCode::UnknownServerError,
     }

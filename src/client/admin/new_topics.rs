@@ -7,8 +7,10 @@ use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{CollectMap, TopicId};
 use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper_protocol::messages::{
-    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
+    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, MetadataRequest,
+    MetadataResponse,
 };
 use streamkeeper_protocol::{message, topic_id};
 
@@ -39,6 +41,26 @@ impl Admin {
         let result = self.send_create_topics(std::slice::from_ref(topic), on_created).await?.remove(&topic.name);
         result.ok_or_else(|| AdminError::NotAnswered(Subject::Topic(topic.name.clone())))??;
         Ok(id.into_inner().unwrap_or_default())
+    }
+
+    /// Waits until every broker lists a new topic. They learn of it after the controller has created it. An id of zero
+    /// matches any.
+    #[doc(hidden)]
+    pub async fn await_topic(&mut self, name: &str, id: TopicId) -> Result<(), AdminError> {
+        let topics = Some(vec![message!(MetadataRequestTopic { name: Some(name.into()) })]);
+        let request = message!(MetadataRequest { topics: topics, allow_auto_topic_creation: false });
+        let has_topic = |response: MetadataResponse| {
+            let mut listed = response.topics.iter().filter(|topic| topic.error_code == 0);
+            listed.any(|topic| id == TopicId::ZERO || topic_id(topic.topic_id) == id)
+        };
+        let mut retries = self.cluster.begin_call();
+        for node_id in self.cluster.nodes().keys().copied().collect::<Vec<_>>() {
+            // A broker that cannot be reached serves no stale metadata either.
+            while self.cluster.send(Some(node_id), i16::MAX, |_| request.clone()).await.is_ok_and(|it| !has_topic(it)) {
+                retries.wait(Some(AdminError::NotAnswered(Subject::Topic(name.to_owned())))).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn send_create_topics(

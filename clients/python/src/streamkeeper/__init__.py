@@ -541,7 +541,9 @@ class Streamkeeper:
         if response.status == http.client.NOT_IMPLEMENTED:
             _skip(result["error"])
         if response.status != http.client.OK:
-            raise StreamkeeperError(result.get("error") or result.get("reason"))
+            rejection = StreamkeeperError(result.get("error") or result.get("reason"))
+            rejection._status = response.status
+            raise rejection
         return result
 
 

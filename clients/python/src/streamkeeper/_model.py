@@ -13,6 +13,8 @@ from streamkeeper._json import Json, data_field, from_json_text, to_json_text
 class StreamkeeperError(Exception):
     """The server failed to start, or a request to it failed."""
 
+    _status: int | None = None
+
 
 @dataclass(init=False)
 class Record:

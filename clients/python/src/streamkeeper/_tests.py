@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
+from http import HTTPStatus
 from typing import Any, Literal
 
 from streamkeeper._failure import Failure, failure_fields
@@ -52,6 +53,7 @@ class TestReporter:
         self._outcome: Outcome = "skipped"
         self._failures: list[Failure] = []
         self._skips = 0
+        self._objection: str | None = None
         self.before_stop: Callable[[], None] | None = None
         """The current test's last chance to record a failure."""
 
@@ -76,13 +78,15 @@ class TestReporter:
             if failure is not None:
                 self._failures.append(failure)
 
-    def end(self) -> None:
-        """End a test."""
+    def end(self) -> str | None:
+        """End a test. Return the broker's reason why it must fail, if there is one."""
         with self._lock:
             self._running -= 1
             self.before_stop = None
             if self._running == 0:
                 self._flush()
+            objection, self._objection = self._objection, None
+            return objection
 
     def end_early(self) -> None:
         """Report the current test ahead of its `end`, unless others are running."""
@@ -107,6 +111,9 @@ class TestReporter:
         fields: dict[str, object] = {**failure_fields(self._failures)} if self._failures else {}
         if self._skips and self._outcome == "passed":
             fields["skipped_subtests"] = self._skips
-        # A broker that is gone has already failed the test, or will fail the next one.
-        with suppress(StreamkeeperError):
+        try:
             self._post(f"/test/v1/tests/{test}/end", {"outcome": self._outcome, **fields})
+        except StreamkeeperError as error:
+            # A broker that is gone has already failed the test, or will fail the next one.
+            if error._status == HTTPStatus.CONFLICT:
+                self._objection = str(error)

@@ -268,6 +268,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         _tests.pop(item, None)
         for server in test.servers:
             test.cancel_timeout()
-            server._reporter.end()
+            if (objection := server._reporter.end()) and report.passed:
+                report.outcome, report.longrepr = "failed", objection
     elif report.failed:
         report.sections += [("Streamkeeper", text) for text in test.explain()]

@@ -1,5 +1,6 @@
 //! The JSON API for chaos mode: `/test/v1/chaos`, and `/test/v1/tests`, where fixtures announce their tests.
 
+use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::json;
 use streamkeeper_base::types::printable::abbreviated;
@@ -121,5 +122,10 @@ pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
         return Err(HttpError::not_found(format!("test {id} does not exist")));
     }
     faults.settle().await;
+    // The test may have passed only because its client was kept from a topic or a group.
+    let rejection = enabled(call.context)?.external.as_ref().and_then(|kafka| kafka.rejection());
+    if let Some(reason) = rejection.filter(|_| outcome == TestOutcome::Passed) {
+        return Err(HttpError::new(StatusCode::CONFLICT, reason));
+    }
     Ok(done())
 }

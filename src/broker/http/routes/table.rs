@@ -57,7 +57,7 @@ pub(super) static ROUTES: &[Route] = &[
             ),
             text(503, "The broker is loading, is stopping, has failed or has a blocked listener, or the gateway is on standby."),
         ]),
-    Route::get("/metrics", Access::Authenticated, Plain(status::metrics))
+    Route::get("/metrics", Access::Authenticated, Async(|call| status::metrics(call).boxed()))
         .summary("getMetrics", "Returns the metrics.")
         .parameters(&[&status::STATES])
         .ignore_unknown_parameters()
@@ -318,7 +318,11 @@ pub(super) static ROUTES: &[Route] = &[
         .summary("endTest", "Reports a test's outcome, and ends its replay.")
         .parameters(&[&chaos::TEST_ID])
         .body("TestEndRequest")
-        .responses(&[DONE, error(404, "The test does not exist.")]),
+        .responses(&[
+            DONE,
+            error(404, "The test does not exist."),
+            error(409, "The test must fail, because its client named something of others in an external Kafka."),
+        ]),
     // Test control: applications.
     Route::post(
         "/test/v1/applications/{id}/stop",

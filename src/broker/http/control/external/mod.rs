@@ -121,7 +121,9 @@ async fn report(call: &Call<'_>) -> HttpResult {
 impl From<ExternalError> for HttpError {
     fn from(error: ExternalError) -> Self {
         match error {
-            ExternalError::Foreign { .. } => Self::new(StatusCode::CONFLICT, error.to_string()),
+            ExternalError::Foreign { .. } | ExternalError::OpenTransaction(_) => {
+                Self::new(StatusCode::CONFLICT, error.to_string())
+            }
             ExternalError::Admin(error) => error.into(),
             ExternalError::Failed(reason) => Self::unavailable(reason),
         }
