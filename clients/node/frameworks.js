@@ -248,7 +248,11 @@ class Adapter {
       watchSkips(context);
       // node:test aborts the signal after the last hook, or at a timeout. It skips `afterEach` after `t.skip()`.
       context.signal.addEventListener('abort', () => {
-        const report = (/** @type {unknown} */ error) => void process.stderr.write(`Streamkeeper: ${String(error)}\n`);
+        // The test has ended, so an error can only fail its file.
+        const report = (/** @type {unknown} */ error) => {
+          process.stderr.write(`Streamkeeper: ${context.name}: ${String(error)}\n`);
+          process.exitCode = 1;
+        };
         this.#ending = this.#ending.then(() => this.#end(context)).catch(report);
       });
       return true;

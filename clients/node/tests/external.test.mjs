@@ -18,3 +18,11 @@ test.concurrent.for([
     expect(stdout + stderr).toContain(text);
   }
 });
+
+test('node:test fails if only a client names a topic of others', { timeout: 120_000 }, async (context) => {
+  const cluster = await new Streamkeeper({ topics: ['payments'] }).start();
+  context.onTestFinished(() => cluster.stop());
+  const env = { ...process.env, STREAMKEEPER_KAFKA: cluster.bootstrap };
+  const running = promisify(exec)('node tests/external/foreign-topic.js', { env });
+  await context.expect(running).rejects.toThrow('Streamkeeper: pays: Error: topic payments exists');
+});
