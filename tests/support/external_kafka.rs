@@ -187,13 +187,17 @@ pub async fn other_jobs_are_safe(cluster: &str) -> TestResult {
     let end = format!("/test/v1/tests/{}/end", test.get("id").expect("the test's id"));
     assert_eq!(http::post(&address, &end, &json!({"outcome": "passed"})).0, 409);
 
-    await_transaction_coordinator(cluster, "payer").await?;
+    // The run has used this id before the other job does.
+    await_transaction_coordinator(kafka.bootstrap(), "payer").await?;
     let mut payer = TxnProducer::new(cluster, "payer").await;
     assert_eq!(payer.write("earlier", 0, 1).await, 0);
     let code = call!(connect(kafka.bootstrap()).await, InitProducerId 4, init_request("payer")).error_code;
     assert_eq!((code, payer.end(true).await), (ErrorCode::TransactionalIdAuthorizationFailed.code(), 0));
 
+    assert_eq!(TxnProducer::new(kafka.bootstrap(), "unfinished").await.write("automatic", 0, 1).await, 0);
+
     assert_eq!(http::post(&address, "/test/v1/reset", &json!({})).0, 200);
+    assert!(!other.describe_transaction("unfinished").await?.is_ongoing());
     let others = ["earlier", "meanwhile", "replaced", "readers", "taken-over"];
     expect_names(cluster, &others).await;
     kafka.create_topic("automatic").await?;

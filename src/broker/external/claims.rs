@@ -2,7 +2,7 @@
 
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{ErrorCode, TopicId};
-use streamkeeper_client::admin::{DescribeGroupsOptions, GroupDetails, TopicDescription, all};
+use streamkeeper_client::admin::{DescribeGroupsOptions, GroupDetails, TopicDescription, TransactionDescription, all};
 use streamkeeper_client::{Admin, AdminError};
 
 use super::{ExternalError, ExternalKafka};
@@ -59,15 +59,19 @@ impl ExternalKafka {
 
     /// Fails if a new producer with this id would abort a transaction of someone else. Kafka keeps an id for days after
     /// a run, so the id alone does not tell whose it is.
-    pub(super) async fn claim_transactional_id(&self, id: &str) -> Result<(), ExternalError> {
-        if !self.state.lock().transactional_ids.contains(id) {
-            let open = self.turn.lock().await.list_transactions(true).await?;
-            if open.iter().any(|transaction| transaction.transactional_id == id && transaction.is_ongoing()) {
-                return Err(ExternalError::OpenTransaction(id.to_owned()));
-            }
-            self.state.lock().transactional_ids.insert(id.to_owned());
+    pub(super) async fn check_transactional_id(&self, id: &str) -> Result<(), ExternalError> {
+        let open = self.turn.lock().await.list_transactions(true).await?;
+        let mut ongoing =
+            open.iter().filter(|transaction| transaction.transactional_id == id && transaction.is_ongoing());
+        if ongoing.any(|transaction| !self.owns_transaction(transaction)) {
+            return Err(ExternalError::OpenTransaction(id.to_owned()));
         }
         Ok(())
+    }
+
+    pub(super) fn owns_transaction(&self, transaction: &TransactionDescription) -> bool {
+        let producer = (transaction.producer_id, transaction.producer_epoch);
+        self.state.lock().producers.get(&transaction.transactional_id) == Some(&producer)
     }
 
     /// Describes one of the run's groups. Returns `None` if it does not exist, and fails if it is someone else's.

@@ -1,4 +1,4 @@
-//! Deletes the run's topics and groups, and nothing else.
+//! Aborts the run's transactions and deletes its topics and groups, and nothing else.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +32,7 @@ impl ExternalKafka {
         let deadline = Instant::now() + patience;
         loop {
             let (topics, groups) = self.names();
-            let mut errors = Vec::new();
+            let mut errors: Vec<_> = self.abort_transactions(admin).await.err().into_iter().collect();
             for group in &groups {
                 errors.extend(self.delete_group(admin, group).await.err());
             }
@@ -49,6 +49,19 @@ impl ExternalKafka {
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
+    }
+
+    async fn abort_transactions(&self, admin: &mut Admin) -> Result<(), AdminError> {
+        if self.state.lock().producers.is_empty() {
+            return Ok(());
+        }
+        for transaction in admin.list_transactions(true).await? {
+            if transaction.is_ongoing() && self.owns_transaction(&transaction) {
+                admin.fence_producer(&transaction).await?;
+            }
+        }
+        self.state.lock().producers.clear();
+        Ok(())
     }
 
     async fn delete_topic(&self, admin: &mut Admin, name: &str) -> Result<(), AdminError> {

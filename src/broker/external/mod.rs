@@ -9,6 +9,7 @@
 //!   its id once that is known. The exception is an internal topic of one of the run's streams groups: the cluster
 //!   creates it, so it only has to be missing when the group first names it.
 //! - A group is deleted only if it did not exist before the run used it, and has no members or offsets of others.
+//! - A transaction is aborted only if its producer has got its epoch through the proxy.
 //! - A test cannot read, write or delete a topic or a group that is not the run's own.
 
 mod claims;
@@ -86,8 +87,8 @@ struct State {
     deleted_topics: BTreeMap<String, TopicId>,
     /// The run's groups, with the ids of the members that its clients have had.
     groups: BTreeMap<String, BTreeSet<String>>,
-    /// The transactional ids that the run has used.
-    transactional_ids: BTreeSet<String>,
+    /// The producer id and the epoch that the run's clients have last received, by transactional id.
+    producers: BTreeMap<String, (i64, i16)>,
     /// The client ids and partitions that each open connection has fetched.
     fetches: BTreeMap<u64, BTreeSet<(String, TopicPartition)>>,
     /// Why the proxy first rejected a request of the current test.

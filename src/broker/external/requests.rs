@@ -72,7 +72,7 @@ impl ExternalKafka {
         if let Request::InitProducerId(init) = request
             && let Some(id) = init.transactional_id.as_deref()
         {
-            self.claim_transactional_id(id).await.inspect_err(|error| self.note_rejection(error))?;
+            self.check_transactional_id(id).await.inspect_err(|error| self.note_rejection(error))?;
         }
         if let Request::StreamsGroupHeartbeat(heartbeat) = request {
             for topic in internal_topics(heartbeat) {
@@ -144,6 +144,17 @@ impl ExternalKafka {
                 for topic in response.topics.iter().filter(|topic| topic.error_code == 0) {
                     state.topics.insert(topic.name.to_string(), topic_id(topic.topic_id));
                 }
+            }
+            (Request::InitProducerId(request), Response::InitProducerId(response)) if response.error_code == 0 => {
+                let producer = (response.producer_id, response.producer_epoch);
+                state.producers.extend(request.transactional_id.as_deref().map(|id| (id.to_owned(), producer)));
+            }
+            // Since version 5, each transaction has its own epoch.
+            (Request::EndTxn(request), Response::EndTxn(response))
+                if response.error_code == 0 && response.producer_id >= 0 =>
+            {
+                let producer = (response.producer_id, response.producer_epoch);
+                state.producers.insert(request.transactional_id.to_string(), producer);
             }
             (_, Response::DeleteTopics(response)) => {
                 for topic in response.responses.iter().filter(|topic| topic.error_code == 0) {
