@@ -297,7 +297,7 @@ mod tests {
             run.add_broker(vec![injected, LogEntry { test: test.to_owned(), event: TestEvent::Began(None) }]);
         }
         let places = Failure::of(&run, &run, "", "orders").injected.unwrap().places;
-        assert_eq!(Vec::from_iter(places.iter().map(Place::to_string)), ["in the setup before orders"]);
+        assert_eq!(places.iter().map(Place::to_string).collect::<Vec<_>>(), ["in the setup before orders"]);
     }
 
     #[test]
