@@ -57,8 +57,6 @@ pub(super) trait GroupProtocol: Send + Sync {
     /// The group type's name in violation messages.
     const GROUP_TYPE: &'static str;
     const HEARTBEAT_VERSION: i16;
-    /// Whether an assignor may move partitions in steps, between which the group is stable too.
-    const BALANCES_IN_STEPS: bool = false;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> Self::Heartbeat;
 
@@ -70,6 +68,11 @@ pub(super) trait GroupProtocol: Send + Sync {
 
     /// The error code and the state of a described group.
     fn state(described: &Self::Described) -> (i16, &str);
+
+    /// Whether a stable group will stay as it is. An assignor may move tasks in steps, between which it is stable too.
+    fn is_final(_: &Self::Described) -> bool {
+        true
+    }
 }
 
 /// The group. All its members share one connection.
@@ -107,11 +110,6 @@ impl<D: GroupProtocol> Group<D> {
             offsets,
             rng,
         }
-    }
-
-    fn has_final_assignment(&self) -> bool {
-        let counts = || self.members.values().map(|member| member.partitions.len());
-        !D::BALANCES_IN_STEPS || counts().max() <= counts().min().map(|count| count + 1)
     }
 
     fn add_member(&mut self, member: Member) {
@@ -230,13 +228,10 @@ impl<D: GroupProtocol> Worker for Group<D> {
         }
         self.next_member += 1;
         self.heartbeat(broker, &id).await?;
-        if self.stable_description.is_none()
-            && self.unchanged_heartbeats > self.members.len()
-            && self.has_final_assignment()
-        {
+        if self.stable_description.is_none() && self.unchanged_heartbeats > self.members.len() {
             let description = self.describe(broker).await?;
             let (_, state) = D::state(&description);
-            if state == "Stable" {
+            if state == "Stable" && D::is_final(&description) {
                 self.stable_description = Some(description);
             }
         }

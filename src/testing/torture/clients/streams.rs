@@ -18,7 +18,6 @@ impl GroupProtocol for Streams {
     type Describe = StreamsGroupDescribeRequest;
     type Described = DescribedStreamsGroup;
     const GROUP_TYPE: &'static str = "streams group";
-    const BALANCES_IN_STEPS: bool = true;
     /// The members report no task offsets. This version tells a restarted broker so, which then waits for none.
     const HEARTBEAT_VERSION: i16 = 0;
 
@@ -54,5 +53,37 @@ impl GroupProtocol for Streams {
 
     fn state(described: &DescribedStreamsGroup) -> (i16, &str) {
         (described.error_code, &described.group_state)
+    }
+
+    fn is_final(described: &DescribedStreamsGroup) -> bool {
+        let counts = described.members.iter().map(|member| {
+            let tasks = &member.target_assignment;
+            [&tasks.active_tasks, &tasks.standby_tasks, &tasks.warmup_tasks]
+                .map(|tasks| tasks.iter().map(|ids| ids.partitions.len()).sum())
+        });
+        is_balanced(&counts.collect::<Vec<_>>())
+    }
+}
+
+/// Whether no move is due or under way, given each member's numbers of active, standby and warm-up tasks.
+fn is_balanced(members: &[[usize; 3]]) -> bool {
+    let is_even = |count: fn(&[usize; 3]) -> usize| {
+        members.iter().map(count).max() <= members.iter().map(count).min().map(|least| least + 1)
+    };
+    is_even(|[active, ..]| *active)
+        && is_even(|[active, standby, _]| active + standby)
+        && members.iter().all(|[.., warmup]| *warmup == 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uneven_standbys_and_warm_ups_are_not_final() {
+        assert!(is_balanced(&[[3, 2, 0], [3, 3, 0], [2, 3, 0]]));
+        assert!(!is_balanced(&[[2, 3, 0], [2, 2, 0], [2, 2, 0], [2, 1, 0]]));
+        assert!(!is_balanced(&[[4, 4, 0], [4, 4, 1]]));
+        assert!(!is_balanced(&[[5, 3, 0], [3, 5, 0]]));
     }
 }
