@@ -1,5 +1,5 @@
-//! Counts the user-space instructions that the broker executes per request. Unlike timings, these counts are nearly
-//! reproducible on a busy host, so the benchmark fails if one exceeds its limit. Needs Linux and valgrind.
+//! Counts the user-space instructions that the broker executes per request. These counts are nearly reproducible, so
+//! the benchmark fails if one exceeds its limit. An overloaded host raises some of them. Needs Linux and valgrind.
 //!
 //! Run `cargo bench --bench instructions [-- PROGRAM [WORKLOAD...]]`. The profiles are kept in `target/tmp` for
 //! `callgrind_annotate`.
