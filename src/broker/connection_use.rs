@@ -2,7 +2,6 @@
 //! (`state/coordinator/members/presence.rs`).
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use streamkeeper_protocol::ApiKey;
@@ -49,10 +48,4 @@ pub(crate) fn next_connection_id() -> ConnectionId {
 /// Hashes what identifies a client across its connections.
 pub(crate) fn client_hash(identity: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one(identity)
-}
-
-/// Whether an error means that the peer has closed or reset the connection, unlike a timeout or an unreachable host.
-pub(crate) fn is_closed_by_peer(error: &io::Error) -> bool {
-    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
-    matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof)
 }

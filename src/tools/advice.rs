@@ -2,6 +2,7 @@
 
 use std::io;
 
+use streamkeeper_base::platform::net::is_closed_by_peer;
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_client::ClientError;
 use streamkeeper_client::admin::{AdminError, Subject};
@@ -94,10 +95,8 @@ pub fn admin_error(error: &AdminError) -> String {
 }
 
 fn is_closed_by_broker(error: &AdminError) -> bool {
-    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
     let AdminError::Connection { error: cause, .. } = error else { return false };
-    let is_closed = |error: &io::Error| matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof);
-    matches!(&**cause, ClientError::Io(cause) if is_closed(cause)) && !error.needs_security_protocol()
+    matches!(&**cause, ClientError::Io(cause) if is_closed_by_peer(cause)) && !error.needs_security_protocol()
 }
 
 fn suggests_wrong_address(error: &ClientError) -> bool {

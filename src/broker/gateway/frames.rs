@@ -3,9 +3,8 @@
 use std::io;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use streamkeeper_base::platform::net::is_closed_by_peer;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-
-use crate::connection_use::is_closed_by_peer;
 
 pub(super) const PREFIX_BYTES: usize = 4;
 /// The size of the read-ahead buffer.

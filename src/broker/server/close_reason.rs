@@ -1,9 +1,9 @@
 //! The reasons for which a connection closes, during authentication or after it.
 
+use streamkeeper_base::platform::net::is_closed_by_peer;
 use streamkeeper_protocol::{ApiKey, WireError};
 
 use super::frames::FrameError;
-use crate::connection_use::is_closed_by_peer;
 
 /// Why a connection was closed.
 #[derive(Debug, thiserror::Error)]
