@@ -13,7 +13,7 @@ use hyper::{Method, Request, StatusCode};
 use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use streamkeeper_base::config::{Address, ConfigError, Setting, parse_address, parse_properties, properties_text};
+use streamkeeper_base::config::{Address, ConfigError, Setting, parse_address, read_properties};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_broker::http::access::TOOL_HEADER;
@@ -91,12 +91,8 @@ impl AuthArguments {
     }
 
     pub(super) fn read(&self) -> Result<Credentials, ConfigError> {
-        let mut properties = Vec::new();
-        if let Some(path) = &self.command_config {
-            let text = properties_text(&Settings::default().read("--command-config", path)?);
-            properties = parse_properties(&path.display().to_string(), &text)?;
-        }
-        let settings = http_settings(properties);
+        let settings =
+            http_settings(self.command_config.as_ref().map(read_properties).transpose()?.unwrap_or_default());
         let token = match settings.text("http.token.file") {
             Some(path) => Some(settings.read_text("http.token.file", path)?),
             None => settings.text("http.token").map(str::to_owned).or_else(|| std::env::var(TOKEN_VARIABLE).ok()),
