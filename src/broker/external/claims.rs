@@ -5,7 +5,7 @@ use streamkeeper_base::types::{ErrorCode, TopicId};
 use streamkeeper_client::admin::{DescribeGroupsOptions, GroupDetails, TopicDescription, TransactionDescription, all};
 use streamkeeper_client::{Admin, AdminError};
 
-use super::{ExternalError, ExternalKafka};
+use super::{ExternalError, ExternalKafka, Foreign};
 
 impl ExternalKafka {
     pub(super) fn owns_topic(&self, name: &str) -> bool {
@@ -29,7 +29,7 @@ impl ExternalKafka {
         }
         match state.topics.get(name) {
             Some(&id) if id == topic.topic_id || id == TopicId::ZERO => Ok(Some(topic)),
-            _ => Err(ExternalError::Foreign { kind: "topic", name: name.to_owned() }),
+            _ => Err(Foreign::Topic(name.to_owned()).into()),
         }
     }
 
@@ -48,7 +48,7 @@ impl ExternalKafka {
                 if self.owns_topic(&topic.name) {
                     return self.topic_in_turn(admin, &topic.name).await.map(|_| false);
                 }
-                return Err(ExternalError::Foreign { kind: "topic", name: topic.name });
+                return Err(Foreign::Topic(topic.name).into());
             }
             created => created?,
         };
@@ -60,11 +60,12 @@ impl ExternalKafka {
     /// Fails if a new producer with this id would abort a transaction of someone else. Kafka keeps an id for days after
     /// a run, so the id alone does not tell whose it is.
     pub(super) async fn check_transactional_id(&self, id: &str) -> Result<(), ExternalError> {
-        let open = self.turn.lock().await.list_transactions(true).await?;
-        let mut ongoing =
-            open.iter().filter(|transaction| transaction.transactional_id == id && transaction.is_ongoing());
-        if ongoing.any(|transaction| !self.owns_transaction(transaction)) {
-            return Err(ExternalError::OpenTransaction(id.to_owned()));
+        let transaction = match self.turn.lock().await.describe_transaction(id).await {
+            Err(error) if error.code() == Some(ErrorCode::TransactionalIdNotFound) => return Ok(()),
+            described => described?,
+        };
+        if transaction.is_ongoing() && !self.owns_transaction(&transaction) {
+            return Err(Foreign::Transaction(id.to_owned()).into());
         }
         Ok(())
     }
@@ -79,7 +80,7 @@ impl ExternalKafka {
         let group = describe_group(admin, name).await?;
         // The run claims a group before it sends the request that creates it.
         if group.is_some() && !self.state.lock().groups.contains_key(name) {
-            return Err(ExternalError::Foreign { kind: "group", name: name.to_owned() });
+            return Err(Foreign::Group(name.to_owned()).into());
         }
         Ok(group)
     }

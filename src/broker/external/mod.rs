@@ -45,18 +45,31 @@ pub(crate) struct ExternalOptions {
     pub(crate) unsupported: Option<String>,
 }
 
+/// Something in the cluster that belongs to someone else.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ExternalError {
-    #[error(
-        "{kind} {name} exists in the Kafka of STREAMKEEPER_KAFKA, and this run did not create it; use another name, \
-         run tests that share the name one at a time, or delete the {kind} if it is a leftover"
-    )]
-    Foreign { kind: &'static str, name: String },
+pub(crate) enum Foreign {
+    #[error("{}", name_is_taken("topic", .0))]
+    Topic(String),
+    #[error("{}", name_is_taken("group", .0))]
+    Group(String),
     #[error(
         "transactional id {0} has an open transaction in the Kafka of STREAMKEEPER_KAFKA, and this run did not begin it; \
          use another id, or wait for the transaction to end"
     )]
-    OpenTransaction(String),
+    Transaction(String),
+}
+
+fn name_is_taken(kind: &str, name: &str) -> String {
+    format!(
+        "{kind} {name} exists in the Kafka of STREAMKEEPER_KAFKA, and this run did not create it; use another name, \
+         run tests that share the name one at a time, or delete the {kind} if it is a leftover"
+    )
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ExternalError {
+    #[error(transparent)]
+    Foreign(#[from] Foreign),
     #[error(transparent)]
     Admin(#[from] AdminError),
     #[error("{0}")]

@@ -8,7 +8,7 @@ use streamkeeper_client::admin::TopicPartition;
 use streamkeeper_protocol::messages::{ApiVersionsResponse, MetadataResponse, StreamsGroupHeartbeatRequest};
 use streamkeeper_protocol::{ApiKey, Request, Response, topic_id, wire_uuid};
 
-use super::{ExternalError, ExternalKafka, State, warn};
+use super::{ExternalError, ExternalKafka, Foreign, State, warn};
 
 /// The type of a topic among the resources that have configs.
 const TOPIC_RESOURCE: i8 = 2;
@@ -113,9 +113,7 @@ impl ExternalKafka {
 
     /// A client reports only an error code, so the reason is printed, and fails the test at its next fixture call or its end.
     fn note_rejection(&self, error: &ExternalError) {
-        if matches!(error, ExternalError::Foreign { .. } | ExternalError::OpenTransaction(_))
-            && self.rejection().is_none()
-        {
+        if matches!(error, ExternalError::Foreign(_)) && self.rejection().is_none() {
             self.state.lock().rejection = Some(error.to_string());
             warn(&error.to_string());
         }
@@ -169,9 +167,9 @@ impl ExternalKafka {
 /// The error that a client gets for a rejected request. Clients do not retry an authorization error.
 pub(super) fn code_of(error: &ExternalError) -> ErrorCode {
     match error {
-        ExternalError::Foreign { kind: "group", .. } => ErrorCode::GroupAuthorizationFailed,
-        ExternalError::Foreign { .. } => ErrorCode::TopicAuthorizationFailed,
-        ExternalError::OpenTransaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
+        ExternalError::Foreign(Foreign::Group(_)) => ErrorCode::GroupAuthorizationFailed,
+        ExternalError::Foreign(Foreign::Topic(_)) => ErrorCode::TopicAuthorizationFailed,
+        ExternalError::Foreign(Foreign::Transaction(_)) => ErrorCode::TransactionalIdAuthorizationFailed,
         ExternalError::Admin(error) => error.code().unwrap_or(ErrorCode::UnknownServerError),
         ExternalError::Failed(_) => ErrorCode::UnknownServerError,
     }

@@ -1,11 +1,10 @@
 //! The JSON API for chaos mode: `/test/v1/chaos`, and `/test/v1/tests`, where fixtures announce their tests.
 
-use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::json;
 use streamkeeper_base::types::printable::abbreviated;
 
-use super::enabled;
+use super::{enabled, external};
 use crate::faults::chaos::exploration::{Language, TestError, TestOutcome, TestResult};
 use crate::faults::chaos::plan::parse_plan;
 use crate::faults::chaos::{Chaos, ChaosIntensity, ChaosKind};
@@ -123,9 +122,8 @@ pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
     }
     faults.settle().await;
     // The test may have passed only because its client was kept from a topic or a group.
-    let rejection = enabled(call.context)?.external.as_ref().and_then(|kafka| kafka.rejection());
-    if let Some(reason) = rejection.filter(|_| outcome == TestOutcome::Passed) {
-        return Err(HttpError::new(StatusCode::CONFLICT, reason));
+    if outcome == TestOutcome::Passed && enabled(call.context)?.external.is_some() {
+        external::usable(call)?;
     }
     Ok(done())
 }

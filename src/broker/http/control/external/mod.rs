@@ -67,7 +67,7 @@ fn external<'a>(call: &Call<'a>) -> Result<&'a ExternalKafka, HttpError> {
 }
 
 /// Like [`external`], but fails if one of the test's clients has tried to use a topic or a group of someone else.
-fn usable<'a>(call: &Call<'a>) -> Result<&'a ExternalKafka, HttpError> {
+pub(super) fn usable<'a>(call: &Call<'a>) -> Result<&'a ExternalKafka, HttpError> {
     let kafka = external(call)?;
     kafka.rejection().map_or(Ok(kafka), |reason| Err(HttpError::new(StatusCode::CONFLICT, reason)))
 }
@@ -121,9 +121,7 @@ async fn report(call: &Call<'_>) -> HttpResult {
 impl From<ExternalError> for HttpError {
     fn from(error: ExternalError) -> Self {
         match error {
-            ExternalError::Foreign { .. } | ExternalError::OpenTransaction(_) => {
-                Self::new(StatusCode::CONFLICT, error.to_string())
-            }
+            ExternalError::Foreign(foreign) => Self::new(StatusCode::CONFLICT, foreign.to_string()),
             ExternalError::Admin(error) => error.into(),
             ExternalError::Failed(reason) => Self::unavailable(reason),
         }
