@@ -74,6 +74,7 @@ pub(super) struct Shared {
     pub(super) registry: watch::Receiver<Arc<RegistryImage>>,
     pub(super) status: watch::Receiver<Status>,
     pub(super) low_disk_space: watch::Receiver<Option<LowDiskSpace>>,
+    pub(super) is_short_of_group_memory: watch::Receiver<bool>,
     pub(super) config: Arc<Config>,
     pub(super) logs: Arc<Logs>,
     pub(super) memory: Budget,
@@ -270,6 +271,11 @@ impl Handle {
         *self.shared.low_disk_space.borrow()
     }
 
+    /// Whether new groups are refused, because groups and offsets have filled their share of the memory.
+    pub fn is_short_of_group_memory(&self) -> bool {
+        *self.shared.is_short_of_group_memory.borrow()
+    }
+
     /// The monitor of the data directory's volume, if the runtime has a data directory.
     pub fn disk(&self) -> Option<&Arc<DiskMonitor>> {
         self.shared.disk.as_ref()
@@ -371,6 +377,7 @@ impl Shared {
             access: watch::channel(Arc::default()).1,
             registry: watch::channel(Arc::default()).1,
             status: watch::channel(Status::Serving).1,
+            is_short_of_group_memory: watch::channel(false).1,
             low_disk_space: watch::channel(None).1,
             memory: config.memory_budget(),
             config,

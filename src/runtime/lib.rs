@@ -276,6 +276,7 @@ impl LoadedRuntime {
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
         };
+        let is_short_of_group_memory = batcher.state_monitor.is_short_of_group_memory.subscribe();
         let to_committer = commit_queue.downgrade();
         let sequencer = sequencer::Sequencer {
             batcher: batcher.with_clock_tracking(&options.clock).with_disk_monitor(&space).with_budget(&memory),
@@ -302,6 +303,7 @@ impl LoadedRuntime {
             registry: registry_rx,
             status: status_rx,
             low_disk_space: space.low_disk_space(),
+            is_short_of_group_memory,
             config: Arc::clone(&options.config),
             logs: recovered.logs,
             memory: memory.clone(),

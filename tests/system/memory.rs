@@ -211,6 +211,8 @@ async fn state_stays_within_the_memory_limit_if_its_setting_is_above_it() {
     assert!(log.contains("memory.state.bytes counts as ") && log.contains("New ones are now refused"), "{log}");
     let (_, explanation) = http::json(server.http(), "GET", "/groups/group-0/explain", "");
     assert!(explanation["warnings"].to_string().contains("short of memory for groups"), "{explanation}");
+    let (status, refused) = http::get(server.http(), &format!("/groups/group-{count}/explain")).expect("a response");
+    assert!(status == 404 && refused.contains("short of memory for groups"), "{refused}");
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| assert_eq!(http::get(server.http(), "/metrics").expect("a response").0, 200));

@@ -70,12 +70,6 @@ impl MemoryMetrics {
         set_saturating(&self.state_used_bytes.with_label_values(labels), share.used_bytes);
     }
 
-    /// The share as it was last set.
-    pub(super) fn state(&self, kind: StateKind) -> StateShare {
-        let bytes = |gauge: &IntGaugeVec| usize::try_from(gauge.with_label_values(&[kind.name()]).get()).unwrap_or(0);
-        StateShare { kind, used_bytes: bytes(&self.state_used_bytes), limit_bytes: bytes(&self.state_limit_bytes) }
-    }
-
     /// Sets the budget to report on.
     pub(crate) fn observe(&self, budget: &Budget) {
         *self.observed.lock() = Some((budget.clone(), Default::default()));

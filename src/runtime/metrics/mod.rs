@@ -25,7 +25,6 @@ mod tests;
 use std::time::{Duration, Instant};
 
 use prometheus::{Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry, TextEncoder};
-use streamkeeper_base::memory::StateKind;
 use streamkeeper_storage::store::StoreHealth;
 
 use backup::BackupMetrics;
@@ -205,11 +204,6 @@ impl Metrics {
     /// See [`Metrics::text`].
     pub fn text_with(&self, names: StateNames) -> Result<String, prometheus::Error> {
         self.text().map(|text| states::with_names(&text, names))
-    }
-
-    /// Whether the memory for a kind of state is too short for a new or a large addition.
-    pub fn is_short_of(&self, kind: StateKind) -> bool {
-        self.memory.state(kind).is_full()
     }
 
     /// Encodes all metrics in the Prometheus text format.

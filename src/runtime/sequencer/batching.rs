@@ -102,7 +102,7 @@ pub(crate) struct Batcher {
     registry_lsn: Lsn,
     /// The counts last published to the metrics.
     counts: GroupCounts,
-    state_monitor: StateMonitor,
+    pub(crate) state_monitor: StateMonitor,
     /// Whether an input may have changed the counts since they were last published.
     may_have_new_counts: bool,
 }

@@ -1,6 +1,5 @@
 //! Assembles the whole explanation of a group. `explain`, `top` and the web UI only print it.
 
-use streamkeeper_base::memory::StateKind;
 use streamkeeper_runtime::history::Query;
 use streamkeeper_runtime::{Handle, Unavailable};
 use streamkeeper_state::coordinator::stats::{GroupDetails, GroupStats, StatsQuery};
@@ -69,7 +68,6 @@ pub(in crate::http) async fn of(
     let rise = ui.sampler.history().lag_rise(group);
     let members = members_of(explained, &image);
     explanation.warnings = warnings::obstacles(handle, &ui.connections, stats, streams.as_ref(), &members);
-    explanation.warnings.extend(running.metrics.is_short_of(StateKind::Groups).then(|| StateKind::Groups.shortage()));
     explanation.warnings.extend(warnings::symptoms(stats, streams.as_ref(), rise));
     explanation.diagnoses = diagnoses::of(explained, &Commands::new(call, running, group), handle.now());
     // The records before a consumer's first fetch are no lag, as in the metrics.

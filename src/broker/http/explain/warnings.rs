@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use streamkeeper_base::memory::StateKind;
 use streamkeeper_base::types::MetadataImage;
 use streamkeeper_base::types::access::{Operation, ResourceType};
 use streamkeeper_base::types::printable::pluralize;
@@ -91,7 +92,8 @@ pub(super) fn about_hindrances(
         };
         format!("{what} client {client_id} on {host} ({principal}) {} ago.", format_span(at, now))
     };
-    current.into_iter().filter(concerns_group).take(CLIENTS_MAX).map(describe).collect()
+    let shortage = handle.is_short_of_group_memory().then(|| StateKind::Groups.shortage());
+    current.into_iter().filter(concerns_group).take(CLIENTS_MAX).map(describe).chain(shortage).collect()
 }
 
 /// The client ids of a Kafka Streams thread's consumer and producer differ only in their last word.
