@@ -233,6 +233,8 @@ impl<D: GroupProtocol> Worker for Group<D> {
             let (_, state) = D::state(&description);
             if state == "Stable" && D::is_final(&description) {
                 self.stable_description = Some(description);
+            } else {
+                self.mark_unstable();
             }
         }
         Ok(())
