@@ -24,11 +24,17 @@ use tempfile::TempDir;
 use crate::support::kafka::{Member, call, commit_offsets, connect, create_topic, produce, produce_request};
 use crate::support::{Launcher, Process, expect_failure, http};
 
-/// A server with the topics `orders` and `payments`, one partition each.
+/// The tests' members send no heartbeats. With the intervals of `--dev`, they would be overdue after a second.
 async fn start() -> (TempDir, Process, Client) {
-    start_with(&[]).await
+    start_with(&[
+        ("group.consumer.heartbeat.interval.ms", "15000"),
+        ("group.share.heartbeat.interval.ms", "15000"),
+        ("group.streams.heartbeat.interval.ms", "15000"),
+    ])
+    .await
 }
 
+/// A server with the topics `orders` and `payments`, one partition each.
 async fn start_with(settings: &[(&str, &str)]) -> (TempDir, Process, Client) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders:1");
@@ -190,14 +196,7 @@ async fn topic_omitted_from_a_librdkafka_subscription_is_found_in_its_metadata_r
 
 #[tokio::test]
 async fn idle_members_are_reported() {
-    // Members that miss heartbeats would be the first cause.
-    let (_dir, server, mut client) = start_with(&[
-        ("group.consumer.heartbeat.interval.ms", "15000"),
-        ("group.consumer.session.timeout.ms", "60000"),
-        ("group.streams.heartbeat.interval.ms", "15000"),
-        ("group.streams.session.timeout.ms", "60000"),
-    ])
-    .await;
+    let (_dir, server, mut client) = start().await;
     for member in ["m1", "m2", "m1"] {
         join_consumer(&mut client, "modern", member, &["orders"], None).await;
     }
@@ -278,7 +277,7 @@ async fn caught_up_skips_faust_and_quix_changelogs_but_not_similarly_named_topic
 
 #[tokio::test]
 async fn stable_group_with_an_overdue_member_needs_attention() {
-    let (_dir, server, mut client) = start().await;
+    let (_dir, server, mut client) = start_with(&[]).await;
     join_consumer(&mut client, "modern", "m1", &["orders"], None).await;
     Member::join(server.bootstrap(), "streams", "m2", "orders").await;
     for group in ["modern", "streams"] {
