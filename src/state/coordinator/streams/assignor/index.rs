@@ -241,6 +241,15 @@ impl<'a> GroupIndex<'a> {
         targets.all(|target| target.active.is_empty())
     }
 
+    /// Whether a member that cannot report task offsets has at least two active tasks fewer than another member. That
+    /// happens if it was away during a rebalance.
+    pub(super) fn has_underloaded_silent_member(&self) -> bool {
+        let specs = || self.members.items().iter().map(|member| member.spec);
+        let load = |spec: &MemberSpec| spec.target.as_ref().map_or(0, |target| target.active.len());
+        let load_max = specs().map(load).max().unwrap_or(0);
+        specs().any(|spec| spec.is_silent && !spec.is_unresponsive && load(spec) + 2 <= load_max)
+    }
+
     /// Whether even an empty replica of the task has an acceptable lag.
     pub(super) fn has_small_state(&self, task: TaskIdx) -> bool {
         self.range_of_task(task).has_small_state

@@ -87,8 +87,8 @@ pub(super) struct GroupState<'a> {
     pub(super) is_failover: bool,
     /// Whether a member has joined.
     pub(super) has_join: bool,
-    /// Whether a member has joined, or a task has no active replica. Any assignor moves tasks then.
-    pub(super) has_changed: bool,
+    /// Whether any assignor would move tasks: a member has joined or lacks its share, or a task has no active replica.
+    pub(super) must_rebalance: bool,
     replicas: ByTask<Replica>,
 }
 
@@ -119,8 +119,10 @@ impl<'a> GroupState<'a> {
         });
         let has_join = index.members.items().iter().any(|member| member.spec.target.is_none());
         let is_unowned = |task| replicas.of(task).iter().all(|replica| replica.role != Some(Role::Active));
-        let has_changed = has_join || index.tasks(true).chain(index.tasks(false)).any(is_unowned);
-        Self { index, settings, tolerates_lag, may_have_dead_members, is_failover, has_join, has_changed, replicas }
+        let must_rebalance = has_join
+            || index.has_underloaded_silent_member()
+            || index.tasks(true).chain(index.tasks(false)).any(is_unowned);
+        Self { index, settings, tolerates_lag, may_have_dead_members, is_failover, has_join, must_rebalance, replicas }
     }
 
     /// Returns the task's replicas, most valuable first.

@@ -55,7 +55,7 @@ enum Freedom {
 
 fn freedom_of_processes(state: &GroupState<'_>, goal: &Placement, step: &Step) -> IndexVec<ProcessIdx, Freedom> {
     let index = state.index;
-    let may_pause = |process| state.tolerates_lag || (index.is_silent(process) && state.has_changed);
+    let may_pause = |process| state.tolerates_lag || (index.is_silent(process) && state.must_rebalance);
     let at_rest = |process| if may_pause(process) { Freedom::All } else { Freedom::OnDisk };
     let mut freedom = IndexVec::new(index.processes.iter().map(|(process, _)| at_rest(process)).collect());
     for task in index.tasks(true) {

@@ -32,7 +32,7 @@ impl Shortcuts {
         let is_safe_to_balance =
             state.has_join || !spreads_standbys(settings.num_standby_replicas, &settings.rack_aware_assignment_tags);
         // A group that has only changed its assignor, as in an upgrade of the broker, must not pause for a better balance.
-        let is_worth_a_pause = |process| state.has_changed || state.tolerates_lag || index.is_idle(process);
+        let is_worth_a_pause = |process| state.must_rebalance || state.tolerates_lag || index.is_idle(process);
         let skips_warmup = can_warm_up.iter().map(|(process, can_warm_up)| {
             if *can_warm_up { is_sticky_join } else { is_safe_to_balance && is_worth_a_pause(process) }
         });

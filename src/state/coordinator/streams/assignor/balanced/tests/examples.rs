@@ -364,3 +364,22 @@ fn members_that_cannot_warm_up_pause_for_the_balance_only_when_the_group_changes
     "#]],
     );
 }
+
+#[test]
+fn member_that_cannot_warm_up_gets_the_share_that_it_missed_while_away() {
+    // A second thread of the same process, or another process.
+    for process in ["p1", "p2"] {
+        let uneven = format!(
+            "subtopology 0 of 4 stateful
+             member A on p1 active 0_0 0_1 0_2 silent
+             member B on {process} active 0_3 silent"
+        );
+        let loads = |case: &str| {
+            let mut group = group(case);
+            group.0.settings.num_warmup_replicas = 2;
+            group.assign(&BuiltIn::HighlyAvailable).values().map(|tasks| tasks.active.len()).collect::<Vec<_>>()
+        };
+        assert_eq!(loads(&format!("{uneven} unresponsive")), [3, 1], "{process}");
+        assert_eq!(loads(&uneven), [2, 2], "{process}");
+    }
+}
