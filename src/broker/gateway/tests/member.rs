@@ -136,7 +136,8 @@ impl Member {
             standby_tasks: Some(Vec::new()),
             warmup_tasks: Some(Vec::new()),
         });
-        let response = self.heartbeats.send(&request, 1).await?;
+        // The member reports no task offsets. This version tells a new gateway so, which then waits for no warm-up.
+        let response = self.heartbeats.send(&request, 0).await?;
         let code = self.heartbeats.check_code(response.error_code)?;
         let mut checker = self.world.checker.lock();
         let may_meet_other_release = self.epoch == 0 && self.world.release.load(Ordering::Relaxed) > 0;
