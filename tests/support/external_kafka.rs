@@ -186,6 +186,7 @@ pub async fn other_jobs_are_safe(cluster: &str) -> TestResult {
     let (_, test) = http::post(&address, "/test/v1/tests", &json!({"name": "pays"}));
     let end = format!("/test/v1/tests/{}/end", test.get("id").expect("the test's id"));
     assert_eq!(http::post(&address, &end, &json!({"outcome": "passed"})).0, 409);
+    kafka.wait_for_records("automatic", 0, TIMEOUT).await?;
 
     // The run has used this id before the other job does.
     await_transaction_coordinator(kafka.bootstrap(), "payer").await?;

@@ -62,7 +62,8 @@ pub(crate) enum Foreign {
 fn name_is_taken(kind: &str, name: &str) -> String {
     format!(
         "{kind} {name} exists in the Kafka of STREAMKEEPER_KAFKA, and this run did not create it; use another name, \
-         run tests that share the name one at a time, or delete the {kind} if it is a leftover"
+         stop the fixture that has it (in a concurrent test or a cached Spring context), or delete the {kind} if it is a \
+         leftover"
     )
 }
 
@@ -216,6 +217,10 @@ impl ExternalKafka {
     /// Why the proxy has rejected a request of the current test, if it has.
     pub(crate) fn rejection(&self) -> Option<String> {
         self.state.lock().rejection.clone()
+    }
+
+    pub(crate) fn take_rejection(&self) -> Option<String> {
+        self.state.lock().rejection.take()
     }
 
     /// Whether an open connection with this client id has fetched the partition.

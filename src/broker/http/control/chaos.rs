@@ -121,9 +121,8 @@ pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
         return Err(HttpError::not_found(format!("test {id} does not exist")));
     }
     faults.settle().await;
-    // The test may have passed only because its client was kept from a topic or a group.
-    if outcome == TestOutcome::Passed && enabled(call.context)?.external.is_some() {
-        external::usable(call)?;
+    if let Some(kafka) = &enabled(call.context)?.external {
+        external::end_test(kafka, outcome)?;
     }
     Ok(done())
 }

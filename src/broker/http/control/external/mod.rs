@@ -18,6 +18,7 @@ use super::fixtures::report::offset_line;
 use super::fixtures::topics::requested_topic;
 use super::{commands, enabled};
 use crate::external::{ExternalError, ExternalKafka};
+use crate::faults::chaos::exploration::TestOutcome;
 use crate::http::call::Call;
 use crate::http::call::Handler::{self, Async, Plain};
 use crate::http::parameters::TOPIC;
@@ -67,9 +68,20 @@ fn external<'a>(call: &Call<'a>) -> Result<&'a ExternalKafka, HttpError> {
 }
 
 /// Like [`external`], but fails if one of the test's clients has tried to use a topic or a group of someone else.
-pub(super) fn usable<'a>(call: &Call<'a>) -> Result<&'a ExternalKafka, HttpError> {
+fn usable<'a>(call: &Call<'a>) -> Result<&'a ExternalKafka, HttpError> {
     let kafka = external(call)?;
-    kafka.rejection().map_or(Ok(kafka), |reason| Err(HttpError::new(StatusCode::CONFLICT, reason)))
+    kafka.rejection().map_or(Ok(kafka), |reason| Err(conflict(reason)))
+}
+
+/// Fails a test that may have passed only because its client was rejected. A rejection fails one test, also if no reset
+/// follows.
+pub(super) fn end_test(kafka: &ExternalKafka, outcome: TestOutcome) -> Result<(), HttpError> {
+    let rejection = if outcome == TestOutcome::Skipped { None } else { kafka.take_rejection() };
+    rejection.filter(|_| outcome == TestOutcome::Passed).map_or(Ok(()), |reason| Err(conflict(reason)))
+}
+
+fn conflict(reason: String) -> HttpError {
+    HttpError::new(StatusCode::CONFLICT, reason)
 }
 
 async fn find_topic(kafka: &ExternalKafka, name: &str) -> Result<TopicDescription, HttpError> {
@@ -121,7 +133,7 @@ async fn report(call: &Call<'_>) -> HttpResult {
 impl From<ExternalError> for HttpError {
     fn from(error: ExternalError) -> Self {
         match error {
-            ExternalError::Foreign(foreign) => Self::new(StatusCode::CONFLICT, foreign.to_string()),
+            ExternalError::Foreign(foreign) => conflict(foreign.to_string()),
             ExternalError::Admin(error) => error.into(),
             ExternalError::Failed(reason) => Self::unavailable(reason),
         }
