@@ -48,6 +48,8 @@ final class BrokerSettings {
         int wantedPort = port == 0 ? settingPort : port;
         if (all.containsKey("listeners")) {
             useListeners(all, wantedPort);
+            // With another Kafka, the first setting is the reason for a skip. It must be one that the test has set.
+            fixture.setting("listeners", all.remove("listeners"));
             fixture.listen("");
         } else {
             fixture.listen("127.0.0.1:" + availablePort(wantedPort, takenPorts));
