@@ -32,8 +32,11 @@ async fn tests_run_against_apache_kafka() {
     let mut pytest = std::process::Command::new(python("").get_program());
     pytest.args(["-B", "-m", "pytest", "-q", "-p", "streamkeeper.pytest_plugin"]).arg(file).current_dir(dir.path());
     pytest.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"));
+    // A build of the package leaves its entry point in that directory, which would load the plugin a second time.
+    pytest.env("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1");
     pytest.env("STREAMKEEPER_BINARY", env!("CARGO_BIN_EXE_streamkeeper")).env("STREAMKEEPER_KAFKA", &cluster);
-    let report = String::from_utf8(pytest.output().expect("pytest starts").stdout).expect("UTF-8");
+    let output = pytest.output().expect("pytest starts");
+    let report = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
     assert!(report.contains("\n2 passed"), "{report}");
     expect_names(&cluster, &[]).await;
 
