@@ -6,7 +6,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::toolchains::{java, python};
+use crate::toolchains::{add_pytest, java, python};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_streamkeeper");
 const TESTS_FILE: &str = "test_examples.py";
@@ -34,11 +34,8 @@ impl Examples {
     /// Runs pytest as the arguments of `wrapper`. Returns the exit code and the output.
     fn run(&self, wrapper: &[&str], bug: &str) -> (Option<i32>, String) {
         let mut command = Command::new("env");
-        command.args(wrapper).arg(python("").get_program()).args(["-m", "pytest"]);
-        // `pip install` leaves metadata beside the sources, whose entry point would load the plugin a second time.
-        command.args(["-p", "no:streamkeeper", "-p", "streamkeeper.pytest_plugin"]);
+        add_pytest(command.args(wrapper).arg(python("").get_program()));
         command.args(["-q", &format!("{TESTS_FILE}::{}", self.test)]).current_dir(&self.dir);
-        command.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"));
         command.env("STREAMKEEPER_BINARY", BINARY).env("BUG", bug);
         // Without cached bytecode, pytest takes seconds to start.
         command.env("PYTHONPYCACHEPREFIX", concat!(env!("CARGO_TARGET_TMPDIR"), "/interop/bytecode"));

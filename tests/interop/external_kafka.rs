@@ -7,7 +7,7 @@ use streamkeeper::client::admin::{Admin, AdminOptions};
 use crate::ports::claim_ports;
 use crate::streams::JavaProcess;
 use crate::support::external_kafka::{expect_names, methods_work, other_jobs_are_safe};
-use crate::toolchains::{kafka, python};
+use crate::toolchains::{add_pytest, kafka, python};
 
 fn first_python_block(page: &str) -> &str {
     let (_, rest) = page.split_once("```python\n").expect("the block exists");
@@ -30,10 +30,7 @@ async fn tests_run_against_apache_kafka() {
     let file = dir.path().join("test_examples.py");
     std::fs::write(&file, examples.map(first_python_block).concat()).expect("a writable directory");
     let mut pytest = std::process::Command::new(python("").get_program());
-    pytest.args(["-B", "-m", "pytest", "-q", "-p", "streamkeeper.pytest_plugin"]).arg(file).current_dir(dir.path());
-    pytest.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"));
-    // A build of the package leaves its entry point in that directory, which would load the plugin a second time.
-    pytest.env("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1");
+    add_pytest(pytest.arg("-B")).arg("-q").arg(file).current_dir(dir.path());
     pytest.env("STREAMKEEPER_BINARY", env!("CARGO_BIN_EXE_streamkeeper")).env("STREAMKEEPER_KAFKA", &cluster);
     let output = pytest.output().expect("pytest starts");
     let report = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");

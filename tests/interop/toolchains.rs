@@ -50,6 +50,13 @@ pub fn python(program: &str) -> Command {
     python_in_venv("python", &IS_BUILT, program)
 }
 
+/// Makes a `python` command run pytest with this checkout's plugin.
+pub fn add_pytest(python: &mut Command) -> &mut Command {
+    // `pip install` leaves metadata beside the sources, whose entry point would load the plugin a second time.
+    python.args(["-m", "pytest", "-p", "no:streamkeeper", "-p", "streamkeeper.pytest_plugin"]);
+    python.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"))
+}
+
 /// Returns the command for a Python stream processing application, which has its own pinned packages.
 pub fn python_stream_app(program: &str) -> Command {
     static IS_BUILT: OnceLock<()> = OnceLock::new();
