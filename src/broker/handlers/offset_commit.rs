@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use streamkeeper_base::types::{LEADER_EPOCH_MIN, TopicId, TopicPartition};
+use streamkeeper_base::types::{LEADER_EPOCH_MIN, Offset, TopicId, TopicPartition};
 use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
@@ -100,7 +100,8 @@ fn check_epoch(context: &Context, (name, id): (&str, TopicId), (partition, offse
     }
     let topic_id = context.handle().image().topic(name).map_or(id, |topic| topic.id);
     let Some(log) = logs.get(TopicPartition { topic_id, partition }) else { return };
-    if log.end_of_leader_epoch(*epoch).is_none_or(|end| end.0 < offset && offset <= log.bounds().high_watermark.0) {
+    let is_contradicted = |end: Offset| end.0 < offset && offset <= log.bounds().high_watermark.0;
+    if *epoch > logs.leader_epoch() || log.end_of_leader_epoch(*epoch).is_some_and(is_contradicted) {
         *epoch = -1;
     }
 }

@@ -38,7 +38,7 @@ fn partition_result(partition: i32, end: Result<Option<(i32, Offset)>, ErrorCode
     result
 }
 
-/// Returns the requested epoch and its end offset, or `None` if the epoch is negative or above the current one.
+/// Returns the requested epoch and its end offset, or `None` if the epoch is negative.
 fn epoch_end_offset(
     context: &Context,
     current_epoch: i32,
@@ -48,7 +48,7 @@ fn epoch_end_offset(
     let partition = topics::partition_of(topic, requested.partition)?;
     topics::check_leader_epoch(current_epoch, requested.current_leader_epoch)?;
     let end = context.handle().logs().get_or_empty(partition).end_of_leader_epoch(requested.leader_epoch);
-    Ok(end.map(|end| (requested.leader_epoch, end)))
+    Ok(end.map(|end| (requested.leader_epoch.min(current_epoch), end)))
 }
 
 #[cfg(test)]
@@ -79,12 +79,12 @@ mod tests {
     }
 
     #[test]
-    fn current_epoch_ends_at_the_log_end_and_negative_or_future_epochs_have_no_end() {
+    fn current_epoch_ends_at_the_log_end_and_a_negative_epoch_has_no_end() {
         let mut fixture = Fixture::new();
         let orders = fixture.topic("orders", 2, &[]);
         fixture.append(partition(orders, 0), &["a", "b"]);
-        let requested = [(0, 0, 0), (0, -1, 0), (0, 0, 5), (0, -1, -1), (1, 0, 0)];
-        assert_eq!(send(&fixture, "orders", &requested), [(0, 0, 2), (0, 0, 2), (0, -1, -1), (0, -1, -1), (0, 0, 0)]);
+        let requested = [(0, 0, 0), (0, -1, 0), (0, -1, -1), (1, 0, 0)];
+        assert_eq!(send(&fixture, "orders", &requested), [(0, 0, 2), (0, 0, 2), (0, -1, -1), (0, 0, 0)]);
         assert_eq!(send(&fixture, "orders", &[(0, 9, 0), (4, -1, 0)]), [(75, -1, -1), (3, -1, -1)]);
         assert_eq!(send(&fixture, "missing", &[(0, -1, 0)]), [(3, -1, -1)]);
     }
@@ -102,8 +102,9 @@ mod tests {
             let requested = [first, rollback, current - 1, current, current + 1, 0, 7].map(|epoch| (index, -1, epoch));
             send(&fixture, "orders", &requested).iter().map(|(_, _, end)| *end).collect::<Vec<_>>()
         };
-        assert_eq!(ends(0), [2, 3, 3, 4, -1, 4, 4], "the last two epochs are those of no run");
-        assert_eq!(ends(1), [0, 0, 0, 1, -1, 1, 1]);
+        assert_eq!(ends(0), [2, 3, 3, 4, 2, 4, 4], "the last two epochs are those of no run");
+        assert_eq!(ends(1), [0, 0, 0, 1, 0, 1, 1]);
+        assert_eq!(send(&fixture, "orders", &[(0, -1, current + 1)]), [(0, current, 2)], "a run with a fast clock");
         let requested = [(0, current, first), (0, first, first), (0, current + 1, first)];
         assert_eq!(send(&fixture, "orders", &requested), [(0, first, 2), (74, -1, -1), (75, -1, -1)]);
     }

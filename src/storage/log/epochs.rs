@@ -5,6 +5,8 @@
 //! end at the next rollback, or else at the start of this run. The latter also covers a rollback that left no sign,
 //! such as that of a file system snapshot.
 //!
+//! An epoch above the current one is that of a run with a fast clock, which a rollback has made this directory forget.
+//!
 //! Batches are stored without their epoch. A batch's checksum does not cover it.
 
 use std::collections::BTreeMap;
@@ -44,19 +46,24 @@ impl Logs {
 
 impl PartitionLog {
     /// The offset up to which the records that a client read in `epoch` are still in the log. Returns `None` if `epoch`
-    /// is negative or above the current one.
+    /// is negative.
     pub fn end_of_leader_epoch(&self, epoch: i32) -> Option<Offset> {
-        let LeaderEpochs { current, starts } = &self.shared().epochs;
-        let current = current.load(Ordering::Relaxed);
-        if !(0..=current).contains(&epoch) {
+        if epoch < 0 {
             return None;
         }
+        let LeaderEpochs { current, starts } = &self.shared().epochs;
+        let current = current.load(Ordering::Relaxed);
         // No run has such a small epoch, so it says nothing about this log. Go clients send 0 if they know none.
-        if epoch == current || epoch < LEADER_EPOCH_MIN {
+        if epoch == current || epoch < LEADER_EPOCH_MIN.min(current) {
             return Some(self.bounds().high_watermark);
         }
-        let later = (self.partition(), epoch + 1)..=(self.partition(), current);
-        Some(starts.read().range(later).next().map_or(Offset(0), |(_, start)| *start))
+        let (starts, partition) = (starts.read(), self.partition());
+        let rollback = if epoch < current {
+            starts.range((partition, epoch + 1)..=(partition, current)).next()
+        } else {
+            starts.range((partition, 0)..(partition, current)).next_back()
+        };
+        Some(rollback.map_or(Offset(0), |(_, start)| *start))
     }
 
     /// Fills in the leader epoch of batches that were read.

@@ -163,14 +163,10 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, Bounds) {
     if let Err(error) = topics::check_leader_epoch(limits.leader_epoch, params.current_leader_epoch) {
         return done(PartitionResult::Failed(error));
     }
-    if params.last_fetched_epoch >= 0 {
-        match log.end_of_leader_epoch(params.last_fetched_epoch) {
-            None => return done(PartitionResult::Failed(ErrorCode::OffsetOutOfRange)),
-            Some(epoch_end) if epoch_end < params.fetch_offset => {
-                return done(PartitionResult::Diverging(bounds, params.last_fetched_epoch, epoch_end));
-            }
-            Some(_) => {}
-        }
+    if let Some(epoch_end) = log.end_of_leader_epoch(params.last_fetched_epoch)
+        && epoch_end < params.fetch_offset
+    {
+        return done(PartitionResult::Diverging(bounds, params.last_fetched_epoch, epoch_end));
     }
     if params.fetch_offset >= bounds.log_start && params.fetch_offset < end {
         return (Precheck::Readable(bounds, end), bounds);

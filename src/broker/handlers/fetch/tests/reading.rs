@@ -91,7 +91,8 @@ async fn leader_epochs_are_checked_and_a_client_past_the_log_end_diverges() {
     let error = |response: &FetchResponse| partitions_of(response)[0].error_code;
     assert_eq!(error(&send(3, -1, 0).await), ErrorCode::UnknownLeaderEpoch.code());
     assert_eq!(error(&send(0, 0, 4).await), 0);
-    assert_eq!(error(&send(-1, 1, 0).await), ErrorCode::OffsetOutOfRange.code());
+    let after_unknown_run = send(-1, 1, 3).await;
+    assert_eq!(partitions_of(&after_unknown_run)[0].diverging_epoch.end_offset, 0);
     let response = send(-1, 0, 5).await;
     let data = partitions_of(&response)[0];
     assert_eq!((data.error_code, data.high_watermark), (0, 4));
