@@ -290,7 +290,7 @@ async fn serve_http(
     let bound = listener.local_addr()?;
     let access = AccessRule::new(config, HttpAuth::new(config)?, bound, deployment, "metrics and groups");
     let control = Box::new(streamkeeper_testkit::control::ControlRoutes(None));
-    tokio::spawn(HttpContext::new(state, Some(control), stop.clone(), WebUi::for_gateway(), access).run(listener));
+    HttpContext::new(state, Some(control), stop.clone(), WebUi::for_gateway(), access).spawn(listener);
     Ok(bound)
 }
 

@@ -40,6 +40,7 @@ use streamkeeper_http::{HttpAuth, Service, serve};
 use streamkeeper_registry::RegistryApi;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 pub use members::GroupMember;
@@ -95,10 +96,12 @@ impl HttpContext {
     }
 
     /// Serves `listener` and runs the sampler that feeds the lag metrics and the web UI, until the server stops.
-    pub async fn run(self, listener: TcpListener) {
+    pub fn spawn(self, listener: TcpListener) -> JoinHandle<()> {
         let context = Arc::new(self);
-        let sampling = context.ui.sampler.run(context.state.clone(), &context.ui.connections);
-        tokio::join!(serve(listener, Arc::clone(&context)), context.stop.run_until_cancelled(sampling));
+        tokio::spawn(async move {
+            let sampling = context.ui.sampler.run(context.state.clone(), &context.ui.connections);
+            tokio::join!(serve(listener, Arc::clone(&context)), context.stop.run_until_cancelled(sampling));
+        })
     }
 
     /// Fails if records may not be shown.

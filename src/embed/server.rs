@@ -101,7 +101,7 @@ impl HttpListener {
         let exposed = "the schema registry, for reading and writing";
         let access = AccessRule::new(config, self.auth, self.address, deployment, exposed);
         let api = Arc::new(RegistryApi::new(state.clone(), Arc::clone(replacement), access, stop.clone()));
-        tasks.push(tokio::spawn(streamkeeper_http::serve(self.socket, Arc::clone(&api))));
+        tasks.push(Arc::clone(&api).spawn(self.socket));
         api
     }
 }
@@ -336,7 +336,7 @@ impl ServerBuilder {
             let context = HttpContext::new(state_rx, Some(routes), stop.clone(), web_ui, access);
             #[cfg(feature = "registry")]
             let context = context.with_registry(registry);
-            http_tasks.push(tokio::spawn(context.run(socket)));
+            http_tasks.push(context.spawn(socket));
         }
 
         builder.report_options(http_address, schema_registry.as_ref().map(|(address, _)| *address));

@@ -38,7 +38,9 @@ use streamkeeper_state::registry::{
     Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue,
 };
 use streamkeeper_storage::disk::DescriptorBudget;
+use tokio::net::TcpListener;
 use tokio::sync::{Mutex, RwLock, Semaphore, watch};
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 pub use contract::has_rules;
@@ -87,6 +89,11 @@ impl RegistryApi {
         let workers = Arc::new(Semaphore::new(limits::workers()));
         let fingerprints = Arc::default();
         Self { state, replacement, access, stop, schemas, fingerprints, workers, writer: Mutex::new(()) }
+    }
+
+    /// Serves `listener` until the server stops.
+    pub fn spawn(self: Arc<Self>, listener: TcpListener) -> JoinHandle<()> {
+        tokio::spawn(streamkeeper_http::serve(listener, self))
     }
 
     pub fn parsed_schemas(&self) -> &Arc<ParsedSchemas> {
