@@ -334,3 +334,74 @@ def test_bills(streamkeeper, commits_on_close):
     run = search(tmp_path, tests, "--kinds=final_error")
     verdicts = re.findall(r"^([A-Z]+) test_it.py::(.*)", run.stdout, re.MULTILINE)
     assert verdicts == [("PASSED", "test_bills[False]"), ("BROKEN", "test_bills[True]")], run.stdout + run.stderr
+
+
+def failed_send_verdicts(directory: Path, tests: str) -> list[tuple[str, str]]:
+    clients = """
+from contextlib import closing
+from confluent_kafka import Consumer
+
+def subscribe(server, topic):
+    group = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+    consumer = Consumer({"bootstrap.servers": server.bootstrap, "log_level": 0, "fetch.wait.max.ms": 10, **group})
+    consumer.subscribe([topic])
+    return closing(consumer)
+
+def is_sent(producer, topic, value):
+    errors = []
+    producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error))
+    producer.flush()
+    return errors[0] is None
+
+@pytest.fixture
+def producer(streamkeeper):
+    streamkeeper.create_topic("orders")
+    return Producer({"bootstrap.servers": streamkeeper.bootstrap, "log_level": 0, "enable.idempotence": True})
+"""
+    run = search(directory, clients + tests, "--kinds=final_error")
+    print(run.stdout, run.stderr)
+    return sorted(re.findall(r"^([A-Z]+) test_it.py::(.*)", run.stdout, re.MULTILINE))
+
+
+def test_an_unrelated_consumer_breaks_no_producer(tmp_path: Path) -> None:
+    tests = """
+def test_caught_up(streamkeeper, producer):
+    streamkeeper.produce("orders", "tea")
+    with subscribe(streamkeeper, "orders") as consumer:
+        consumer.commit(consumer.poll(60), asynchronous=False)
+        assert is_sent(producer, "prices", "tea")
+
+def test_two_topics(streamkeeper, producer):
+    assert is_sent(producer, "orders", "tea")
+    with subscribe(streamkeeper, "orders") as consumer:
+        order = consumer.poll(60)
+        producer.produce("audit", "tea")
+        producer.flush()
+        consumer.commit(order, asynchronous=False)
+    assert streamkeeper.records("audit")
+"""
+    assert failed_send_verdicts(tmp_path, tests) == [("UNDECIDED", "test_caught_up"), ("UNDECIDED", "test_two_topics")]
+
+
+def test_a_failed_send_is_judged_if_the_input_comes_step_by_step(tmp_path: Path) -> None:
+    tests = """
+def test_raises(streamkeeper, producer):
+    with subscribe(streamkeeper, "orders") as consumer:
+        for item in ["tea", "milk"]:
+            streamkeeper.produce("orders", item)
+            order = consumer.poll(60)
+            assert is_sent(producer, "bills", b"bill for " + order.value())
+            consumer.commit(order, asynchronous=False)
+
+def test_ignores(streamkeeper, producer):
+    with subscribe(streamkeeper, "orders") as consumer:
+        for count, item in enumerate(["tea", "milk"], 1):
+            streamkeeper.produce("orders", item)
+            order = consumer.poll(60)
+            producer.produce("bills", order.value())
+            producer.flush()
+            consumer.commit(order, asynchronous=False)
+            assert len(streamkeeper.records("bills")) == count
+        streamkeeper.produce("orders", "rum")
+"""
+    assert failed_send_verdicts(tmp_path, tests) == [("BROKEN", "test_ignores"), ("PASSED", "test_raises")]

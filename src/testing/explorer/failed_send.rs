@@ -1,11 +1,12 @@
 //! Judges a test that fails after a send has failed for good. Correct code may fail such a test too.
 //!
 //! Only what the broker saw counts, in that run and in the recording. A producer that raises the error and one that ignores
-//! it send the same requests. A consumer differs: it either commits the send's input or does not.
+//! it send the same requests. A consumer differs: it either commits the send's input or does not. But only a copy shows
+//! which record a send came from. Any other consumer may have nothing to do with the send.
 
 use std::collections::BTreeSet;
 
-use streamkeeper_testkit::faults::chaos::exploration::{ConsequenceKind, GroupTally, Tally};
+use streamkeeper_testkit::faults::chaos::exploration::{ConsequenceKind, GroupTally, Original, Tally};
 use streamkeeper_testkit::faults::chaos::plan::PlannedFault;
 use streamkeeper_testkit::faults::chaos::table::ChaosFault;
 
@@ -26,43 +27,49 @@ pub(super) fn excuse(log: &TestLog, recorded: &TestLog) -> Option<Standing> {
         return Some(Standing::Undecided);
     }
     let is_restarted = recorded.faults().any(|it| *it == PlannedFault { fault: ChaosFault::KillApp, ..planned });
-    if is_restarted {
+    if is_restarted || (!outputs.is_empty() && has_committed_original(log)) {
         return None;
     }
-    judge_inputs(log, recorded, &outputs)
+    Some(if has_left_input(log, recorded, &outputs) { Standing::Uncommitted } else { Standing::Undecided })
 }
 
-/// The broker does not know which record a send came from, so it needs all groups that can have read it to agree.
-fn judge_inputs(log: &TestLog, recorded: &TestLog, outputs: &[&String]) -> Option<Standing> {
+/// Whether a group was working on the original of a lost record, and has then committed it. No other reader may have left
+/// one uncommitted, because the send may be that reader's.
+fn has_committed_original(log: &TestLog) -> bool {
+    let has = |state| log.tallies.values().any(|tally| tally.originals.contains(&state));
+    has(Original::CommittedAfterFailure) && !has(Original::Uncommitted)
+}
+
+/// Whether all groups that can have committed the send's input have stopped before it.
+fn has_left_input(log: &TestLog, recorded: &TestLog, outputs: &[&String]) -> bool {
     let output_tallies = outputs.iter().filter_map(|topic| log.tallies.get(*topic));
     let downstream: BTreeSet<&String> = output_tallies.flat_map(|tally| tally.groups.keys()).collect();
-    let [mut readers, mut finished, mut stopped] = <[BTreeSet<&String>; 3]>::default();
-    let mut is_ahead = false;
+    let [mut readers, mut committers, mut stopped] = <[BTreeSet<&String>; 3]>::default();
     for (topic, tally) in &log.tallies {
-        // A topic that the fault has shortened may come after the send.
-        let is_input = namesakes(recorded, topic).any(|it| it.distinct_count == tally.distinct_count);
+        let is_input = is_input(recorded, topic, tally);
         for (group, progress) in tally.groups.iter().filter(|(group, _)| !downstream.contains(group)) {
-            let GroupTally { committed_count, has_uncommitted, has_committed_after_failure } = *progress;
+            let GroupTally { committed_count, has_uncommitted } = *progress;
             let usual = namesakes(recorded, topic).flat_map(|it| &it.groups);
             let usual = usual.filter(|(other, _)| stable_name(other) == stable_name(group));
-            let usual_count = usual.map(|(_, it)| it.committed_count).max();
-            // A consumer can receive more than the test lets it process.
-            let went_on = has_committed_after_failure && usual_count == Some(committed_count);
+            let usual_count = usual.map(|(_, it)| it.committed_count).max().unwrap_or(0);
             readers.extend(is_input.then_some(group));
-            if has_uncommitted && usual_count.is_some_and(|count| committed_count < count) {
+            if has_uncommitted && committed_count < usual_count {
+                if outputs.iter().any(|output| lacks_output(log, recorded, output, (committed_count, usual_count))) {
+                    return false;
+                }
                 stopped.insert(group);
-                let commits = (committed_count, usual_count.unwrap_or(0));
-                is_ahead |= outputs.iter().any(|output| lacks_output(log, recorded, output, commits));
-            } else if is_input && committed_count > 0 && (!has_uncommitted || went_on) {
-                finished.insert(group);
+            } else if is_input && committed_count > 0 {
+                committers.insert(group);
             }
         }
     }
-    match (!finished.is_subset(&stopped), !stopped.is_disjoint(&readers)) {
-        (true, false) if !outputs.is_empty() => None,
-        (false, true) if !is_ahead => Some(Standing::Uncommitted),
-        _ => Some(Standing::Undecided),
-    }
+    committers.is_subset(&stopped) && !stopped.is_disjoint(&readers)
+}
+
+/// Whether a topic is known not to come after the send. One that the fault has shortened may, unless the test feeds it.
+fn is_input(recorded: &TestLog, topic: &str, tally: &Tally) -> bool {
+    let is_complete = namesakes(recorded, topic).any(|it| it.distinct_count == tally.distinct_count);
+    is_complete || !tally.has_producer || !tally.originals.is_empty()
 }
 
 /// Whether a group has committed more records, or a greater share of its usual number, than `output` has got. The commit
@@ -93,23 +100,30 @@ mod tests {
     use super::*;
     use crate::explorer::run::Injected;
 
-    /// Parses topics such as `orders=3 billing:1+!`. Group `billing` has committed one of three records, has received
-    /// more (`+`), and has committed after the failure (`!`).
+    /// Parses topics such as `orders=3 billing:1+`. Group `billing` has committed one of three records, and has received
+    /// more (`+`). Other words say that only the `fixture` has written, or that an original was `left` uncommitted, or
+    /// was committed `before` or `after` the failure.
     fn log(topics: &str) -> TestLog {
         let mut log = TestLog { observed: "Never retried".to_owned(), ..TestLog::default() };
         for text in topics.split(", ") {
             let mut words = text.split(' ');
             let (topic, count) = words.next().unwrap().split_once('=').unwrap();
-            let groups = words.map(|word| word.split_once(':').unwrap()).map(|(group, progress)| {
-                let tally = GroupTally {
-                    committed_count: progress.trim_end_matches(['+', '!']).parse().unwrap(),
-                    has_uncommitted: progress.contains('+'),
-                    has_committed_after_failure: progress.contains('!'),
-                };
-                (group.to_owned(), tally)
-            });
-            log.tallies
-                .insert(topic.to_owned(), Tally { distinct_count: count.parse().unwrap(), groups: groups.collect() });
+            let mut tally = Tally { distinct_count: count.parse().unwrap(), has_producer: true, ..Tally::default() };
+            for word in words {
+                match word {
+                    "fixture" => tally.has_producer = false,
+                    "left" => tally.originals.extend([Original::Uncommitted]),
+                    "before" => tally.originals.extend([Original::CommittedBeforeFailure]),
+                    "after" => tally.originals.extend([Original::CommittedAfterFailure]),
+                    _ => {
+                        let (group, progress) = word.split_once(':').unwrap();
+                        let committed_count = progress.trim_end_matches('+').parse().unwrap();
+                        let progress = GroupTally { committed_count, has_uncommitted: progress.ends_with('+') };
+                        tally.groups.insert(group.to_owned(), progress);
+                    }
+                }
+            }
+            log.tallies.insert(topic.to_owned(), tally);
         }
         log
     }
@@ -125,25 +139,32 @@ mod tests {
     fn a_failed_send_is_a_bug_if_its_input_was_committed() {
         let (bug, correct, unknown) = (None, Some(Standing::Uncommitted), Some(Standing::Undecided));
         for (recorded, failed, expected) in [
-            ("in=3 app:3, bills=3", "in=3 app:3!, bills=2", bug),
-            ("in=1 app:1, bills=1", "in=1 app:1, bills=0", bug),
-            ("in=3 app:1+, bills=1", "in=3 app:1+!, bills=0", bug),
-            ("in=3 app:3 spy:0+, bills=3 check:3", "in=3 app:3! spy:0+, bills=2 check:0+", bug),
-            ("in-aaaaaa=3 g-aaaaaa:1+, bills=1", "in-bbbbbb=3 g-bbbbbb:1+!, bills=0", bug),
+            ("in=3 app:3, bills=3", "in=3 app:3 after, bills=2", bug),
+            ("in=3 app:3, bills=3", "in=2 app:2 after, bills=1", bug),
+            ("in=1 app:1, bills=1", "in=1 app:1 after, bills=0", bug),
+            ("in=3 app:1+, bills=1", "in=3 app:1+ after, bills=0", bug),
+            ("in=3 app:3 spy:3, bills=3 check:3", "in=3 app:3 spy:3 before after, bills=2 check:0+", bug),
+            ("in=3 app:3, bills=3", "in=2 app:1+ fixture, bills=1", correct),
+            ("in=3 app:3, bills=3", "in=2 app:1+ left, bills=1", correct),
+            ("in-aaaaaa=3 g-aaaaaa:3, bills=3", "in-bbbbbb=3 g-bbbbbb:1+, bills=1", correct),
+            ("in=3 app:3, bills=3", "in=2 app:1+, bills=1", unknown),
+            ("in=3 app:3, bills=3", "in=3 app:3, bills=2", unknown),
+            ("in=1 app:1, bills=1", "in=1 app:1 before, bills=0", unknown),
+            ("in=3 app:3 spy:3, bills=3", "in=3 app:1+ spy:3 left after, bills=1", unknown),
             ("in=3 app:3, bills=3", "in=3 app:0+, bills=0", correct),
-            ("in=3 app:3, bills=3 check:3", "in=3 app:1+!, bills=1 check:1!", correct),
+            ("in=3 app:3, bills=3 check:3", "in=3 app:1+, bills=1 check:1", correct),
             ("prices=1 app:1, in=3 app:3, bills=3", "prices=1 app:1, in=2 app:1+, bills=1", correct),
-            ("in=3 app:3, bills=2", "in=3 app:1+!, bills=0", unknown),
+            ("in=3 app:3, bills=2", "in=3 app:1+, bills=0", unknown),
             ("in=3 app:3, bills=3", "in=3 app:2+, bills=1", unknown),
-            ("in=3 app:3, bills=6", "in=3 app:2+!, bills=3", unknown),
-            ("in=4 app:4, bills=2", "in=4 app:2+!, bills=1", unknown),
+            ("in=3 app:3, bills=6", "in=3 app:2+, bills=3", unknown),
+            ("in=4 app:4, bills=2", "in=4 app:2+, bills=1", unknown),
             ("bills=3", "bills=2", unknown),
             ("in=3 app:2+, bills=3", "in=3 app:2+, bills=2", unknown),
-            ("in=3 app:0+, bills=3", "in=3 app:1+!, bills=1", unknown),
-            ("in=3 app:3 other:3, bills=3", "in=3 app:3! other:0+, bills=2", unknown),
-            ("in=3 app:3, bills=3", "in=3 app:3!, bills=2, dead=1", unknown),
-            ("bills=3 app:3, mails=3 check:3", "bills=1 app:1!, mails=1 check:1!", unknown),
-            ("bills=3 app:3, mails=3 check:3", "bills=2 app:2!, mails=2 check:0+", unknown),
+            ("in=3 app:0+, bills=3", "in=3 app:1+, bills=1", unknown),
+            ("in=3 app:3 other:3, bills=3", "in=3 app:3 other:0+, bills=2", unknown),
+            ("in=3 app:3, bills=3", "in=3 app:3, bills=2, dead=1", unknown),
+            ("bills=3 app:3, mails=3 check:3", "bills=1 app:1, mails=1 check:1", unknown),
+            ("bills=3 app:3, mails=3 check:3", "bills=2 app:2, mails=2 check:0+", unknown),
             ("prices=1 app:1, bills=1 app:1", "prices=1 app:1, bills=0 app:0", unknown),
         ] {
             for fault in ["Produce#1:final_error", "Produce#1:outage=5s"] {

@@ -174,6 +174,8 @@ impl TestLog {
                     let total = self.tallies.entry(topic).or_default();
                     total.distinct_count = total.distinct_count.saturating_add(tally.distinct_count);
                     total.groups.extend(tally.groups);
+                    total.has_producer |= tally.has_producer;
+                    total.originals.extend(tally.originals);
                 }
             }
             TestEvent::SkippedSubtests(count) => self.skipped_subtests = self.skipped_subtests.saturating_add(count),

@@ -71,16 +71,18 @@ impl Outcome {
     }
 }
 
-/// A script that copies an order to `bills` with `step`, in which `bill` sends and `commit` commits.
+/// A script that copies an order to `bills` with `step`, in which `receive` reads, `bill` sends and `commit` commits.
 fn billing(options: &str, step: &str) -> Outcome {
     let script = format!(
         r#"
         "$0" topics create bills -b "$bootstrap"
         post topics/orders/records '{{"records":[{{"value":"book"}}]}}'
-        bill() {{ echo bill | "$0" produce bills -b "$bootstrap" --timeout 3000; }}
+        # The command commits no record that it could not print.
+        receive() {{ commit | true; }}
+        bill() {{ echo "${{1:-book}}" | "$0" produce bills -b "$bootstrap" --timeout 3000; }}
         commit() {{ "$0" consume orders -b "$bootstrap" --group billing -n 1; }}
         {step}
-        [ "$("$0" consume bills -b "$bootstrap")" = bill ]
+        [ "$("$0" consume bills -b "$bootstrap" | wc -l)" -eq 1 ]
         "#
     );
     explore(options, &[START, RUN_TEST, &script], &[])
@@ -88,7 +90,7 @@ fn billing(options: &str, step: &str) -> Outcome {
 
 #[test]
 fn an_outage_finds_an_ignored_send_result() {
-    billing("--outage 1m --jobs 2 --kinds abort", "bill; commit").assert(
+    billing("--outage 1m --jobs 2 --kinds abort", "receive; bill; commit").assert(
         1,
         &[
             "BROKEN the whole command",
@@ -193,8 +195,15 @@ fn a_signal_ends_the_suite_and_leaves_no_files() {
 #[test]
 fn a_failed_send_whose_input_is_committed_is_a_loss_whatever_the_output_says() {
     let parts = ["Produce#1:final_error", "Never retried", "UNKNOWN_SERVER_ERROR", "ended the search"];
-    billing("--fail-fast", "bill; commit").assert(1, &parts);
-    billing("--kinds final_error", "commit; bill || exit 1").assert(1, &["BROKEN"]);
+    billing("--fail-fast", "receive; bill; commit").assert(1, &parts);
+}
+
+#[test]
+fn a_consumer_that_may_have_nothing_to_do_with_a_failed_send_breaks_no_test() {
+    let groupless_reader = r#""$0" consume orders -b "$bootstrap"; receive; bill; commit"#;
+    for step in ["commit; bill || exit 1", "bill; commit", "receive; bill lamp; commit", groupless_reader] {
+        billing("--kinds final_error", step).assert(3, &["UNDECIDED", "maybe_lost:bills"]);
+    }
 }
 
 #[test]
@@ -207,9 +216,9 @@ fn a_failed_send_without_an_input_is_undecided() {
 
 #[test]
 fn a_final_error_outlasts_a_few_retries_but_not_an_application_that_persists() {
-    let dropped = billing("--kinds final_error", "bill || bill || bill || bill; commit");
+    let dropped = billing("--kinds final_error", "receive; bill || bill || bill || bill; commit");
     dropped.assert(1, &["BROKEN", "Retried without success"]);
-    billing("--kinds final_error", "until bill; do :; done; commit").assert(0, &["PASSED"]);
+    billing("--kinds final_error", "receive; until bill; do :; done; commit").assert(0, &["PASSED"]);
 }
 
 #[test]

@@ -25,7 +25,8 @@ const PREEMPTED: &str =
 const BYPASSED: &str = "Pass the fixture's bootstrap address unchanged in an argument or a variable. If the client belongs \
     to the test itself, spare it in the file for --accept.";
 const UNDECIDED_SEND: &str = "A send failed for good, and the broker cannot see whether the application has handled that. If \
-    it has, as by raising the error, add the accept line below. If the client only feeds the test, spare it.";
+    it raises the error and commits no record that the send came from, add the accept line below. If the client only \
+    feeds the test, spare it.";
 /// How librdkafka and its bindings spell this error.
 const ALL_BROKERS_DOWN: [&str; 4] =
     ["ALL_BROKERS_DOWN", "AllBrokersDown", "brokers are down", "broker connections are down"];

@@ -102,6 +102,18 @@ pub struct Tally {
     pub distinct_count: usize,
     /// The groups that read the topic, by their id.
     pub groups: BTreeMap<String, GroupTally>,
+    /// Whether a Kafka client has written to the topic. Otherwise only the fixture has.
+    pub has_producer: bool,
+    pub originals: BTreeSet<Original>,
+}
+
+/// What a reader has done with an *original*: a record with the key and value of one that another topic has lost. The
+/// reader had received it when the first send failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+pub enum Original {
+    Uncommitted,
+    CommittedBeforeFailure,
+    CommittedAfterFailure,
 }
 
 /// What a group has done with the records that it received from a topic.
@@ -110,8 +122,6 @@ pub struct GroupTally {
     /// The number of their offsets that it has committed.
     pub committed_count: i64,
     pub has_uncommitted: bool,
-    /// Whether it has committed since the last send that failed.
-    pub has_committed_after_failure: bool,
 }
 
 /// A fixture's account of how a test ended.

@@ -24,6 +24,10 @@ impl OffsetSet {
         self.0.is_empty()
     }
 
+    pub(super) fn contains(&self, offset: Offset) -> bool {
+        self.0.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
+    }
+
     pub(super) fn ranges(&self) -> impl Iterator<Item = Range<Offset>> {
         self.0.iter().map(|(start, end)| *start..*end)
     }

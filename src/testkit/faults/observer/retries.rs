@@ -57,6 +57,8 @@ pub(super) struct Affected {
 #[derive(Debug, Default)]
 pub(super) struct SendFindings {
     pub(super) findings: BTreeMap<SendFinding, Affected>,
+    /// The digests of the keys and values that are missing from their topic.
+    pub(super) missing: BTreeSet<[u8; 16]>,
     /// The faults of the sends whose records could not be followed among equal ones.
     pub(super) unclear: BTreeSet<FaultId>,
     /// Whether a search did not cover all records.
@@ -172,6 +174,7 @@ impl SendFindings {
             // The retry went into a transaction that was aborted.
             return;
         }
+        self.missing.insert(last.fingerprint.content);
         let kind = if last.send.fate == Fate::Aborted {
             SendFindingKind::Aborted
         } else {

@@ -3,7 +3,7 @@
 mod ledger;
 mod partition;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ledger::Ledger;
@@ -17,6 +17,7 @@ use super::fault_log::{FaultId, FaultLog};
 use super::peer::{ClientName, Peer};
 use super::ranges::OffsetSet;
 use super::units::Tick;
+use crate::faults::chaos::exploration::Original;
 
 /// The estimated memory at which consumers are no longer followed. Dropping old entries instead would make their
 /// offsets look as if they had not been fetched.
@@ -76,6 +77,31 @@ impl Consumers {
 
     pub(super) fn committed(&mut self, commit: &Commit, client: &ClientName, now: Tick) {
         self.update(commit.partition, |observed, ledger| observed.committed(commit, client, now, ledger));
+    }
+
+    /// Records that a producer's batch is acknowledged.
+    pub(super) fn produced(&mut self, partition: TopicPartition, peer: &Peer) {
+        self.update(partition, |observed, _| observed.producer = Some(peer.connection.opened_at));
+    }
+
+    pub(super) fn has_producer(&self, partition: TopicPartition) -> bool {
+        self.partitions.get(&partition).is_some_and(|observed| observed.producer.is_some())
+    }
+
+    /// Records how far the consumers have come, because a send cannot come from a record that is delivered later.
+    pub(super) fn first_send_failed(&mut self, sender: &Peer) {
+        for observed in self.partitions.values_mut() {
+            observed.first_send_failed(sender);
+        }
+    }
+
+    /// The offsets that can hold an [`Original`].
+    pub(super) fn original_offsets(&self, partition: TopicPartition) -> Range<Offset> {
+        Offset(0)..self.partitions.get(&partition).map_or(Offset(0), |observed| observed.originals_end)
+    }
+
+    pub(super) fn original(&self, partition: TopicPartition, offset: Offset) -> BTreeSet<Original> {
+        self.partitions.get(&partition).map(|observed| observed.original(offset)).unwrap_or_default()
     }
 
     pub(super) fn received(&self, partition: TopicPartition) -> Vec<Received> {

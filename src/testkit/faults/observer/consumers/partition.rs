@@ -11,6 +11,7 @@ use std::sync::Arc;
 use streamkeeper_base::types::{GroupId, Offset, TopicPartition};
 
 use super::ledger::{ConsumerFinding, ConsumerFindingKind, Ledger};
+use crate::faults::chaos::exploration::Original;
 use crate::faults::observer::fault_log::{FaultId, FaultKind, FaultLog, Period};
 use crate::faults::observer::peer::{ClientName, Peer};
 use crate::faults::observer::ranges::OffsetSet;
@@ -34,7 +35,6 @@ pub(in crate::faults::observer) struct Received {
     pub(in crate::faults::observer) group: GroupId,
     pub(in crate::faults::observer) committed_count: i64,
     pub(in crate::faults::observer) uncommitted: OffsetSet,
-    pub(in crate::faults::observer) committed_at: Tick,
 }
 
 /// The offset of a fetch, and the time of its arrival.
@@ -53,6 +53,12 @@ pub(super) struct ObservedPartition {
     expected: Vec<ExpectedStart>,
     /// What was delivered to readers of unknown groups.
     unattributed: OffsetSet,
+    /// The time at which the connection of the latest producer opened.
+    pub(super) producer: Option<Tick>,
+    /// The end of the offsets that were delivered.
+    delivered_to: Offset,
+    /// The end of the offsets from which the first failed send can have come.
+    pub(super) originals_end: Offset,
 }
 
 /// A connection that fetches from the partition.
@@ -96,6 +102,8 @@ struct Progress {
     assigned_at: Tick,
     /// Where the group started, or the highest offset that it has committed since.
     done_to: Option<Offset>,
+    /// The value of `done_to` when the first send failed.
+    done_before_failure: Offset,
     committed_at: Tick,
 }
 
@@ -119,6 +127,9 @@ impl ObservedPartition {
             groups: BTreeMap::new(),
             expected: Vec::new(),
             unattributed: OffsetSet::default(),
+            producer: None,
+            delivered_to: Offset(0),
+            originals_end: Offset(0),
         }
     }
 
@@ -178,6 +189,7 @@ impl ObservedPartition {
         // The reader is unknown if its fetch arrived before the test began.
         let known = self.readers.remove(&peer.connection.opened_at);
         let mut reader = known.unwrap_or_else(|| self.new_reader(peer, batches.start, ledger));
+        self.delivered_to = self.delivered_to.max(batches.end);
         reader.next = batches.end;
         reader.failed_by = None;
         let range = reader.position.max(reader.discarded_to)..batches.end;
@@ -246,13 +258,47 @@ impl ObservedPartition {
         }
     }
 
+    pub(super) fn first_send_failed(&mut self, sender: &Peer) {
+        // A producer that writes one record to two topics has not read it from either.
+        let is_own = self.producer == Some(sender.connection.opened_at);
+        self.originals_end = if is_own { Offset(0) } else { self.delivered_to };
+        for progress in self.groups.values_mut() {
+            progress.done_before_failure = progress.done_to.unwrap_or_default();
+        }
+    }
+
+    /// What each reader of the original at this offset has done with it.
+    pub(super) fn original(&self, offset: Offset) -> BTreeSet<Original> {
+        let mut states = BTreeSet::new();
+        for progress in self.groups.values() {
+            if !self.delivered_sets(progress).iter().any(|offsets| offsets.contains(offset)) {
+                continue;
+            }
+            states.insert(if offset >= progress.done_to.unwrap_or_default() {
+                Original::Uncommitted
+            } else if offset < progress.done_before_failure {
+                Original::CommittedBeforeFailure
+            } else {
+                Original::CommittedAfterFailure
+            });
+        }
+        let are_groups_known = self.groups.values().all(|progress| !progress.deliveries.offsets.is_empty());
+        if are_groups_known && self.unattributed.contains(offset) {
+            // This reader has no group.
+            states.insert(Original::Uncommitted);
+        }
+        states
+    }
+
+    /// The offsets that a group has received. If its reader is unknown, they are those of all unknown readers.
+    fn delivered_sets<'a>(&'a self, progress: &'a Progress) -> Vec<&'a OffsetSet> {
+        let sets: Vec<&OffsetSet> = progress.deliveries.offsets.values().collect();
+        if sets.is_empty() { vec![&self.unattributed] } else { sets }
+    }
+
     pub(super) fn received(&self) -> Vec<Received> {
         let of_group = |(group, progress): (&GroupId, &Progress)| {
-            let mut sets: Vec<&OffsetSet> = progress.deliveries.offsets.values().collect();
-            if sets.is_empty() {
-                // The group's reader may be one of these.
-                sets.push(&self.unattributed);
-            }
+            let sets = self.delivered_sets(progress);
             let done_to = progress.done_to.unwrap_or_default();
             let committed = sets.iter().flat_map(|offsets| offsets.overlap(Offset(0)..done_to));
             let committed_count = committed.map(|range| range.end.0 - range.start.0).sum();
@@ -260,7 +306,7 @@ impl ObservedPartition {
             for range in sets.iter().flat_map(|offsets| offsets.overlap(done_to..Offset(i64::MAX))) {
                 uncommitted.insert(range);
             }
-            Received { group: group.clone(), committed_count, uncommitted, committed_at: progress.committed_at }
+            Received { group: group.clone(), committed_count, uncommitted }
         };
         self.groups.iter().map(of_group).collect()
     }

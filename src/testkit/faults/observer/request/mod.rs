@@ -178,6 +178,7 @@ impl ObservedRequest {
         for HeldBatch { partition, header, bytes, log_end } in held.batches {
             if let Some(offset) = acknowledged.get(&partition) {
                 history.acknowledged(partition, &header, *offset);
+                history.consumers.produced(partition, &self.peer);
                 if !is_delayed {
                     continue;
                 }
@@ -205,6 +206,9 @@ impl ObservedRequest {
                 fate,
                 records: Records::Batch(header, bytes),
             };
+            if history.sends.failed.is_empty() {
+                history.consumers.first_send_failed(&self.peer);
+            }
             history.sends.add(failed, &self.handle);
         }
     }
