@@ -38,8 +38,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use applications::Applications;
-use chaos::ChaosControl;
 use chaos::exploration::{Language, Observation, TestEvent, TestResult};
+use chaos::{ChaosControl, Required};
 pub(crate) use context::{Context, Software};
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
@@ -52,6 +52,7 @@ pub(crate) use observer::ReportScope;
 pub(crate) use observer::{ObservedConnection, ObservedRequest};
 use revocation::Revocations;
 pub(crate) use selector::Selector;
+use selector::Split;
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.
 const FAULTS_MAX: usize = 1_000;
@@ -116,6 +117,8 @@ struct Entry {
     hits: u32,
     /// Why the fault did not match the latest request. A hit clears this.
     last_miss: Option<String>,
+    /// The id of the older fault that last hit a request which this one matches too. A hit clears this.
+    preempted_by: Option<u64>,
     /// Whether its test fails unless it gets a hit.
     is_required: bool,
 }
@@ -139,7 +142,8 @@ impl Faults {
         }
         pending.last_id += 1;
         let id = pending.last_id;
-        pending.faults.push(Entry { id, is_required: fault.times > 0, fault, hits: 0, last_miss: None });
+        let is_required = fault.times > 0;
+        pending.faults.push(Entry { id, fault, hits: 0, last_miss: None, preempted_by: None, is_required });
         self.finish(&mut pending, |entry| entry.fault.times == 0);
         Ok(id)
     }
@@ -310,7 +314,7 @@ impl Faults {
 
     /// Describes the replayed faults, and the injected ones after `after_id`, that have never hit. Each is described once.
     fn take_misses(&self, after_id: u64) -> Vec<String> {
-        let describe = |fault| format!("the replayed fault {fault} never hit: no suitable request arrived");
+        let describe = |Required { fault, miss }| format!("the replayed fault {fault} never hit: {miss}");
         let mut misses: Vec<_> = self.chaos.take_required().into_iter().map(describe).collect();
         for entry in self.pending.lock().entries().filter(|entry| entry.id > after_id) {
             if std::mem::take(&mut entry.is_required) && entry.hits == 0 {
@@ -349,18 +353,22 @@ impl Faults {
     fn take_matching(&self, context: &Context, request: &Request) -> Option<Hit> {
         let api = request.api();
         let mut pending = self.pending.lock();
-        for entry in &mut pending.faults {
-            if !entry.fault.covers(api) {
-                continue;
-            }
+        let mut entries = pending.faults.iter_mut().filter(|entry| entry.fault.covers(api));
+        while let Some(entry) = entries.next() {
             match entry.hit(context, request) {
                 Ok(Applied { injected, is_hit }) => {
                     let id =
                         if is_hit { self.observer.record_hit(entry.id, &entry.fault, context, request) } else { None };
+                    for later in entries {
+                        match later.select(context, request) {
+                            Ok(_) => later.preempted_by = Some(entry.id),
+                            Err(miss) => later.missed(api, &miss),
+                        }
+                    }
                     self.finish(&mut pending, |entry| entry.fault.times == 0);
                     return Some(Hit { id, injected: Some(injected) });
                 }
-                Err(miss) => entry.last_miss = Some(format!("the last {} request {miss}", api.name())),
+                Err(miss) => entry.missed(api, &miss),
             }
         }
         None
@@ -410,6 +418,9 @@ impl Disturbances for Faults {
 impl Entry {
     /// Why the fault has had no further hit.
     fn miss(&self) -> String {
+        if let Some(id) = self.preempted_by {
+            return format!("fault {id} hit its request first, and a request gets only one fault");
+        }
         match (&self.last_miss, self.fault.target) {
             (Some(miss), _) => miss.clone(),
             (None, FaultTarget::Api(api)) => format!("no further {} request arrived", api.name()),
@@ -417,12 +428,21 @@ impl Entry {
         }
     }
 
-    /// Applies the fault to a request. If the request does not match, the error describes why.
-    fn hit(&mut self, context: &Context, request: &Request) -> Result<Applied, String> {
+    fn missed(&mut self, api: ApiKey, reason: &str) {
+        self.last_miss = Some(format!("the last {} request {reason}", api.name()));
+    }
+
+    /// Like [`Selector::split`], and also checks the client.
+    fn select(&self, context: &Context, request: &Request) -> Result<Option<Split>, String> {
         if self.fault.client_id.as_deref().is_some_and(|id| id != &*context.client_id) {
             return Err(format!("was from client {}", quoted(&context.client_id)));
         }
-        let split = self.fault.selector.split(context, request)?;
+        self.fault.selector.split(context, request)
+    }
+
+    /// Applies the fault to a request. If the request does not match, the error describes why.
+    fn hit(&mut self, context: &Context, request: &Request) -> Result<Applied, String> {
+        let split = self.select(context, request)?;
         let Some(applied) = InjectedFault::apply(&self.fault, context, request, split) else {
             return Err("had nothing that the error applies to".to_owned());
         };
@@ -430,6 +450,7 @@ impl Entry {
             self.fault.times -= 1;
             self.hits += 1;
             self.last_miss = None;
+            self.preempted_by = None;
         }
         Ok(applied)
     }

@@ -117,6 +117,34 @@ async fn a_test_fails_only_for_its_own_faults_that_never_hit() -> Result<(), Fix
 }
 
 #[tokio::test]
+async fn a_fault_that_never_hits_says_what_became_of_its_request() {
+    let kafka = start(Server::builder()).await;
+    let faults = kafka.server().expect("the broker is embedded").faults();
+    let (twice, outage) = (["orders", "orders"], "Produce#1:outage=600s Produce#2:disconnect");
+    for (topics, replayed, request_count, miss) in [
+        (&twice[..], None, 1, "fault 2 never hit: fault 1 hit its request first"),
+        (&["orders", "order"], None, 1, "fault 4 never hit: the last Produce request was for topic \"orders\""),
+        (&["orders"], Some("Produce#1:disconnect"), 1, "those that an injected fault hits are not counted"),
+        (&[], Some(outage), 2, "Produce#2:disconnect never hit: an earlier fault was still failing"),
+        (&[], Some("Produce#1:error=NOT_COORDINATOR"), 1, "never hit: it does not apply"),
+    ] {
+        let test = async {
+            for topic in topics {
+                faults.add(Fault::of(ApiKey::Produce).topic(*topic).error(ErrorCode::NotEnoughReplicas));
+            }
+            if let Some(replayed) = replayed {
+                kafka.replay_chaos(replayed).await?;
+            }
+            errors(&kafka, request_count).await;
+            Ok::<_, FixtureError>(())
+        };
+        let error = kafka.run(test).await.expect_err(miss).to_string();
+        assert!(error.contains(miss), "{error}");
+        faults.clear();
+    }
+}
+
+#[tokio::test]
 async fn an_outage_fails_every_later_produce_request() -> Result<(), FixtureError> {
     let kafka = start(Server::builder()).await;
     kafka.replay_chaos("Produce#2:outage=600s").await?;

@@ -26,14 +26,22 @@ pub(crate) struct BegunTest {
     pub(crate) is_new_run: bool,
 }
 
+/// A replayed fault that has not been injected.
+#[derive(Debug)]
+pub(crate) struct Required {
+    pub(crate) fault: PlannedFault,
+    /// Why it has not.
+    pub(crate) miss: &'static str,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Controller {
     /// `None` if chaos is off and no test is running.
     pub(super) run: Option<Run>,
     /// The seed that a replay has replaced until the end of its test.
     replaced_seed: Option<Chaos>,
-    /// The replayed faults that have not been injected. They outlast their run, so that their test fails even then.
-    pub(super) required: Vec<PlannedFault>,
+    /// These outlast their run, so that their test fails even then.
+    pub(super) required: Vec<Required>,
     last_test_id: u64,
     /// The names of the running tests, by id.
     tests: BTreeMap<u64, String>,
@@ -102,12 +110,19 @@ impl Controller {
         let seed = run.report.options.clone();
         let planned = faults.faults.clone();
         run.replay(faults)?;
-        self.required.extend(planned);
+        self.required.extend(planned.into_iter().map(|fault| Required { fault, miss: "no suitable request arrived" }));
         self.required.drain(..self.required.len().saturating_sub(PLANNED_MAX));
         if seed.is_some() && !self.tests.is_empty() {
             self.replaced_seed = seed;
         }
         Ok(())
+    }
+
+    /// Records why the replayed faults that meet a condition have missed a request.
+    pub(super) fn missed(&mut self, is_affected: impl Fn(PlannedFault) -> bool, miss: &'static str) {
+        for required in self.required.iter_mut().filter(|required| is_affected(required.fault)) {
+            required.miss = miss;
+        }
     }
 
     pub(super) fn begin_test(&mut self, name: String, language: Option<Language>) -> BegunTest {

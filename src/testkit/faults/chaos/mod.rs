@@ -29,6 +29,7 @@ use tokio::time::Instant;
 
 pub use catalog::Downtime;
 use catalog::{Action, Effect, Sender};
+pub(super) use controller::Required;
 use controller::{BegunTest, Controller};
 use exploration::{DIRECTORY_VARIABLE, Exploration, Language, Observation, TestEvent, TestResult};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
@@ -107,7 +108,7 @@ impl ChaosControl {
     }
 
     /// Returns the replayed faults that have not been injected, and stops requiring them.
-    pub(super) fn take_required(&self) -> Vec<PlannedFault> {
+    pub(super) fn take_required(&self) -> Vec<Required> {
         std::mem::take(&mut self.controller.lock().required)
     }
 
@@ -179,11 +180,13 @@ impl ChaosControl {
         controller.run.as_mut().is_some_and(|run| run.checked_connections.insert(context.client_port))
     }
 
-    /// Tells `streamkeeper chaos` that a fault of the test has hit a request that would otherwise be counted.
+    /// Records that a fault of the test has hit a request that would otherwise be counted.
     pub(super) fn log_preempted(&self, context: &Context, api: ApiKey, is_processed: bool) {
         let mut controller = self.controller.lock();
-        if controller.is_recording() && self.covers(api) && !controller.spares(context, api) {
-            controller.log(TestEvent::Preempted { is_processed });
+        if self.covers(api) && !controller.spares(context, api) {
+            let miss = "too few requests arrived, because those that an injected fault hits are not counted";
+            controller.missed(|fault| fault.api == api, miss);
+            controller.log_if_recording(TestEvent::Preempted { is_processed });
         }
     }
 
@@ -358,6 +361,7 @@ impl ChaosControl {
             controller.record(request, context, &sender, number);
             let run = controller.run.as_mut()?;
             if let Some(fault) = retry_fault.or_else(|| run.outage(request)) {
+                controller.missed(|it| Some(it) == planned, "an earlier fault was still failing its request");
                 return Some(Due::Outage(fault));
             }
             due = planned.or_else(|| run.draw(request, &sender, number));
@@ -368,7 +372,10 @@ impl ChaosControl {
 
         let planned = due?;
         let run = controller.run.as_mut()?;
-        let Action { effect, detail } = run.begin(planned, request, &sender)?;
+        let Some(Action { effect, detail }) = run.begin(planned, request, &sender) else {
+            controller.missed(|it| it == planned, "it does not apply to the request with that number");
+            return None;
+        };
         if let ChaosFault::Delay(delay) = planned.fault
             && catalog::is_setup(api)
         {
@@ -376,6 +383,7 @@ impl ChaosControl {
         }
         if let Effect::Crash(downtime) = effect {
             if self.crash.borrow().is_some() {
+                controller.missed(|it| it == planned, "its request arrived during an earlier crash");
                 return None;
             }
             self.crash.send_replace(Some(downtime));
@@ -414,7 +422,7 @@ impl ChaosControl {
 
     fn record(&self, fault: PlannedFault, event: &ChaosEvent) {
         let mut controller = self.controller.lock();
-        controller.required.retain(|required| *required != fault);
+        controller.required.retain(|required| required.fault != fault);
         // Chaos may have been turned off meanwhile.
         let Some(run) = &mut controller.run else { return };
         run.report.record(event.clone());
