@@ -405,3 +405,22 @@ def test_ignores(streamkeeper, producer):
         streamkeeper.produce("orders", "rum")
 """
     assert failed_send_verdicts(tmp_path, tests) == [("BROKEN", "test_ignores"), ("PASSED", "test_raises")]
+
+
+def test_the_printed_replay_outlasts_a_change_to_other_requests(tmp_path: Path) -> None:
+    tests = """
+def test_named(streamkeeper):
+    send(streamkeeper, "audit")
+    send(streamkeeper, "orders")
+    assert len(streamkeeper.records("orders")) == 1
+
+def test_random(streamkeeper):
+    topic = streamkeeper.unique_topic()
+    send(streamkeeper, topic)
+    assert len(streamkeeper.records(topic)) == 1
+"""
+    named, random = re.findall(r"streamkeeper.replay_chaos.*", search(tmp_path, tests).stdout)
+    assert random == 'streamkeeper.replay_chaos("Produce#1:lost_response")'
+    (tmp_path / "test_it.py").write_text(SHOP + tests.replace('send(streamkeeper, "audit")', named))
+    command = [sys.executable, "-m", "pytest", "-k", "named"]
+    assert "assert 2 == 1" in subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout

@@ -130,7 +130,12 @@ mod tests {
 
     /// A run in which this fault has lost a record for `bills`.
     fn lost(fault: &str, topics: &str) -> TestLog {
-        let injected = Injected { fault: fault.parse().unwrap(), description: String::new(), places: BTreeSet::new() };
+        let injected = Injected {
+            fault: fault.parse().unwrap(),
+            description: String::new(),
+            position: None,
+            places: BTreeSet::new(),
+        };
         let consequences = [Consequence { kind: ConsequenceKind::Lost, topic: "bills".to_owned() }].into();
         TestLog { injected: Some(injected), consequences, ..log(topics) }
     }

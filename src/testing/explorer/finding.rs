@@ -226,7 +226,7 @@ mod tests {
                 tallies.map(|(it, distinct_count)| (it.to_owned(), Tally { distinct_count, ..Tally::default() }));
             let fault = "OffsetCommit#1:fence".parse().unwrap();
             TestLog {
-                injected: Some(Injected { fault, description: String::new(), places: BTreeSet::new() }),
+                injected: Some(Injected { fault, description: String::new(), position: None, places: BTreeSet::new() }),
                 consequences: [Consequence { kind: ConsequenceKind::DeliveredTwice, topic: "input".to_owned() }].into(),
                 tallies: tallies.into(),
                 ..TestLog::default()
@@ -242,8 +242,10 @@ mod tests {
         let mut run = SuiteRun::default();
         for test in ["bills", "orders", "prices"] {
             let fault = "Produce#1:lost_response".parse().unwrap();
-            let injected =
-                LogEntry { test: String::new(), event: TestEvent::Injected { fault, description: String::new() } };
+            let injected = LogEntry {
+                test: String::new(),
+                event: TestEvent::Injected { fault, description: String::new(), position: None },
+            };
             run.add_broker(vec![injected, LogEntry { test: test.to_owned(), event: TestEvent::Began(None) }]);
         }
         let places = Failure::of(&run, &run, "", "orders").injected.unwrap().places;

@@ -12,6 +12,7 @@ use streamkeeper_testkit::faults::chaos::exploration::{
 };
 use streamkeeper_testkit::faults::chaos::pattern::NamePattern;
 use streamkeeper_testkit::faults::chaos::plan::PlannedFault;
+use streamkeeper_testkit::faults::chaos::subject::{Position, Subject};
 
 use super::error::ChaosError;
 use super::selection::Selection;
@@ -108,6 +109,7 @@ pub(super) struct TestLog {
 pub(super) struct Injected {
     pub(super) fault: PlannedFault,
     pub(super) description: String,
+    pub(super) position: Option<Position>,
     /// For a fault outside the tests, where it came on each broker that has tests.
     pub(super) places: BTreeSet<Place>,
 }
@@ -138,6 +140,13 @@ impl TestLog {
         self.applicable.iter().chain(&self.setup)
     }
 
+    pub(super) fn has_subject(&self, subject: &Subject) -> bool {
+        match subject {
+            Subject::Topic(topic) => self.tallies.contains_key(topic),
+            Subject::Group(group) => self.tallies.values().any(|tally| tally.groups.contains_key(group)),
+        }
+    }
+
     /// Adds an event that concerns only this test. An event outside the tests has a `place`, if its broker has tests.
     fn add(&mut self, event: TestEvent, place: Option<Place>) {
         let is_setup = place.is_some();
@@ -163,8 +172,8 @@ impl TestLog {
                 self.processed_preempted_count += usize::from(is_processed);
             }
             // Each broker of a test follows the same plan.
-            TestEvent::Injected { fault, description } => {
-                let injected = Injected { fault, description, places: BTreeSet::new() };
+            TestEvent::Injected { fault, description, position } => {
+                let injected = Injected { fault, description, position, places: BTreeSet::new() };
                 self.injected.get_or_insert(injected).places.extend(place);
             }
             TestEvent::Observed(observed) => {

@@ -127,7 +127,7 @@ fn supported_keys(api: ApiKey) -> String {
 }
 
 /// Looks up the name of an item's topic, if the request identifies the topic by its id.
-fn with_topic_name<'a>(mut item: Item<'a>, image: &'a MetadataImage) -> Item<'a> {
+pub(super) fn with_topic_name<'a>(mut item: Item<'a>, image: &'a MetadataImage) -> Item<'a> {
     if let Some(id) = item.topic_id
         && let Some(name) = image.topic_name(id)
     {

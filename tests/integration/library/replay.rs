@@ -117,6 +117,25 @@ async fn a_test_fails_only_for_its_own_faults_that_never_hit() -> Result<(), Fix
 }
 
 #[tokio::test]
+async fn a_replay_for_a_topic_counts_only_its_requests() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder().topic(NewTopic::new("audit"))).await;
+    let test = async {
+        let mut auditor = connect(kafka.bootstrap()).await;
+        errors(&kafka, 1).await;
+        produce(&mut auditor, "audit", 0, 1).await;
+        let too_late = kafka.replay_chaos("Produce#1:disconnect topic=orders").await.expect_err("it has arrived");
+        assert!(too_late.to_string().contains("has already arrived"), "{too_late}");
+        kafka.replay_chaos(&format!("{THIRD_REJECTED} topic=orders")).await?;
+        for _ in 0..3 {
+            assert_eq!(produce(&mut auditor, "audit", 0, 1).await.0, 0);
+        }
+        assert_eq!(errors(&kafka, 3).await, [0, REJECTED, 0]);
+        Ok(())
+    };
+    kafka.run(test).await
+}
+
+#[tokio::test]
 async fn a_fault_that_never_hits_says_what_became_of_its_request() {
     let kafka = start(Server::builder()).await;
     let faults = kafka.server().expect("the broker is embedded").faults();

@@ -108,7 +108,7 @@ impl<'a> Report<'a> {
         json!({
             "status": finding.standing,
             "cause": failure.cause,
-            "replays": finding.cases().map(|(fault, _)| self.replay(fault)).collect::<Value>(),
+            "replays": finding.cases().map(|(fault, _)| self.replay(fault, None)).collect::<Value>(),
             "accept": failure.injected.is_some().then(|| accepting_lines(finding).join("\n")),
             "observed": failure.observed,
             "output": failure.quote,

@@ -12,6 +12,7 @@ use streamkeeper_base::types::printable::{pluralize, quoted};
 use streamkeeper_testkit::faults::chaos::ChaosKind;
 use streamkeeper_testkit::faults::chaos::exploration::WHOLE_COMMAND;
 use streamkeeper_testkit::faults::chaos::plan::{PlannedFault, Replay};
+use streamkeeper_testkit::faults::chaos::subject::Subject;
 
 use super::acceptance::{Entry, Rule};
 use super::explore::{Explorer, Stop};
@@ -71,8 +72,9 @@ impl<'a> Report<'a> {
         }
     }
 
-    fn replay(&self, fault: PlannedFault) -> String {
-        Replay { faults: vec![fault], spared: self.explorer.recording.spared.iter().cloned().collect() }.to_string()
+    fn replay(&self, fault: PlannedFault, subject: Option<Subject>) -> String {
+        let spared = self.explorer.recording.spared.iter().cloned().collect();
+        Replay { faults: vec![fault], spared, subject }.to_string()
     }
 
     fn log_of(&self, failure: &Failure) -> Option<String> {

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, pluralize, printable, quoted, shell_quoted};
 use streamkeeper_testkit::faults::chaos::exploration::{Language, WHOLE_COMMAND};
 use streamkeeper_testkit::faults::chaos::plan::PlannedFault;
+use streamkeeper_testkit::faults::chaos::subject::Position;
 use streamkeeper_testkit::faults::chaos::table::ChaosFault;
 
 use super::{Report, TestReport, first_of, verdict_name};
 use crate::explorer::acceptance::accepting_lines;
 use crate::explorer::explore::{Explorer, Repetition};
 use crate::explorer::finding::{Failure, Finding, HANG, Standing};
+use crate::explorer::run::Injected;
 use crate::explorer::search::{Gap, Search, Verdict};
 use crate::explorer::selection::Selecting;
 
@@ -164,7 +166,7 @@ impl Report<'_> {
             lines.push("The fault may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
             return lines;
         }
-        lines.extend(self.reproduction(&failure.test, injected.fault));
+        lines.extend(self.reproduction(&failure.test, injected));
         if failed_replays < replays {
             lines.push(
                 "The failure also depends on timing or on other tests, so check a fix with several runs.".to_owned(),
@@ -178,16 +180,24 @@ impl Report<'_> {
         lines
     }
 
-    fn reproduction(&self, test: &str, fault: PlannedFault) -> Vec<String> {
+    fn reproduction(&self, test: &str, injected: &Injected) -> Vec<String> {
+        let fault = injected.fault;
         let mut options = format!("  --replay {}", shell_quoted(&fault.to_string()));
         if test != WHOLE_COMMAND {
             options = format!("{options} --test={}", shell_quoted(test));
         }
         let mut lines = vec!["To reproduce it, add this to the options of `streamkeeper chaos`:".to_owned(), options];
-        let Some(language) = self.explorer.recording.tests.get(test).and_then(|log| log.language) else { return lines };
+        let Some(recorded) = self.explorer.recording.tests.get(test) else { return lines };
+        let Some(language) = recorded.language else { return lines };
 
         // A fault's text has no quotes or backslashes, so it needs no escaping in any language.
-        let faults = self.replay(fault);
+        let faults = match injected.position.clone() {
+            // A name that the recording lacks is new in each run.
+            Some(Position { subject, request }) if recorded.has_subject(&subject) => {
+                self.replay(PlannedFault { request, ..fault }, Some(subject))
+            }
+            _ => self.replay(fault, None),
+        };
         let line = match language {
             Language::Python => format!("streamkeeper.replay_chaos(\"{faults}\")"),
             Language::Java => format!("@streamkeeper.ReplayChaos(\"{faults}\")"),

@@ -118,7 +118,7 @@ impl<'a> Job<'a> {
         }
         let fault = plan.trials.get(&test.name).copied().filter(|fault| has_heartbeat || *fault != FENCE);
         if let Some(fault) = fault {
-            events.push(TestEvent::Injected { fault, description: String::new() });
+            events.push(TestEvent::Injected { fault, description: String::new(), position: None });
             self.model.tried.borrow_mut().insert((test.name.clone(), fault.to_string()));
         }
         for bug in test.bugs.iter().filter(|bug| bug.fault == fault) {

@@ -15,6 +15,7 @@ use streamkeeper_protocol::apis::Traffic;
 
 use super::pattern::NamePattern;
 use super::plan::PlannedFault;
+use super::subject::Position;
 
 /// The environment variable with the directory.
 pub const DIRECTORY_VARIABLE: &str = "STREAMKEEPER_CHAOS_DIR";
@@ -177,6 +178,7 @@ pub enum TestEvent {
     Injected {
         fault: PlannedFault,
         description: String,
+        position: Option<Position>,
     },
     Observed(Observation),
     /// The number of subtests that have skipped their checks.

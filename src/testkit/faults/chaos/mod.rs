@@ -16,6 +16,7 @@ mod report;
 mod retries;
 mod run;
 mod schedule;
+pub mod subject;
 pub mod table;
 
 use std::collections::BTreeSet;
@@ -46,6 +47,7 @@ use super::observer::Observer;
 use super::revocation::RevokeTime;
 use crate::faults::context::{Context, Software};
 use run::Run;
+use subject::Subject;
 use table::{ChaosFault, Trigger};
 
 /// How long the request that triggers a crash keeps its connection open, so that the client does not reconnect before
@@ -357,7 +359,7 @@ impl ChaosControl {
         }
         let mut due = None;
         if !controller.ignores(api) {
-            let (number, planned) = controller.run.as_mut()?.count(Trigger::Request, api);
+            let (number, planned) = controller.run.as_mut()?.count_request(api, Subject::of(context, request));
             controller.record(request, context, &sender, number);
             let run = controller.run.as_mut()?;
             if let Some(fault) = retry_fault.or_else(|| run.outage(request)) {
@@ -428,7 +430,8 @@ impl ChaosControl {
         run.report.record(event.clone());
         run.reaction_end = Some(Instant::now() + REACTION_TIME);
         let description = format!("{} (client {:?})", event.detail, event.client_id);
-        controller.log(TestEvent::Injected { fault, description });
+        let position = run.position.take();
+        controller.log(TestEvent::Injected { fault, description, position });
     }
 }
 

@@ -11,6 +11,7 @@ use streamkeeper_base::types::{ErrorCode, units};
 use streamkeeper_protocol::ApiKey;
 
 use super::pattern::NamePattern;
+use super::subject::Subject;
 use super::table::{ChaosFault, FAULTS};
 
 /// The longest delay, downtime or outage.
@@ -19,7 +20,9 @@ pub const DURATION_MAX: Duration = Duration::from_mins(10);
 pub(super) const PLANNED_MAX: usize = 1_000;
 /// The start of a word that names a spared client.
 const SPARE_PREFIX: &str = "spare=";
-/// The characters that are percent-encoded in such a word, so that it needs no escaping in any language.
+const TOPIC_PREFIX: &str = "topic=";
+const GROUP_PREFIX: &str = "group=";
+/// The characters that are percent-encoded in a name, so that it needs no escaping in any language.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*');
 
 /// A fault at one request.
@@ -38,6 +41,8 @@ pub struct Replay {
     pub faults: Vec<PlannedFault>,
     /// The ids of the clients whose requests are not counted, and get no faults.
     pub spared: Vec<NamePattern>,
+    /// If this is set, only its requests are counted.
+    pub subject: Option<Subject>,
 }
 
 /// Parses words that are separated by spaces or commas.
@@ -49,7 +54,13 @@ pub(crate) fn parse_plan(text: &str) -> Result<Replay, String> {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
         if let Some(client) = word.strip_prefix(SPARE_PREFIX) {
-            replay.spared.push(NamePattern(percent_decode_str(client).decode_utf8_lossy().into_owned()));
+            replay.spared.push(NamePattern(decoded(client)));
+            continue;
+        }
+        if let Some(subject) = parse_subject(word) {
+            if replay.subject.replace(subject).is_some() {
+                return Err("a replay can name only one topic or group".to_owned());
+            }
             continue;
         }
         let planned: PlannedFault = word.parse()?;
@@ -64,10 +75,24 @@ pub(crate) fn parse_plan(text: &str) -> Result<Replay, String> {
     Ok(replay)
 }
 
+fn parse_subject(word: &str) -> Option<Subject> {
+    let topic = word.strip_prefix(TOPIC_PREFIX).map(decoded).map(Subject::Topic);
+    topic.or_else(|| word.strip_prefix(GROUP_PREFIX).map(decoded).map(Subject::Group))
+}
+
+fn decoded(name: &str) -> String {
+    percent_decode_str(name).decode_utf8_lossy().into_owned()
+}
+
 impl fmt::Display for Replay {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let faults: Vec<String> = self.faults.iter().map(ToString::to_string).collect();
         out.write_str(&faults.join(" "))?;
+        match &self.subject {
+            Some(Subject::Topic(topic)) => write!(out, " {TOPIC_PREFIX}{}", utf8_percent_encode(topic, ESCAPED))?,
+            Some(Subject::Group(group)) => write!(out, " {GROUP_PREFIX}{}", utf8_percent_encode(group, ESCAPED))?,
+            None => {}
+        }
         for NamePattern(client) in &self.spared {
             write!(out, " {SPARE_PREFIX}{}", utf8_percent_encode(client, ESCAPED))?;
         }
@@ -188,7 +213,7 @@ mod tests {
             Fetch#9:stop_app_before_read Fetch#1:stop_app_after_read ShareFetch#1:kill_app_after_read \
             Fetch#6:kill_app EndTxn#3:kill_app_after_write OffsetCommit#2:coordinator_outage=2000ms \
             Fetch#7:refuse=1000ms Produce#4:final_error Produce#5:kill_app_after_commit Metadata#9:unknown_topic \
-            spare=my%20%22*";
+            group=a%20b spare=my%20%22*";
         let replay = parse_plan(text).unwrap();
         assert_eq!(replay.to_string(), text);
         assert!(FAULTS.iter().all(|row| replay.faults.iter().any(|planned| planned.fault.name() == row.name)));
@@ -211,6 +236,7 @@ mod tests {
             ("Fetch#1:outage=1s", "only to Produce requests"),
             ("Heartbeat#1:revoke_after", "only to Fetch requests"),
             ("Fetch#1:disconnect Fetch#1:delay=1s", "the same request"),
+            ("Produce#1:disconnect topic=a group=b", "only one topic or group"),
         ] {
             let error = parse_plan(text).unwrap_err();
             assert!(error.contains(reason), "{text}: {error}");

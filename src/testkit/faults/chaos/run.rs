@@ -13,6 +13,7 @@ use super::pattern::NamePattern;
 use super::plan::{PLANNED_MAX, PlannedFault, Replay};
 use super::report::{ChaosReport, ChaosState};
 use super::schedule::Schedule;
+use super::subject::{Position, Subject, SubjectCounts};
 use super::table::{ChaosFault, Trigger};
 use crate::faults::fault::Fault;
 
@@ -20,6 +21,11 @@ use crate::faults::fault::Fault;
 pub(super) struct Run {
     started: Instant,
     counts: BTreeMap<(Trigger, ApiKey), u64>,
+    subject_counts: SubjectCounts,
+    /// If a replay names a subject, its numbers count only that subject's requests.
+    subject: Option<Subject>,
+    /// The position of the request at which a planned fault is due.
+    pub(super) position: Option<Position>,
     /// Whether all clients so far recover from refused connections.
     pub(super) may_refuse: bool,
     /// The ports of the applications that have sent a request.
@@ -50,6 +56,9 @@ impl Run {
         Self {
             started: Instant::now(),
             counts: BTreeMap::new(),
+            subject_counts: SubjectCounts::default(),
+            subject: None,
+            position: None,
             may_refuse: true,
             active_applications: BTreeSet::new(),
             checked_connections: BTreeSet::new(),
@@ -78,18 +87,26 @@ impl Run {
     }
 
     /// Adds faults to the plan, and ends any seed's schedule.
-    pub(super) fn replay(&mut self, Replay { faults, spared }: Replay) -> Result<(), String> {
+    pub(super) fn replay(&mut self, Replay { faults, spared, subject }: Replay) -> Result<(), String> {
         if self.plan.len() + faults.len() > PLANNED_MAX {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
+        if !self.plan.is_empty() && subject != self.subject {
+            return Err("the replayed faults of a test must name the same topic or group".to_owned());
+        }
         for planned in &faults {
-            let count = self.counts.get(&(planned.fault.row().trigger, planned.api));
-            if count.is_some_and(|count| *count >= planned.request) {
+            let count = match (planned.fault.row().trigger, &subject) {
+                (Trigger::Request, Some(subject)) => self.subject_counts.get(planned.api, subject),
+                (trigger, None) => self.counts.get(&(trigger, planned.api)).copied(),
+                (_, Some(_)) => return Err(format!("{planned} cannot be limited to a topic or group")),
+            };
+            if count.is_some_and(|count| count >= planned.request) {
                 return Err(format!("the request for {planned} has already arrived; replay before the clients start"));
             }
         }
         self.plan.extend(faults);
         self.spared = spared;
+        self.subject = subject;
         self.schedule = None;
         self.report.options = None;
         if self.report.state == ChaosState::Off {
@@ -118,6 +135,22 @@ impl Run {
         *count += 1;
         let mut faults = self.plan.iter().filter(|planned| planned.fault.row().trigger == trigger);
         (*count, faults.find(|planned| planned.is_at(api, *count)).copied())
+    }
+
+    /// Like [`Self::count`], for [`Trigger::Request`].
+    pub(super) fn count_request(&mut self, api: ApiKey, subjects: BTreeSet<Subject>) -> (u64, Option<PlannedFault>) {
+        let (number, mut planned) = self.count(Trigger::Request, api);
+        let mut positions: Vec<Position> =
+            subjects.into_iter().filter_map(|subject| self.subject_counts.count(api, subject)).collect();
+        if let Some(subject) = &self.subject {
+            positions.retain(|position| position.subject == *subject);
+            let is_due = |planned: &&PlannedFault| positions.iter().any(|at| planned.is_at(api, at.request));
+            planned = self.plan.iter().find(is_due).copied();
+        }
+        if planned.is_some() {
+            self.position = positions.pop();
+        }
+        (number, planned)
     }
 
     /// Removes a fault from the plan.
