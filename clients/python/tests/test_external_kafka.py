@@ -81,3 +81,21 @@ def test_a_run_fails_if_all_tests_with_a_fixture_are_skipped(tmp_path: Path, wor
         command = [sys.executable, "-m", "pytest", "-n", workers, "-k", selection]
         run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
         assert (run.returncode, "because all were skipped" in run.stdout) == (code, code == 1), run.stdout
+
+
+UNITTEST_SUITE = """
+import unittest
+from streamkeeper import Streamkeeper
+
+class Clock(unittest.TestCase):
+    def test_needs_the_clock(self):
+        with Streamkeeper() as server:
+            server.advance(1)
+"""
+
+
+@pytest.mark.usefixtures("cluster")
+def test_a_run_without_pytest_fails_instead_of_skipping(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(UNITTEST_SUITE)
+    run = subprocess.run([sys.executable, "-m", "unittest"], cwd=tmp_path, capture_output=True, text=True)
+    assert (run.returncode, "needs control of the clock" in run.stderr) == (1, True), run.stderr

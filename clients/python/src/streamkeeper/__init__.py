@@ -10,7 +10,6 @@ import subprocess
 import sys
 import threading
 import time
-import unittest
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
@@ -565,11 +564,11 @@ class Streamkeeper:
 
 
 def _skip(reason: str) -> NoReturn:
-    """Skip the test. pytest honors unittest's exception too, but its own is not caught by `except Exception`."""
+    """Skip a test of pytest, and fail any other. Only the plugin can fail a run in which all tests were skipped."""
     Usage.has_skipped = True
     if "PYTEST_CURRENT_TEST" in os.environ and "pytest" in sys.modules:
         sys.modules["pytest"].skip(reason)
-    raise unittest.SkipTest(reason)
+    raise StreamkeeperError(reason)
 
 
 def _number_variable(name: str) -> int | None:

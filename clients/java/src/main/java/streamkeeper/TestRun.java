@@ -25,11 +25,10 @@ public final class TestRun {
     /** The id of a test whose beginning the broker does not know. */
     static final Long UNANNOUNCED = 0L;
 
+    private static final String ABORTED = "org.opentest4j.TestAbortedException";
     /** What JUnit 5, JUnit 4 and TestNG throw to skip a test. */
-    private static final List<String> SKIPS = List.of(
-            "org.opentest4j.TestAbortedException",
-            "org.junit.internal.AssumptionViolatedException",
-            "org.testng.SkipException");
+    private static final List<String> SKIPS =
+            List.of(ABORTED, "org.junit.internal.AssumptionViolatedException", "org.testng.SkipException");
 
     private static final Set<Throwable> KNOWN_FAILURES =
             Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
@@ -105,18 +104,19 @@ public final class TestRun {
         }
     }
 
-    /** Returns the exception that skips a test, in the first framework that is on the class path. */
+    /**
+     * Returns the exception that skips a test on the JUnit Platform. Other frameworks fail the test, because
+     * {@link SkipGuard} does not see their runs.
+     */
     static RuntimeException skip(String reason) {
-        // JUnit 5 reports only the number of aborted tests to some build tools.
-        System.err.println("Streamkeeper: skipped: " + reason);
-        for (String name : SKIPS) {
-            try {
-                return (RuntimeException) Class.forName(name).getConstructor(String.class).newInstance(reason);
-            } catch (ReflectiveOperationException absent) {
-                // Try the next framework.
-            }
+        try {
+            Object aborted = Class.forName(ABORTED).getConstructor(String.class).newInstance(reason);
+            // JUnit 5 reports only the number of aborted tests to some build tools.
+            System.err.println("Streamkeeper: skipped: " + reason);
+            return (RuntimeException) aborted;
+        } catch (ReflectiveOperationException absent) {
+            return new IllegalStateException(reason);
         }
-        return new IllegalStateException(reason);
     }
 
     /** Whether a run has reported that its test failed with this. */
