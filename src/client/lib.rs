@@ -15,6 +15,8 @@
 pub mod admin;
 pub mod draft;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
+pub mod frames;
+#[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod http;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod records;
@@ -32,21 +34,17 @@ use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::Bytes;
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use streamkeeper_protocol::{ApiKey, Exchange, Numbering, Request, Response, WireError, message};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, ToSocketAddrs};
+
+use self::frames::{FRAME_BYTES_MAX, FrameStream, PREFIX_BYTES};
 
 /// The default timeout. See [`Client::set_timeout`].
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
-/// The maximum response size. It is well above the 100 MiB that Kafka's clients accept, and leaves ample space for a
-/// 50 MiB fetch response.
-const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// The minimum free space in the input buffer before each read.
-const READ_BYTES: usize = 4096;
-const SIZE_PREFIX_BYTES: usize = 4;
 /// The `ApiVersions` version to use. It is the first that identifies the client software, and is supported since Kafka
 /// 2.4.
 const API_VERSIONS_VERSION: i16 = 3;
@@ -108,8 +106,7 @@ struct InFlightRequest {
 /// A connection to a single broker.
 #[derive(Debug)]
 pub struct Client<S = TcpStream> {
-    stream: S,
-    input: BytesMut,
+    frames: FrameStream<S>,
     in_flight: VecDeque<InFlightRequest>,
     next_correlation_id: i32,
     id: Option<String>,
@@ -133,14 +130,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// Creates a client that uses an existing byte stream.
     pub fn over(stream: S) -> Self {
         Self {
-            stream,
-            input: BytesMut::new(),
+            frames: FrameStream::new(stream),
             in_flight: VecDeque::new(),
             next_correlation_id: 1,
             id: Some("streamkeeper".to_owned()),
             numbering: Numbering::default(),
             timeout: DEFAULT_TIMEOUT,
         }
+    }
+
+    /// Gives up the connection, for a proxy to continue on it.
+    #[doc(hidden)]
+    pub fn into_frames(self) -> FrameStream<S> {
+        self.frames
     }
 
     /// Sets the client id for subsequent requests.
@@ -257,9 +259,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// # Errors
     /// Returns a [`ClientError`] if the write fails or times out.
     pub async fn send_raw(&mut self, bytes: &[u8]) -> Result<(), ClientError> {
-        let timeout = self.timeout;
-        with_timeout(timeout, self.stream.write_all(bytes)).await?;
-        with_timeout(timeout, self.stream.flush()).await
+        with_timeout(self.timeout, frames::send(&mut self.frames.stream, bytes)).await
     }
 
     /// Reads one response frame and returns it undecoded, without its size prefix. Useful for testing malformed input.
@@ -267,15 +267,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// # Errors
     /// Returns [`ClientError::Io`] with `UnexpectedEof` if the server has closed the connection.
     pub async fn read_frame(&mut self) -> Result<Bytes, ClientError> {
-        let timeout = self.timeout;
-        with_timeout(timeout, self.fill_input(SIZE_PREFIX_BYTES)).await?;
-        let size_prefix = i64::from(self.input.get_i32());
-        let len = match usize::try_from(size_prefix) {
-            Ok(len) if len <= RESPONSE_BYTES_MAX => len,
-            _ => return Err(ClientError::Length(size_prefix)),
+        let prefix = with_timeout(self.timeout, self.frames.next_prefix()).await?;
+        let Ok(len @ ..=FRAME_BYTES_MAX) = usize::try_from(prefix) else {
+            return Err(ClientError::Length(prefix.into()));
         };
-        with_timeout(timeout, self.fill_input(len)).await?;
-        Ok(self.input.split_to(len).freeze())
+        let frame = with_timeout(self.timeout, self.frames.split_frame(len)).await?;
+        Ok(frame.slice(PREFIX_BYTES..))
     }
 
     async fn round_trip(&mut self, frame: &[u8]) -> Result<Bytes, ClientError> {
@@ -295,16 +292,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let frame = request.encode_as(api_key, version, correlation_id, self.id.as_deref())?;
         self.send_raw(&frame).await?;
         Ok(correlation_id)
-    }
-
-    async fn fill_input(&mut self, len: usize) -> io::Result<()> {
-        while self.input.len() < len {
-            self.input.reserve(READ_BYTES);
-            if self.stream.read_buf(&mut self.input).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-        }
-        Ok(())
     }
 }
 

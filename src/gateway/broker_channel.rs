@@ -4,14 +4,13 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use streamkeeper_client::frames::send;
 use streamkeeper_protocol::ApiKey;
 use streamkeeper_security::Stream;
 use tokio::io::WriteHalf;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-
-use super::frames::send;
 
 /// The timeout for a handler's request to the broker. It is short enough that a member can find another broker before
 /// its session expires.

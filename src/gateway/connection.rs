@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use streamkeeper_client::frames::{FrameStream, PREFIX_BYTES, invalid, send, starts_without_error};
 use streamkeeper_protocol::apis::produce_acks;
 use streamkeeper_protocol::messages::MetadataRequest;
 use streamkeeper_protocol::{ApiKey, Request};
@@ -21,7 +22,6 @@ use tokio::time::timeout;
 
 use super::active::ActiveGateway;
 use super::broker_channel::{BrokerChannel, PendingResponse, Writer};
-use super::frames::{FrameReader, PREFIX_BYTES, invalid, send, starts_without_error};
 use super::handlers::{self, Session};
 use super::rewrite;
 
@@ -32,8 +32,6 @@ pub(super) const MEMORY_BYTES: usize = 4 * REQUEST_BYTES_MAX;
 const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum size of a request that is buffered without reserving memory from the budget.
 const SMALL_REQUEST_BYTES_MAX: usize = 64 * 1024;
-/// Maximum size of a buffered response. Responses that are only streamed to the client have no limit.
-const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The size of the first three fields of a request header: API key, version and correlation id.
 const HEAD_BYTES: usize = 8;
 /// How many bytes of a `Produce` request to peek at to find `acks`, which follows the client id and the transactional
@@ -50,7 +48,7 @@ const SEND_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long the TLS shutdown may take.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-type Reader = FrameReader<ReadHalf<Box<dyn Stream>>>;
+type Reader = FrameStream<ReadHalf<Box<dyn Stream>>>;
 
 /// Proxies until the client or the broker disconnects.
 pub(super) async fn run(
@@ -67,7 +65,7 @@ pub(super) async fn run(
     let mut session = Session::new(gateway, ip, channel);
 
     let inbound = async {
-        let mut client = FrameReader::new(from_client);
+        let mut client = FrameStream::new(from_client);
         let result = request_loop(gateway, &mut client, &mut session).await;
         // A client also closes a connection that the gateway has closed first.
         let is_closed_by_client = client.is_closed && !closed.is_cancelled();
@@ -80,7 +78,7 @@ pub(super) async fn run(
     };
     let outbound = async {
         let result = closed
-            .run_until_cancelled(response_loop(gateway, FrameReader::new(from_broker), pending_rx, &mut to_client))
+            .run_until_cancelled(response_loop(gateway, FrameStream::new(from_broker), pending_rx, &mut to_client))
             .await;
         closed.cancel();
         // Close the client's side now, even if a handler is still running.
@@ -190,7 +188,7 @@ async fn forward_unframed_sasl(client: &mut Reader, broker: &mut BrokerChannel, 
     if len > SMALL_REQUEST_BYTES_MAX {
         return Err(invalid(format!("a SaslHandshake request of {len} bytes is too large")));
     }
-    let request = client.read_frame(len).await?;
+    let request = client.read_frame().await?;
     // The mechanism is the last field.
     let message_count = match &*request {
         request if request.ends_with(b"PLAIN") || request.ends_with(b"OAUTHBEARER") => 1,
@@ -235,7 +233,7 @@ async fn buffer_request<'a>(
         )));
     }
     if len <= SMALL_REQUEST_BYTES_MAX {
-        return Ok((client.read_frame(len).await?, None));
+        return Ok((client.read_frame().await?, None));
     }
     // Only authenticated clients may reserve memory. The broker responds to this probe only if the connection has been
     // authenticated.
@@ -243,7 +241,7 @@ async fn buffer_request<'a>(
     broker.exchange(&probe).await.ok_or(io::ErrorKind::BrokenPipe)?;
     let permits = u32::try_from(len).expect("the length is at most `REQUEST_BYTES_MAX`");
     let memory = gateway.memory.acquire_many(permits).await.expect("the semaphore is never closed");
-    let frame = client.read_frame(len).await?;
+    let frame = client.read_frame().await?;
     Ok((frame, Some(memory)))
 }
 
@@ -271,17 +269,17 @@ async fn response_loop(
                 continue;
             }
             PendingResponse::Internal(caller) => {
-                let frame = read_response(&mut broker).await?;
+                let frame = broker.read_frame().await?;
                 let _ = caller.send(frame.slice(PREFIX_BYTES..));
                 continue;
             }
             PendingResponse::Copy(observer) => {
-                let frame = read_response(&mut broker).await?;
+                let frame = broker.read_frame().await?;
                 let _ = observer.send(frame.slice(PREFIX_BYTES..));
                 (frame, None)
             }
             PendingResponse::Rewrite(api, version) => {
-                let frame = read_response(&mut broker).await?;
+                let frame = broker.read_frame().await?;
                 (rewrite::rewrite_response(gateway, api, version, frame).await?, None)
             }
             PendingResponse::Local(frame, sent) => (frame, Some(sent)),
@@ -292,12 +290,4 @@ async fn response_loop(
             let _ = sent.send(());
         }
     }
-}
-
-async fn read_response(broker: &mut Reader) -> io::Result<Bytes> {
-    let len = broker.next_len().await?;
-    if len > RESPONSE_BYTES_MAX {
-        return Err(invalid(format!("a response of {len} bytes is too large")));
-    }
-    broker.read_frame(len).await
 }

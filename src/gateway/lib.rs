@@ -32,7 +32,6 @@ mod broker_channel;
 mod connection;
 mod coordinator;
 mod error;
-mod frames;
 mod handlers;
 mod host;
 mod journal;

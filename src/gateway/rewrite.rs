@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_client::frames::{PREFIX_BYTES, invalid, starts_without_error};
 use streamkeeper_protocol::messages::ApiVersionsResponse;
 use streamkeeper_protocol::messages::api_versions_response::ApiVersion;
 use streamkeeper_protocol::{ApiKey, BrokerAddress, Response, WireError, broker_addresses, message};
 
 use super::active::ActiveGateway;
-use super::frames::{PREFIX_BYTES, invalid, starts_without_error};
 use super::{handlers, listeners};
 
 /// The APIs that the gateway advertises in all the versions it implements, whatever the upstream cluster supports.

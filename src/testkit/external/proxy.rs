@@ -13,8 +13,8 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use streamkeeper_base::platform::net;
 use streamkeeper_client::admin::Node;
+use streamkeeper_client::frames::{FrameStream, PREFIX_BYTES, send, starts_without_error};
 use streamkeeper_client::http::AnyError;
-use streamkeeper_client::{Client, ClientError};
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::{error_response, set_error_message};
 use streamkeeper_protocol::{ApiKey, BrokerAddress, Numbering, Request, Response, broker_addresses, topic_id};
@@ -27,8 +27,6 @@ use super::{ExternalError, ExternalKafka, warn};
 use crate::faults::Membership;
 
 const HOST: &str = "127.0.0.1";
-/// The clients and the brokers have their own timeouts.
-const IDLE_TIMEOUT: Duration = Duration::from_hours(24);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 static NEXT_CONNECTION_ID: AtomicU64 = AtomicU64::new(0);
@@ -37,7 +35,7 @@ struct Connection<'a> {
     kafka: &'a Arc<ExternalKafka>,
     id: u64,
     sender: &'a Sender,
-    broker: Client<Box<dyn Stream>>,
+    broker: FrameStream<Box<dyn Stream>>,
 }
 
 /// Returns the bootstrap address for the clients of an application, or for those of the test.
@@ -86,7 +84,7 @@ async fn serve(kafka: Arc<ExternalKafka>, sender: Sender, stream: TcpStream, bro
         biased;
         () = closing.cancelled() => {}
         Err(error) = forward_all(&kafka, id, &sender, stream, &broker) => {
-            if !matches!(error.downcast_ref(), Some(ClientError::Io(_))) {
+            if error.downcast_ref().is_none_or(|error: &io::Error| error.kind() == io::ErrorKind::InvalidData) {
                 warn(&format!("closed a client's connection to {broker}: {error}"));
             }
         }
@@ -104,26 +102,25 @@ async fn forward_all(
     broker: &str,
 ) -> Result<(), AnyError> {
     stream.set_nodelay(true)?;
-    let mut client = Client::over(stream);
-    client.set_timeout(IDLE_TIMEOUT);
-    let mut connection = Connection { kafka, id, sender, broker: kafka.template.open_connection(broker).await? };
-    connection.broker.set_timeout(IDLE_TIMEOUT);
+    let mut client = FrameStream::new(stream);
+    let broker = kafka.template.open_connection(broker).await?.into_frames();
+    let mut connection = Connection { kafka, id, sender, broker };
     loop {
         let request = client.read_frame().await?;
         if let Some(response) = connection.forward(request).await? {
-            client.send_raw(&response).await?;
+            send(&mut client.stream, &response).await?;
         }
     }
 }
 
 impl Connection<'_> {
-    /// Takes a request without its size prefix, and returns the complete response if there is one.
-    async fn forward(&mut self, frame: Bytes) -> Result<Option<Bytes>, AnyError> {
+    /// Returns the response, if the request has one.
+    async fn forward(&mut self, mut frame: Bytes) -> Result<Option<Bytes>, AnyError> {
         let kafka = self.kafka;
         let (Header { api, version, correlation_id, client_id, .. }, body) =
-            Header::decode(&frame, Numbering::default())?;
+            Header::decode(&frame.slice(PREFIX_BYTES..), Numbering::default())?;
         let Some(api) = api.filter(|api| *api != ApiKey::ApiVersions || version <= api.served().1) else {
-            return Ok(Some(with_size(&self.round_trip(&with_size(&frame)?).await?)?));
+            return Ok(Some(self.round_trip(&frame).await?));
         };
         let mut request = Request::decode(api, version, body)?;
         let has_response = !matches!(&request, Request::Produce(produce) if produce.acks == 0);
@@ -146,23 +143,22 @@ impl Connection<'_> {
             kafka.note_member(membership, self.sender);
         }
         let is_renamed = kafka.add_id_suffix(&mut request, self.sender);
-        let frame = if is_renamed {
-            request.encode(version, correlation_id, client_id.as_deref())?
-        } else {
-            with_size(&frame)?
-        };
+        if is_renamed {
+            frame = request.encode(version, correlation_id, client_id.as_deref())?;
+        }
         if !has_response {
-            self.broker.send_raw(&frame).await?;
+            send(&mut self.broker.stream, &frame).await?;
             return Ok(None);
         }
 
         let mut turn = if needs_turn { Some(kafka.turn.lock().await) } else { None };
         let response_frame = self.round_trip(&frame).await?;
+        let response_body = response_frame.slice(PREFIX_BYTES..);
         // The rejection of a version has the layout of version 0.
-        if api == ApiKey::ApiVersions && response_frame.get(4..6) != Some(&[0, 0]) {
-            return Ok(Some(with_size(&response_frame)?));
+        if api == ApiKey::ApiVersions && !starts_without_error(&response_body) {
+            return Ok(Some(response_frame));
         }
-        let (_, mut response) = Response::decode(api, version, response_frame)?;
+        let (_, mut response) = Response::decode(api, version, response_body)?;
         kafka.review(&request, &mut response, &names, &rejected_topics);
         kafka.remove_id_suffix(&mut response);
         if let Some(membership) = &mut membership {
@@ -186,12 +182,8 @@ impl Connection<'_> {
         Ok(Some(response.encode(version, correlation_id)?))
     }
 
-    async fn round_trip(&mut self, frame: &[u8]) -> Result<Bytes, AnyError> {
-        self.broker.send_raw(frame).await?;
-        Ok(self.broker.read_frame().await?)
+    async fn round_trip(&mut self, frame: &[u8]) -> io::Result<Bytes> {
+        send(&mut self.broker.stream, frame).await?;
+        self.broker.read_frame().await
     }
-}
-
-fn with_size(frame: &[u8]) -> Result<Bytes, AnyError> {
-    Ok([&i32::try_from(frame.len())?.to_be_bytes(), frame].concat().into())
 }
