@@ -10,9 +10,7 @@ use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPart
 use streamkeeper_protocol::{StrBytes, message, topic_id, wire_uuid};
 
 use crate::admin::{Admin, AdminError, CommittedOffset, TopicPartition, all};
-
-/// The maximum time that the coordinator waits for the member to revoke partitions.
-const REBALANCE_TIMEOUT_MS: i32 = 60_000;
+use crate::simulated_member::REBALANCE_TIMEOUT_MS;
 
 /// The topics that a member subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +18,43 @@ pub enum Subscription {
     Topics(Vec<String>),
     /// All topics that match a regex, including topics created later.
     Pattern(String),
+}
+
+impl Subscription {
+    /// Builds the heartbeat with which a member joins, stays or leaves, depending on its epoch.
+    pub fn heartbeat(
+        &self,
+        group_id: &str,
+        member_id: &str,
+        epoch: i32,
+        owned: impl Iterator<Item = (TopicId, Vec<i32>)>,
+    ) -> ConsumerGroupHeartbeatRequest {
+        let mut heartbeat = message!(ConsumerGroupHeartbeatRequest {
+            group_id: group_id.into(),
+            member_id: member_id.into(),
+            member_epoch: epoch,
+            rebalance_timeout_ms: -1,
+        });
+        if epoch >= JOIN_EPOCH {
+            let topic =
+                |(id, partitions)| message!(TopicPartitions { topic_id: wire_uuid(id), partitions: partitions });
+            heartbeat.topic_partitions = Some(owned.map(topic).collect());
+        }
+        if epoch == JOIN_EPOCH {
+            heartbeat.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
+            match self {
+                Self::Topics(topics) => {
+                    let names = topics.iter().map(|topic| StrBytes::from(topic.as_str()));
+                    heartbeat.subscribed_topic_names = Some(names.collect());
+                }
+                Self::Pattern(pattern) => {
+                    heartbeat.subscribed_topic_names = Some(Vec::new());
+                    heartbeat.subscribed_topic_regex = Some(pattern.as_str().into());
+                }
+            }
+        }
+        heartbeat
+    }
 }
 
 /// The outcome of a heartbeat.
@@ -96,34 +131,9 @@ impl Member {
         for TopicPartition { topic, partition } in &self.owned {
             by_topic.entry(topic).or_default().push(*partition);
         }
-        let owned = by_topic.into_iter().filter_map(|(topic, partitions)| {
-            let id = self.topic_ids.get(topic)?;
-            Some(message!(TopicPartitions { topic_id: wire_uuid(*id), partitions: partitions }))
-        });
-        let mut heartbeat = message!(ConsumerGroupHeartbeatRequest {
-            group_id: self.group_id.as_str().into(),
-            member_id: self.id.as_str().into(),
-            member_epoch: self.epoch,
-            rebalance_timeout_ms: -1,
-            topic_partitions: None,
-        });
-        if self.epoch != LEAVE_EPOCH {
-            heartbeat.topic_partitions = Some(owned.collect());
-        }
-        if self.epoch == JOIN_EPOCH {
-            heartbeat.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
-            match &self.subscription {
-                Subscription::Topics(topics) => {
-                    let names = topics.iter().map(|topic| StrBytes::from(topic.as_str()));
-                    heartbeat.subscribed_topic_names = Some(names.collect());
-                }
-                Subscription::Pattern(pattern) => {
-                    heartbeat.subscribed_topic_names = Some(Vec::new());
-                    heartbeat.subscribed_topic_regex = Some(pattern.as_str().into());
-                }
-            }
-        }
-        heartbeat
+        let owned =
+            by_topic.into_iter().filter_map(|(topic, partitions)| Some((*self.topic_ids.get(topic)?, partitions)));
+        self.subscription.heartbeat(&self.group_id, &self.id, self.epoch, owned)
     }
 
     async fn topic_name(&mut self, admin: &mut Admin, id: TopicId) -> Result<String, AdminError> {

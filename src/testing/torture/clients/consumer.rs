@@ -1,15 +1,13 @@
 //! The consumer group protocol (KIP-848) for the test's group members.
 
 use streamkeeper_base::types::TopicId;
-use streamkeeper_client::simulated_member::REBALANCE_TIMEOUT_MS;
-use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_client::records::Subscription;
 use streamkeeper_protocol::messages::consumer_group_describe_response::DescribedGroup;
-use streamkeeper_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use streamkeeper_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse,
 };
-use streamkeeper_protocol::{message, topic_id, wire_uuid};
+use streamkeeper_protocol::{message, topic_id};
 
 use super::ORDERS;
 use super::members::{GroupProtocol, HeartbeatResult, Member};
@@ -29,27 +27,11 @@ impl GroupProtocol for Consumers {
     const HEARTBEAT_VERSION: i16 = 1;
 
     fn heartbeat(&self, group: &str, id: &str, member: &Member) -> ConsumerGroupHeartbeatRequest {
-        let mut request = message!(ConsumerGroupHeartbeatRequest {
-            group_id: group.into(),
-            member_id: id.into(),
-            member_epoch: member.epoch,
-            instance_id: member.instance_id.as_deref().map(Into::into),
-            rebalance_timeout_ms: -1,
-        });
-        if !member.is_leaving() {
-            let mut owned = Vec::new();
-            if !member.partitions.is_empty()
-                && let Some(topic_id) = self.topic_id
-            {
-                let partitions = member.partitions.clone();
-                owned.push(message!(TopicPartitions { topic_id: wire_uuid(topic_id), partitions: partitions }));
-            }
-            request.topic_partitions = Some(owned);
-        }
-        if member.epoch == JOIN_EPOCH {
-            request.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
-            request.subscribed_topic_names = Some(vec![ORDERS.into()]);
-        }
+        let topic_id = self.topic_id.filter(|_| !member.partitions.is_empty());
+        let owned = topic_id.map(|topic_id| (topic_id, member.partitions.clone()));
+        let subscription = Subscription::Topics(vec![ORDERS.to_owned()]);
+        let mut request = subscription.heartbeat(group, id, member.epoch, owned.into_iter());
+        request.instance_id = member.instance_id.as_deref().map(Into::into);
         request
     }
 

@@ -35,10 +35,6 @@ impl Member {
     fn with_epoch(&self, epoch: i32) -> Self {
         Self { epoch, instance_id: self.instance_id.clone(), ..Self::default() }
     }
-
-    pub(super) const fn is_leaving(&self) -> bool {
-        self.epoch < 0
-    }
 }
 
 /// The protocol-independent fields of a heartbeat response.
