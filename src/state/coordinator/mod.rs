@@ -674,17 +674,17 @@ impl Coordinator {
         let kind = key.group().and_then(|group| self.groups.get(group)).map(|group| &group.kind);
         match key {
             TimerKey::Session(group, member) => match kind {
-                Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
-                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, env, stored, key),
+                Some(GroupKind::Consumer(stored)) => members::timers::fence_on_timeout(soft, env, &**stored, key),
+                Some(GroupKind::Streams(stored)) => members::timers::fence_on_timeout(soft, env, &**stored, key),
                 Some(GroupKind::Classic(_)) => classic::timers::expired(self, soft, env, group, key),
                 Some(GroupKind::Share(share_group)) => {
-                    share::leave::session_expired(share_group, soft, env, (group, member))
+                    share::membership::session_expired(share_group, soft, env, (group, member))
                 }
                 Some(GroupKind::Simple) | None => Decision::empty(),
             },
             TimerKey::Rebalance(..) => match kind {
-                Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
-                Some(GroupKind::Streams(stored)) => streams::timers::fence_on_timeout(soft, env, stored, key),
+                Some(GroupKind::Consumer(stored)) => members::timers::fence_on_timeout(soft, env, &**stored, key),
+                Some(GroupKind::Streams(stored)) => members::timers::fence_on_timeout(soft, env, &**stored, key),
                 Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Share(_)) | None => Decision::empty(),
             },
             TimerKey::StreamsInitialRebalance(group) => streams::timers::initial_delay_expired(self, soft, env, group),
@@ -702,8 +702,8 @@ impl Coordinator {
         match kind {
             GroupKind::Simple => {}
             GroupKind::Classic(_) => classic::groups::load(self, soft, env, group_id),
-            GroupKind::Consumer(group) => consumer::timers::arm_all(soft, env, group_id, group),
-            GroupKind::Share(group) => share::leave::arm_all(soft, env, group_id, group),
+            GroupKind::Consumer(group) => members::timers::arm_all(soft, env, group_id, group),
+            GroupKind::Share(group) => members::timers::arm_all(soft, env, group_id, group),
             GroupKind::Streams(group) => streams::timers::arm_all(soft, env, group_id, group),
         }
     }

@@ -17,19 +17,18 @@ use streamkeeper_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse,
 };
 
-use super::group::initial_assignment;
-use super::heartbeat::{check_size, new_member_id, update_member};
+use super::heartbeat::{new_member_id, update_member};
 use super::member::MemberRequest;
 use super::reconcile::MemberState;
 use super::records::{
     ClassicMemberMetadata, ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
 };
 use super::subscription::SubscribedTopics;
-use super::{AssignedPartitions, ConsumerGroup, Partitions, leave, target};
+use super::{AssignedPartitions, ConsumerGroup, Partitions};
 use crate::coordinator::members::classic_requests::{self, CONSUMER, MEMBER_ID_REQUIRED_SINCE};
 use crate::coordinator::members::config::group_config;
 use crate::coordinator::members::schedule::is_interval_over;
-use crate::coordinator::members::{static_members, timers};
+use crate::coordinator::members::{GroupRecords, leave, lookup, static_members, timers};
 use crate::coordinator::{Coordinator, GroupError, Record, Soft};
 use crate::{Decision, Env, RequestContext};
 
@@ -68,7 +67,7 @@ pub(in crate::coordinator) fn join(
     let instance_id = request.group_instance_id.as_deref();
     let is_id_generated = request.member_id.is_empty();
     let member_id = if is_id_generated { new_member_id(env) } else { request.member_id.to_string() };
-    check_size(group, env, &member_id, instance_id)?;
+    lookup::check_size(group, env.config.group_consumer_max_size, &member_id, instance_id)?;
     let Some(join) = parse_join(group, &env.image, context, &member_id) else {
         return Err(JoinError::Rejected(ErrorCode::InconsistentGroupProtocol));
     };
@@ -203,7 +202,7 @@ pub(in crate::coordinator) fn sync(
     }
 
     soft.timers.cancel(&timers::rebalance(&group_id, member_id));
-    renew_session(soft, env, &group_id, member_id, classic);
+    timers::renew_classic_session(soft, env, &group_id, member_id, classic.session_timeout_ms);
     if must_rejoin(group, soft, env, &group_id, member_id) {
         arm_join_timeout(group, soft, env, &group_id, member_id);
     }
@@ -229,7 +228,7 @@ pub(in crate::coordinator) fn heartbeat(
     let instance_id = request.group_instance_id.as_deref();
     let (member_id, classic) = validate_member(group, &request.member_id, instance_id, request.generation_id)?;
     let group_id = GroupId::from(&*request.group_id);
-    renew_session(soft, env, &group_id, member_id, classic);
+    timers::renew_classic_session(soft, env, &group_id, member_id, classic.session_timeout_ms);
     if !must_rejoin(group, soft, env, &group_id, member_id) {
         return Ok(());
     }
@@ -281,7 +280,7 @@ fn assignment_awaits_join(group: &ConsumerGroup, soft: &Soft, env: &Env, group_i
     let checked_version = soft.consumers.get(group_id).and_then(|soft| soft.topics_version);
     let hash = || SubscribedTopics { group, resolved_regex: None }.metadata_hash(&env.image, &[], None);
     let has_same_topics = checked_version == Some(env.image.topics_version)
-        || group.metadata.as_ref().is_some_and(|stored| stored.metadata_hash == hash());
+        || group.metadata.stored().is_some_and(|stored| stored.metadata_hash == hash());
     if group.epoch() <= group.assignment_epoch() && has_same_topics {
         return false;
     }
@@ -291,22 +290,11 @@ fn assignment_awaits_join(group: &ConsumerGroup, soft: &Soft, env: &Env, group_i
         && group.members.keys().all(is_classic_or_away)
 }
 
-fn renew_session(
-    soft: &mut Soft,
-    env: &Env,
-    group_id: &GroupId,
-    member_id: &MemberId,
-    classic: &ClassicMemberMetadata,
-) {
-    let interval_ms = classic.session_timeout_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION;
-    soft.timers.set_session(timers::session(group_id, member_id), env.now, classic.session_timeout_ms, interval_ms);
-}
-
 /// Starts the rebalance timeout within which the member must rejoin, unless it is already running.
 fn arm_join_timeout(group: &ConsumerGroup, soft: &mut Soft, env: &Env, group_id: &GroupId, member_id: &MemberId) {
     let key = timers::rebalance(group_id, member_id);
     if soft.timers.deadline(&key).is_none() {
-        let timeout_ms = group.members.get(member_id).map_or(0, |metadata| metadata.rebalance_timeout_ms);
+        let timeout_ms = group.members.get(member_id).expect("the member has been validated").rebalance_timeout_ms;
         timers::arm(&mut soft.timers, key, env.now, timeout_ms);
     }
 }
@@ -334,7 +322,7 @@ pub(in crate::coordinator) fn leave(
     let mut remaining = Cow::Borrowed(group);
     let mut decision = Decision::empty();
     for member_id in &leaving {
-        let records = leave::fence_member(&remaining, soft, env, group_id, member_id);
+        let records = leave::fence_member(&*remaining, soft, env, group_id, member_id);
         if leaving.len() > 1 {
             // Update `remaining` for the next member, but skip the record with the new group epoch. Every removal then
             // writes the same epoch, so the request bumps it only once.
@@ -378,12 +366,14 @@ pub(in crate::coordinator) fn upgraded_member_records(
         assigned_partitions: AssignedPartitions::at_epoch(assigned, epoch),
         partitions_pending_revocation: AssignedPartitions::at_epoch(revoking, epoch),
     };
-    let group = group_id.clone();
-    let member = member_id.clone();
     [
-        Record::ConsumerGroupMemberMetadata { group: group.clone(), member: member.clone(), value: Some(metadata) },
-        target::member_record(group_id, member_id, assigned.clone()),
-        Record::ConsumerGroupCurrentMemberAssignment { group, member, value: Some(current) },
+        Record::ConsumerGroupMemberMetadata {
+            group: group_id.clone(),
+            member: member_id.clone(),
+            value: Some(metadata),
+        },
+        ConsumerGroup::target_record(group_id, member_id, assigned.clone()),
+        ConsumerGroup::current_record(group_id, member_id, current),
     ]
 }
 
@@ -454,7 +444,7 @@ impl ConsumerGroup {
     ) -> impl Iterator<Item = ClassicMember<'_>> {
         self.members.iter().filter_map(move |(member_id, metadata)| {
             let classic = metadata.classic_member_metadata.as_ref()?;
-            let current = self.current.get(member_id).cloned().unwrap_or_else(initial_assignment);
+            let current = self.current_of(member_id).into_owned();
             let mut held = current.assigned_partitions;
             for (topic, partition, epoch) in current.partitions_pending_revocation.iter() {
                 held.insert(topic, partition, epoch);

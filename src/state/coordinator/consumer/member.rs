@@ -5,16 +5,14 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{Authorizer, GroupId, MemberId, TopicName};
+use streamkeeper_base::types::{Authorizer, GroupId, TopicName};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::ConsumerGroupHeartbeatRequest;
 use streamkeeper_protocol::topic_id;
 
 use super::Partitions;
 use super::records::{ClassicMemberMetadata, ConsumerGroupMemberMetadataValue};
-use crate::coordinator::Record;
-use crate::coordinator::members::timers::CLASSIC_HEARTBEATS_PER_SESSION;
+use crate::coordinator::members::lookup::Sender;
 use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 use crate::{Connection, RequestContext};
 
@@ -79,6 +77,15 @@ impl MemberRequest {
         }
     }
 
+    pub(super) fn sender<'a>(&'a self, group_id: &'a GroupId) -> Sender<'a> {
+        Sender {
+            group_id,
+            member_id: &self.member_id,
+            instance_id: self.instance_id.as_deref(),
+            epoch: self.member_epoch,
+        }
+    }
+
     /// Whether this is a full request, which has the rebalance timeout, the subscription and the owned partitions. A
     /// client sends one when it is unsure whether its earlier requests arrived.
     pub(super) fn is_full(&self) -> bool {
@@ -87,18 +94,19 @@ impl MemberRequest {
     }
 }
 
-/// The metadata of a new member before its first request is applied.
-pub(super) fn empty_metadata() -> ConsumerGroupMemberMetadataValue {
-    ConsumerGroupMemberMetadataValue {
-        instance_id: None,
-        rack_id: None,
-        client_id: String::new(),
-        client_host: String::new(),
-        subscribed_topic_names: Arc::default(),
-        subscribed_topic_regex: None,
-        rebalance_timeout_ms: NO_REBALANCE_TIMEOUT,
-        server_assignor: None,
-        classic_member_metadata: None,
+impl Default for ConsumerGroupMemberMetadataValue {
+    fn default() -> Self {
+        Self {
+            instance_id: None,
+            rack_id: None,
+            client_id: String::new(),
+            client_host: String::new(),
+            subscribed_topic_names: Arc::default(),
+            subscribed_topic_regex: None,
+            rebalance_timeout_ms: NO_REBALANCE_TIMEOUT,
+            server_assignor: None,
+            classic_member_metadata: None,
+        }
     }
 }
 
@@ -148,15 +156,6 @@ pub(super) fn updated_metadata(
     }
 }
 
-/// The member's session timeout and heartbeat interval. A classic member chooses its own, and all others use the
-/// group's settings.
-pub(super) fn session_timing_ms(metadata: &ConsumerGroupMemberMetadataValue, config: &GroupConfig) -> (i32, i32) {
-    match &metadata.classic_member_metadata {
-        Some(classic) => (classic.session_timeout_ms, classic.session_timeout_ms / CLASSIC_HEARTBEATS_PER_SESSION),
-        None => (config.consumer_session_timeout_ms, config.consumer_heartbeat_interval_ms),
-    }
-}
-
 /// Whether the member's subscribed topic names or subscription regex changed.
 pub(super) fn changes_subscription(
     before: &ConsumerGroupMemberMetadataValue,
@@ -164,15 +163,4 @@ pub(super) fn changes_subscription(
 ) -> bool {
     before.subscribed_topic_names != after.subscribed_topic_names
         || before.subscribed_topic_regex != after.subscribed_topic_regex
-}
-
-/// The tombstones that delete all of a member's records.
-pub(super) fn tombstones(group_id: &GroupId, member_id: &MemberId) -> [Record; 3] {
-    let group = group_id.clone();
-    let member = member_id.clone();
-    [
-        Record::ConsumerGroupCurrentMemberAssignment { group: group.clone(), member: member.clone(), value: None },
-        Record::ConsumerGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value: None },
-        Record::ConsumerGroupMemberMetadata { group, member, value: None },
-    ]
 }

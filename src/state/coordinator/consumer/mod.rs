@@ -3,12 +3,8 @@
 //! [`group`] defines the hard state, [`replay`] applies records to it, and [`heartbeat`] handles
 //! `ConsumerGroupHeartbeat`. Assignment and reconciliation are pure functions that do not access the group.
 //!
-//! A member is fenced in these places:
-//!
-//! - `members::epochs::accept_or_fence` rejects a request with an invalid member epoch.
-//! - `members::static_members::check_not_fenced` rejects a static member that has been replaced.
-//! - `reconcile::reconcile` rejects a member whose stored state is unknown to this version.
-//! - `timers::fence_on_timeout` removes a member whose session or rebalance timeout has expired.
+//! [`super::members`] fences members, with the rules in [`membership`]. In addition, `reconcile::reconcile` rejects a
+//! member whose stored state is unknown to this version.
 
 pub mod assignor;
 pub(super) mod classic_members;
@@ -18,8 +14,8 @@ mod group;
 pub(super) mod heartbeat;
 pub(super) mod history;
 mod invariants;
-mod leave;
 mod member;
+mod membership;
 pub(super) mod offload;
 mod offset_rules;
 mod reconcile;
@@ -30,10 +26,7 @@ mod soft;
 mod subscription;
 mod subscription_regex;
 mod target;
-pub(super) mod timers;
 
-#[cfg(any(test, feature = "test-support"))]
-mod test_support;
 #[cfg(test)]
 mod tests;
 

@@ -6,8 +6,8 @@
 use streamkeeper_base::types::GroupId;
 
 use super::assignor::Assignment;
-use super::records::ConsumerGroupTargetAssignmentMetadataValue;
-use super::{ConsumerGroup, Partitions, target};
+use super::{ConsumerGroup, Partitions};
+use crate::coordinator::members::{TargetMetadata, target_records};
 use crate::coordinator::{Coordinator, Soft, capacity};
 use crate::{Decision, Env};
 
@@ -34,9 +34,8 @@ pub(in crate::coordinator) fn on_computed(
             return Ok(Vec::new());
         }
         targets.retain(|member_id, _| group.members.contains_key(member_id));
-        let metadata =
-            ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: env.wall() };
-        let records = target::records(group_id, &targets, |member_id| group.target_of(member_id), &metadata);
+        let metadata = TargetMetadata { assignment_epoch: epoch, assignment_timestamp: env.wall() };
+        let records = target_records::<ConsumerGroup>(group_id, &targets, metadata, &|id| group.target_of(id));
         capacity::check_assignment_fits(coordinator, env, &records)?;
         Ok(records)
     });

@@ -1,20 +1,14 @@
-//! Builds the assignor's input and the records of a new target assignment (Kafka's `TargetAssignmentBuilder`).
+//! Builds the assignor's input and computes a new target assignment (Kafka's `TargetAssignmentBuilder`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use streamkeeper_base::types::{
-    GroupId, InstanceId, MemberId, MetadataImage, PersistentMap, TopicId, TopicImage, TopicName,
-};
+use streamkeeper_base::types::{InstanceId, MemberId, MetadataImage, PersistentMap, TopicId, TopicImage, TopicName};
 
 use super::Partitions;
 use super::assignor::{self, Assignment, GroupSpec, MemberSpec};
-use super::records::{
-    ConsumerGroupMemberMetadataValue, ConsumerGroupTargetAssignmentMemberValue,
-    ConsumerGroupTargetAssignmentMetadataValue,
-};
+use super::records::ConsumerGroupMemberMetadataValue;
 use super::subscription::SubscribedTopics;
-use crate::coordinator::Record;
 
 /// An assignor's memory for a topic in a distinct subscription.
 const SUBSCRIPTION_BYTES: usize = 32;
@@ -141,33 +135,5 @@ fn assert_complete(spec: &GroupSpec<'_>, targets: &Assignment) {
     for (mut partitions, partition_count) in owned.into_values().zip(spec.topics.values()) {
         partitions.sort_unstable();
         assert!(partitions.into_iter().eq(0..*partition_count), "every partition is assigned exactly once");
-    }
-}
-
-/// The records of a new target assignment: one for each member whose target changed, followed by the assignment
-/// metadata.
-pub(super) fn records<'a>(
-    group_id: &GroupId,
-    targets: &Assignment,
-    stored: impl Fn(&MemberId) -> Option<&'a Partitions>,
-    metadata: &ConsumerGroupTargetAssignmentMetadataValue,
-) -> Vec<Record> {
-    let mut records = Vec::new();
-    for (member_id, partitions) in targets {
-        if stored(member_id) != Some(partitions) {
-            records.push(member_record(group_id, member_id, partitions.clone()));
-        }
-    }
-    let value = Some(metadata.clone());
-    records.push(Record::ConsumerGroupTargetAssignmentMetadata { group: group_id.clone(), value });
-    records
-}
-
-/// The record of one member's target assignment.
-pub(super) fn member_record(group_id: &GroupId, member_id: &MemberId, topic_partitions: Partitions) -> Record {
-    Record::ConsumerGroupTargetAssignmentMember {
-        group: group_id.clone(),
-        member: member_id.clone(),
-        value: Some(ConsumerGroupTargetAssignmentMemberValue { topic_partitions }),
     }
 }

@@ -12,11 +12,11 @@ use crate::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
 use crate::coordinator::consumer::classic_members::{ClassicMember, partitions_by_id, upgraded_member_records};
 use crate::coordinator::consumer::records::{
     ClassicMemberMetadata, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
-    ConsumerGroupTargetAssignmentMetadataValue,
 };
 use crate::coordinator::consumer::{self, ConsumerGroup, ConsumerGroupState, Partitions};
 use crate::coordinator::members::classic_requests::CONSUMER;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
+use crate::coordinator::members::{GroupRecords, TargetMetadata, timers};
 use crate::coordinator::{ClassicGroupState, Coordinator, GroupError, Record, Soft, classic};
 use crate::{Decision, Env, RequestContext};
 
@@ -56,7 +56,7 @@ pub(super) fn upgrade(
     decision.records = records;
     // Fail the parked requests of the classic group, so that their members rejoin and reach the consumer group.
     decision.replies.extend(classic::groups::unload_for_conversion(soft, &group_id));
-    consumer::timers::arm_all(soft, env, &group_id, &group);
+    timers::arm_all(soft, env, &group_id, &group);
     soft.loaded_at = Some(env.now);
     decision
 }
@@ -114,18 +114,13 @@ fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(Cons
     // static member can change its protocol without a new assignment. A hash of 0 forces a new assignment.
     let is_stable = soft.classic.state_of(group_id) == ClassicGroupState::Stable;
     let metadata_hash = if is_stable { group.hash_if_fully_assigned(&env.image).unwrap_or(0) } else { 0 };
+    let target = TargetMetadata { assignment_epoch: epoch, assignment_timestamp: TimestampMs(0) };
     let group_records = [
         Record::ConsumerGroupMetadata {
             group: group_id.clone(),
             value: Some(ConsumerGroupMetadataValue { epoch, metadata_hash }),
         },
-        Record::ConsumerGroupTargetAssignmentMetadata {
-            group: group_id.clone(),
-            value: Some(ConsumerGroupTargetAssignmentMetadataValue {
-                assignment_epoch: epoch,
-                assignment_timestamp: TimestampMs(0),
-            }),
-        },
+        ConsumerGroup::target_metadata_record(group_id, target),
     ];
     for record in group_records {
         group.apply(&record);
@@ -235,7 +230,10 @@ pub(in crate::coordinator) fn downgrade(
         return;
     }
     *records = downgrade;
-    consumer::timers::clear_group(soft, &group_id, group);
+    for member_id in group.member_ids() {
+        timers::end_session(soft, &group_id, member_id);
+    }
+    soft.consumers.remove(&group_id);
     classic::groups::load_downgraded(coordinator, soft, env, &group_id, &value, member_epochs);
 }
 

@@ -10,14 +10,14 @@ pub(in crate::coordinator) const FIRST_EPOCH: i32 = 1;
 
 /// The epochs that are stored with a member's current assignment.
 #[derive(Clone, Copy)]
-pub(in crate::coordinator) struct MemberEpochs {
+pub struct MemberEpochs {
     pub(in crate::coordinator) current: i32,
     pub(in crate::coordinator) previous: i32,
 }
 
 /// Why the member epoch of a request was accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::coordinator) enum AcceptedEpoch {
+pub(super) enum AcceptedEpoch {
     /// It is the join epoch or the member's current epoch.
     Expected,
     /// It is the member's previous epoch, which means that the last response was lost.
@@ -28,7 +28,7 @@ pub(in crate::coordinator) enum AcceptedEpoch {
 ///
 /// The previous epoch is accepted only if `owns_only_assigned` confirms that the member owns nothing outside its
 /// current assignment. `group_type` is only used in the error message.
-pub(in crate::coordinator) fn accept_or_fence(
+pub(super) fn accept_or_fence(
     group_type: &str,
     epoch: i32,
     member: MemberEpochs,

@@ -8,9 +8,11 @@
 use std::collections::VecDeque;
 
 use streamkeeper_base::types::{ErrorCode, MemberId, TimestampMs};
+use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use streamkeeper_protocol::{any_of, shortened};
 
-use crate::coordinator::{GroupError, Input, Soft, TimerKey};
+use super::{BaseGroup, Change, EpochGroup};
+use crate::coordinator::{GroupError, Input, Record, Soft, TimerKey};
 
 /// The maximum number of history entries per group.
 const DECISIONS_MAX: usize = 64;
@@ -225,23 +227,65 @@ impl History {
     }
 }
 
+/// What the records of a decision change in a [`BaseGroup`].
+pub(in crate::coordinator) struct Summary<'a, G: EpochGroup> {
+    /// The new group metadata, if any.
+    pub(in crate::coordinator) metadata: Option<&'a G::Metadata>,
+    /// The group epoch after the decision.
+    pub(in crate::coordinator) epoch: i32,
+    pub(in crate::coordinator) is_assigned: bool,
+    /// The changes to members. A decision concerns at most one member and the one that it replaces.
+    pub(in crate::coordinator) causes: Vec<Cause>,
+}
+
+/// Summarizes records that have not been replayed yet.
+pub(in crate::coordinator) fn summarize<'a, G: EpochGroup>(
+    group: &BaseGroup<G>,
+    trigger: Trigger,
+    records: &'a [Record],
+) -> Summary<'a, G> {
+    let mut removed_member = None;
+    let mut written_member = None;
+    let mut temporary_leave = None;
+    let mut metadata = None;
+    let mut is_assigned = false;
+    for change in records.iter().filter_map(G::change) {
+        match change {
+            Change::Member(member_id, None) => removed_member = Some(member_id),
+            Change::Member(member_id, Some(_)) => written_member = Some(member_id),
+            Change::Current(member_id, Some(next)) if G::member_epochs(next).current == LEAVE_STATIC_EPOCH => {
+                temporary_leave = Some(Cause::LeftTemporarily(truncated_id(member_id)));
+            }
+            Change::Metadata(Some(next)) => metadata = Some(next),
+            // Without a positive timestamp, no assignment was computed.
+            Change::TargetMetadata(Some(target)) => is_assigned = target.assignment_timestamp > TimestampMs(0),
+            _ => {}
+        }
+    }
+    let causes = match temporary_leave {
+        Some(cause) => vec![cause],
+        None => member_causes(group, trigger, removed_member, written_member),
+    };
+    Summary { metadata, epoch: metadata.map_or(group.epoch(), G::group_epoch), is_assigned, causes }
+}
+
 /// Derives the causes of a decision from the member metadata records that it removes and writes. A decision that both
-/// removes and writes such a record replaces a member. `was_member` returns whether `written_member` was already in the
-/// group, and `has_left` whether `removed_member` had left temporarily or could not have done so.
-pub(in crate::coordinator) fn member_causes(
+/// removes and writes such a record replaces a member.
+fn member_causes<G: EpochGroup>(
+    group: &BaseGroup<G>,
     trigger: Trigger,
     removed_member: Option<&MemberId>,
     written_member: Option<&MemberId>,
-    was_member: impl FnOnce(&MemberId) -> bool,
-    has_left: impl FnOnce(&MemberId) -> bool,
 ) -> Vec<Cause> {
+    // A classic member cannot signal a temporary leave.
+    let has_left = |member: &MemberId| group.epoch_of(member) == LEAVE_STATIC_EPOCH || group.is_classic_member(member);
     let cause = match (removed_member, written_member) {
         (None, None) => return Vec::new(),
         (Some(removed), Some(member)) if removed != member && !has_left(removed) => {
             return vec![Cause::Joined(truncated_id(member)), Cause::Replaced(truncated_id(removed))];
         }
         (Some(_), Some(member)) => Cause::StaticRejoined(truncated_id(member)),
-        (None, Some(member)) if was_member(member) => Cause::Changed(truncated_id(member)),
+        (None, Some(member)) if group.has_member(member) => Cause::Changed(truncated_id(member)),
         (None, Some(member)) => Cause::Joined(truncated_id(member)),
         (Some(member), None) => match trigger {
             Trigger::SessionTimeout => Cause::SessionTimedOut(truncated_id(member)),

@@ -6,7 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use super::partitions::PartitionKey;
+use super::partitions::{PartitionEpochs, PartitionKey};
+
+/// What a member holds: the partitions or active tasks that are assigned to it, and those pending revocation.
+pub(in crate::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
 
 /// The holders of each partition. A holder appears once per claim.
 #[derive(Clone, Debug, PartialEq, Eq)]

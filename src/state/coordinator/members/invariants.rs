@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::MemberId;
-
-use super::Holders;
 use super::partitions::{PartitionEpochs, PartitionKey};
+use super::{BaseGroup, Change, Claims, EpochGroup, Holders};
+use crate::coordinator::Record;
 
 /// The rule that a group breaks.
 pub(in crate::coordinator) type Violation = &'static str;
@@ -15,53 +14,72 @@ pub(in crate::coordinator) const fn require(holds: bool, rule: Violation) -> Res
     if holds { Ok(()) } else { Err(rule) }
 }
 
-/// The epochs that one decision writes.
-#[derive(Clone, Copy, Default)]
-pub(in crate::coordinator) struct EpochChanges {
-    pub(in crate::coordinator) group: Option<i32>,
-    pub(in crate::coordinator) assignment: Option<i32>,
-}
-
-impl EpochChanges {
-    /// Checks the changes against the stored group epoch.
-    pub(in crate::coordinator) fn check(self, stored_epoch: i32) -> Result<(), Violation> {
-        let group_epoch = self.group.unwrap_or(stored_epoch);
-        require(group_epoch >= stored_epoch, "the group epoch never decreases")?;
-        require(self.assignment.is_none_or(|epoch| epoch == group_epoch), "a new target assignment has the group epoch")
-    }
-}
-
-/// What a member holds: the partitions or active tasks that are assigned to it, and those pending revocation.
-pub(in crate::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
-
-/// Checks that no partition or task gains a second owner when members drop the `released` claims and make the
-/// `acquired` claims. A partition that already has two owners is tolerated, because the leader of a classic group may
-/// have assigned it twice before the group was upgraded.
-pub(in crate::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: Ord + Clone>(
-    holders: &Holders<K, H>,
-    released: impl Iterator<Item = Claims<'a, K>>,
-    acquired: impl Iterator<Item = Claims<'a, K>>,
-) -> Result<(), Violation> {
-    let mut changes: BTreeMap<(&K, i32), isize> = BTreeMap::new();
-    for (key, partition, _) in released.flatten().flat_map(PartitionEpochs::iter) {
-        *changes.entry((key, partition)).or_default() -= 1;
-    }
-    for (key, partition, _) in acquired.flatten().flat_map(PartitionEpochs::iter) {
-        *changes.entry((key, partition)).or_default() += 1;
-    }
-    for ((key, partition), change) in changes {
-        if change > 0 {
-            let is_unowned = holders.of(key.borrow(), partition).is_empty();
-            require(is_unowned && change == 1, "a partition or active task never gains a second owner")?;
+impl<G: EpochGroup> BaseGroup<G> {
+    /// Checks the records of one decision before they are replayed.
+    pub(in crate::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
+        // After a topology update, the join bumps the epoch again. A target is therefore compared with the epoch so
+        // far.
+        let mut group_epoch = self.epoch();
+        for change in records.iter().filter_map(G::change) {
+            match change {
+                Change::Metadata(Some(metadata)) => {
+                    group_epoch = G::group_epoch(metadata);
+                    require(group_epoch >= self.epoch(), "the group epoch never decreases")?;
+                }
+                Change::TargetMetadata(Some(target)) => {
+                    let epoch = target.assignment_epoch;
+                    let is_late = G::STORES_LATE_TARGETS && self.assignment_epoch() < epoch && epoch < self.epoch();
+                    require(epoch == group_epoch || is_late, "a new target assignment has the group epoch")?;
+                }
+                _ => {}
+            }
         }
+        Ok(())
     }
-    Ok(())
-}
 
-/// Checks that every entry of `assignments` belongs to a member.
-pub(in crate::coordinator) fn check_no_orphans<M, A>(
-    members: &BTreeMap<MemberId, M>,
-    assignments: &BTreeMap<MemberId, A>,
-) -> Result<(), Violation> {
-    require(assignments.keys().all(|member_id| members.contains_key(member_id)), "only members have an assignment")
+    /// Checks that the records of one decision give no partition or task a second owner. One that already has two
+    /// owners is tolerated, because the leader of a classic group may have assigned it twice before the group was
+    /// upgraded.
+    pub(in crate::coordinator) fn check_claims<K: PartitionKey, H: Ord + Clone>(
+        &self,
+        records: &[Record],
+        holders: &Holders<K, H>,
+        claims_of: fn(&G::Current) -> Claims<'_, K>,
+    ) -> Result<(), Violation> {
+        let mut next_assignments = BTreeMap::new();
+        for record in records {
+            if let Some(Change::Current(member_id, next)) = G::change(record) {
+                next_assignments.insert(member_id, next);
+            }
+        }
+
+        let claims = |current| Option::into_iter(current).flat_map(claims_of).flat_map(PartitionEpochs::iter);
+        let mut changes: BTreeMap<(&K, i32), isize> = BTreeMap::new();
+        for (member_id, next) in next_assignments {
+            for (key, partition, _) in claims(self.current.get(member_id)) {
+                *changes.entry((key, partition)).or_default() -= 1;
+            }
+            for (key, partition, _) in claims(next) {
+                *changes.entry((key, partition)).or_default() += 1;
+            }
+        }
+        for ((key, partition), change) in changes {
+            if change > 0 {
+                let is_unowned = holders.of(key.borrow(), partition).is_empty();
+                require(is_unowned && change == 1, "a partition or active task never gains a second owner")?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the whole group. This is slow.
+    pub(in crate::coordinator) fn check(&self) -> Result<(), Violation> {
+        require(self.assignment_epoch() <= self.epoch(), "the assignment epoch is at most the group epoch")?;
+        let mut assigned_ids = self.member_targets.keys().chain(self.current.keys());
+        require(assigned_ids.all(|member_id| self.has_member(member_id)), "only members have an assignment")?;
+        let static_members = self.members.values().filter_map(|metadata| G::info(metadata).instance_id);
+        require(static_members.count() == self.instances.len(), "each instance id belongs to one member")?;
+        let is_ahead = |current| G::member_epochs(current).current > self.assignment_epoch();
+        require(!self.current.values().any(is_ahead), "no member is ahead of the target assignment")
+    }
 }

@@ -3,6 +3,8 @@
 
 use streamkeeper_base::types::ErrorCode;
 
+use super::partitions::PartitionKey;
+use super::{BaseGroup, Claims, EpochGroup};
 use crate::coordinator::GroupError;
 
 /// The first version of `OffsetCommit` that carries member epochs, and so supports non-classic groups.
@@ -24,14 +26,6 @@ pub(in crate::coordinator) struct Committer<'a> {
     pub(in crate::coordinator) is_transactional: bool,
 }
 
-/// What the group has stored about the sender of a request.
-#[derive(Clone, Copy)]
-pub(in crate::coordinator) struct StoredMember {
-    pub(in crate::coordinator) epoch: i32,
-    /// Whether the member uses the classic protocol.
-    pub(in crate::coordinator) is_classic: bool,
-}
-
 impl Committer<'_> {
     /// Whether the request's version has the error codes that came with member epochs. Older versions get
     /// `ILLEGAL_GENERATION` instead.
@@ -44,7 +38,7 @@ impl Committer<'_> {
     }
 
     /// Whether the commit is accepted although it does not come from a member.
-    pub(in crate::coordinator) const fn needs_no_member(&self, is_group_empty: bool) -> bool {
+    const fn needs_no_member(&self, is_group_empty: bool) -> bool {
         // An admin client, or a consumer that assigns its partitions manually, may commit if the group is empty.
         if self.epoch < 0 && is_group_empty {
             return true;
@@ -53,51 +47,71 @@ impl Committer<'_> {
         self.is_transactional && self.epoch == NO_EPOCH && self.member_id.is_empty()
     }
 
-    /// Validates a member's commit. The member's current epoch is always accepted. An older epoch is accepted if
-    /// `has_held_partitions` confirms that the member has held all of the request's partitions since that epoch.
-    /// `group_type` is only used in an error message.
-    pub(in crate::coordinator) fn validate_member(
+    /// Whether the partition or task is among the `claims`, and was assigned at or before the commit's epoch.
+    pub(in crate::coordinator) fn has_held<K: PartitionKey>(
         &self,
-        group_type: &str,
-        member: Option<StoredMember>,
-        has_held_partitions: impl FnOnce() -> bool,
+        claims: Claims<'_, K>,
+        key: &K::Borrowed,
+        partition: i32,
+    ) -> bool {
+        let assigned_at = claims.into_iter().find_map(|held| held.epoch(key, partition));
+        assigned_at.is_some_and(|assigned_at| self.epoch >= assigned_at)
+    }
+}
+
+impl<G: EpochGroup> BaseGroup<G> {
+    /// Validates the sender of a commit. With its current epoch, a member may commit any partition, even one that it
+    /// does not own. An older epoch is accepted if `has_held_partitions` confirms that the member has held all of the
+    /// request's partitions since that epoch.
+    pub(in crate::coordinator) fn validate_committer(
+        &self,
+        committer: &Committer<'_>,
+        has_held_partitions: &mut dyn FnMut(&G::Current) -> bool,
     ) -> Result<(), GroupError> {
-        let Some(member) = member else { return Err(unknown_member(self.member_id)) };
-        if !member.is_classic && !self.is_transactional && self.version < COMMIT_MEMBER_EPOCH_SINCE {
+        if committer.needs_no_member(self.is_empty()) {
+            return Ok(());
+        }
+        let Some(metadata) = self.members.get(committer.member_id) else {
+            return Err(unknown_member(committer.member_id));
+        };
+        let is_classic = G::info(metadata).classic_session_timeout_ms.is_some();
+        if !is_classic && !committer.is_transactional && committer.version < COMMIT_MEMBER_EPOCH_SINCE {
+            let group_type = G::TYPE.name();
             let text = format!(
                 "OffsetCommit version {COMMIT_MEMBER_EPOCH_SINCE} or later is required by {group_type} groups."
             );
             return Err(GroupError::new(ErrorCode::UnsupportedVersion, text));
         }
 
-        if self.epoch == member.epoch {
+        let current = self.current_of(committer.member_id);
+        let epoch = G::member_epochs(&current).current;
+        if committer.epoch == epoch {
             return Ok(());
         }
-        if self.epoch < member.epoch && has_held_partitions() {
+        if committer.epoch < epoch && has_held_partitions(&current) {
             return Ok(());
         }
-        let supports_stale = !member.is_classic && self.supports_member_epochs();
-        Err(wrong_epoch(supports_stale, self.epoch, member.epoch))
+        let supports_stale = !is_classic && committer.supports_member_epochs();
+        Err(wrong_epoch(supports_stale, committer.epoch, epoch))
     }
-}
 
-/// Validates an offset fetch. A request with no member id and a negative epoch, as sent by an admin client, is always
-/// accepted. A request with a member id must carry that member's current epoch.
-pub(in crate::coordinator) fn validate_fetch(
-    member_id: Option<&str>,
-    member_epoch: i32,
-    find_member: impl FnOnce(&str) -> Option<StoredMember>,
-) -> Result<(), GroupError> {
-    let Some(member_id) = member_id else {
-        // An epoch without a member id gets `UNKNOWN_MEMBER_ID`. A streams group of Kafka 4.4.0 returns
-        // `UNKNOWN_SERVER_ERROR` instead, which clients treat as fatal.
-        return if member_epoch < 0 { Ok(()) } else { Err(unknown_member("")) };
-    };
-    let Some(member) = find_member(member_id) else { return Err(unknown_member(member_id)) };
-    if member_epoch != member.epoch {
-        return Err(wrong_epoch(!member.is_classic, member_epoch, member.epoch));
+    /// Validates an offset fetch. A request with no member id and a negative epoch, as sent by an admin client, is
+    /// always accepted. A request with a member id must carry that member's current epoch.
+    pub(crate) fn validate_offset_fetch(&self, member_id: Option<&str>, member_epoch: i32) -> Result<(), GroupError> {
+        let Some(member_id) = member_id else {
+            // An epoch without a member id gets `UNKNOWN_MEMBER_ID`. A streams group of Kafka 4.4.0 returns
+            // `UNKNOWN_SERVER_ERROR` instead, which clients treat as fatal.
+            return if member_epoch < 0 { Ok(()) } else { Err(unknown_member("")) };
+        };
+        if !self.has_member(member_id) {
+            return Err(unknown_member(member_id));
+        }
+        let epoch = self.epoch_of(member_id);
+        if member_epoch != epoch {
+            return Err(wrong_epoch(!self.is_classic_member(member_id), member_epoch, epoch));
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 fn unknown_member(member_id: &str) -> GroupError {

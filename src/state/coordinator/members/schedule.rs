@@ -6,7 +6,7 @@
 use streamkeeper_base::types::TimestampMs;
 
 /// The timestamp to store for a group that becomes empty at `wall`.
-pub(in crate::coordinator) fn emptied_timestamp(wall: TimestampMs) -> TimestampMs {
+pub(super) fn emptied_timestamp(wall: TimestampMs) -> TimestampMs {
     TimestampMs(-wall.0.max(0))
 }
 
@@ -16,7 +16,7 @@ pub(in crate::coordinator) fn assigned_at(stored: TimestampMs) -> TimestampMs {
 }
 
 /// When the group with this stored timestamp became empty, or 0 if it has had an assignment since.
-pub(in crate::coordinator) fn emptied_at(stored: TimestampMs) -> TimestampMs {
+pub(super) fn emptied_at(stored: TimestampMs) -> TimestampMs {
     TimestampMs(stored.0.saturating_neg().max(0))
 }
 

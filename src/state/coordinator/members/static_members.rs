@@ -14,7 +14,7 @@ pub(in crate::coordinator) type StaticMembers = BTreeMap<InstanceId, MemberId>;
 /// disconnected. Fails with `UNRELEASED_INSTANCE_ID` if another member still uses the instance id.
 ///
 /// The owner itself joins again after it was fenced, or if the response to its join was lost.
-pub(in crate::coordinator) fn member_to_replace<'a>(
+pub(super) fn member_to_replace<'a>(
     instances: &'a StaticMembers,
     instance_id: &str,
     member_id: &str,
@@ -47,28 +47,4 @@ pub(in crate::coordinator) fn check_not_fenced<'a>(
     }
     let text = format!("Static member {member_id} with instance id {instance_id} was fenced by member {owner}.");
     Err(GroupError::new(ErrorCode::FencedInstanceId, text))
-}
-
-/// Registers the member as the owner of its instance id, if it has one.
-pub(in crate::coordinator) fn link(
-    instances: &mut StaticMembers,
-    instance_id: Option<&InstanceId>,
-    member_id: &MemberId,
-) {
-    if let Some(instance_id) = instance_id {
-        instances.insert(instance_id.clone(), member_id.clone());
-    }
-}
-
-/// Releases the instance id if the member still owns it.
-pub(in crate::coordinator) fn unlink(
-    instances: &mut StaticMembers,
-    instance_id: Option<&InstanceId>,
-    member_id: &MemberId,
-) {
-    if let Some(instance_id) = instance_id
-        && instances.get(instance_id) == Some(member_id)
-    {
-        instances.remove(instance_id);
-    }
 }

@@ -3,8 +3,10 @@
 
 use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
 
-use crate::Timers;
-use crate::coordinator::{Soft, TimerKey};
+use super::config::group_config;
+use super::{BaseGroup, EpochGroup, leave};
+use crate::coordinator::{Coordinator, Soft, TimerKey};
+use crate::{Decision, Env, Timers};
 
 /// A member is reported as overdue after this many heartbeat intervals without a heartbeat.
 const MISSED_HEARTBEATS: i64 = 2;
@@ -67,4 +69,58 @@ pub(in crate::coordinator) fn end_session(soft: &mut Soft, group_id: &GroupId, m
     soft.timers.cancel(&session(group_id, member_id));
     soft.timers.cancel(&rebalance(group_id, member_id));
     soft.presence.forget(group_id, member_id);
+}
+
+/// Renews the session of a classic member of a consumer group, and returns its assumed heartbeat interval.
+pub(in crate::coordinator) fn renew_classic_session(
+    soft: &mut Soft,
+    env: &Env,
+    group_id: &GroupId,
+    member_id: &MemberId,
+    timeout_ms: i32,
+) -> i32 {
+    let interval_ms = timeout_ms / CLASSIC_HEARTBEATS_PER_SESSION;
+    soft.timers.set_session(session(group_id, member_id), env.now, timeout_ms, interval_ms);
+    interval_ms
+}
+
+/// Arms the timers of a group that was just loaded.
+pub(in crate::coordinator) fn arm_all<G: EpochGroup>(
+    soft: &mut Soft,
+    env: &Env,
+    group_id: &GroupId,
+    group: &BaseGroup<G>,
+) {
+    let timing = G::timing(&group_config(env, group_id));
+    for (member_id, metadata) in &group.members {
+        let member = G::info(metadata);
+        if let Some(timeout_ms) = member.classic_session_timeout_ms {
+            renew_classic_session(soft, env, group_id, member_id, timeout_ms);
+        } else {
+            let key = session(group_id, member_id);
+            soft.timers.set_session(key, env.now, timing.session_timeout.ms, timing.heartbeat_interval.ms);
+        }
+        if group.is_revoking(member_id) {
+            arm(&mut soft.timers, rebalance(group_id, member_id), env.now, member.rebalance_timeout_ms);
+        }
+    }
+}
+
+/// Fences a member whose session or rebalance timeout has expired. Does nothing if the member sent a heartbeat or
+/// completed its revocation between the expiry and this call.
+pub(in crate::coordinator) fn fence_on_timeout<G: EpochGroup>(
+    soft: &mut Soft,
+    env: &Env,
+    group: &G,
+    key: &TimerKey,
+) -> Decision<Coordinator> {
+    let (TimerKey::Session(group_id, member_id) | TimerKey::Rebalance(group_id, member_id)) = key else {
+        unreachable!("{key:?} is not a timeout of a member");
+    };
+    let was_rearmed = soft.timers.deadline(key).is_some();
+    let applies = matches!(key, TimerKey::Session(..)) || group.rebalance_timeout_applies(soft, group_id, member_id);
+    if was_rearmed || !applies || !group.has_member(member_id) {
+        return Decision::empty();
+    }
+    Decision { records: leave::fence_member(group, soft, env, group_id, member_id), ..Decision::empty() }
 }

@@ -2,18 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicId, TopicImage, TopicName};
+use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TopicId, TopicImage, TopicName};
 
 use super::Partitions;
-use super::records::{
-    ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue,
-    ShareGroupStatePartitionMetadataValue, ShareGroupTargetAssignmentMemberValue,
-    ShareGroupTargetAssignmentMetadataValue,
-};
+use super::records::{ShareGroupMetadataValue, ShareGroupStatePartitionMetadataValue};
 use crate::coordinator::Record;
-use crate::coordinator::changes::MemberClient;
+use crate::coordinator::members::BaseGroup;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
-use crate::coordinator::members::replay::put;
 use crate::coordinator::members::topics::metadata_hash;
 
 /// The state of a share group.
@@ -35,64 +30,28 @@ impl ShareGroupState {
 }
 
 /// A share group's hard state. Only a `GroupDeleted` record removes it.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ShareGroup {
-    pub(super) metadata: ShareGroupMetadataValue,
-    pub(super) members: BTreeMap<MemberId, ShareGroupMemberMetadataValue>,
-    pub(super) target: ShareGroupTargetAssignmentMetadataValue,
-    pub(super) member_targets: BTreeMap<MemberId, ShareGroupTargetAssignmentMemberValue>,
-    pub(super) current: BTreeMap<MemberId, ShareGroupCurrentMemberAssignmentValue>,
+    pub(super) base: BaseGroup<Self>,
     /// The partitions whose share state is initialized. Only these are assigned.
     pub(super) initialized: Partitions,
 }
 
-impl Default for ShareGroup {
+impl Default for ShareGroupMetadataValue {
     fn default() -> Self {
-        Self {
-            metadata: ShareGroupMetadataValue { epoch: FIRST_EPOCH, metadata_hash: 0 },
-            members: BTreeMap::new(),
-            target: ShareGroupTargetAssignmentMetadataValue {
-                assignment_epoch: FIRST_EPOCH,
-                assignment_timestamp: TimestampMs(0),
-            },
-            member_targets: BTreeMap::new(),
-            current: BTreeMap::new(),
-            initialized: Partitions::default(),
-        }
+        Self { epoch: FIRST_EPOCH, metadata_hash: 0 }
     }
 }
 
 impl ShareGroup {
-    pub(in crate::coordinator) fn client_of(&self, member_id: &MemberId) -> Option<MemberClient> {
-        let member = self.members.get(member_id)?;
-        Some(MemberClient::new(&member.client_id, &member.client_host, None))
-    }
-
     /// Applies a share group record.
     pub(in crate::coordinator) fn apply(&mut self, record: &Record) {
         match record {
-            Record::ShareGroupMetadata { value: Some(value), .. } => self.metadata = *value,
-            Record::ShareGroupTargetAssignmentMetadata { value: Some(value), .. } => self.target = *value,
             Record::ShareGroupStatePartitionMetadata { value: Some(value), .. } => {
                 self.initialized.clone_from(&value.initialized_topics);
             }
-            Record::ShareGroupMemberMetadata { member, value, .. } => put(&mut self.members, member, value.as_ref()),
-            Record::ShareGroupTargetAssignmentMember { member, value, .. } => {
-                put(&mut self.member_targets, member, value.as_ref());
-            }
-            Record::ShareGroupCurrentMemberAssignment { member, value, .. } => {
-                put(&mut self.current, member, value.as_ref());
-            }
-            _ => {}
+            _ => self.base.apply(record),
         }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.members.is_empty()
-    }
-
-    pub(in crate::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
-        self.members.keys()
     }
 
     pub(in crate::coordinator) fn has_initialized(&self, topic: TopicId) -> bool {
@@ -101,19 +60,6 @@ impl ShareGroup {
 
     pub(crate) fn state(&self) -> ShareGroupState {
         if self.is_empty() { ShareGroupState::Empty } else { ShareGroupState::Stable }
-    }
-
-    pub(in crate::coordinator) fn has_member(&self, member_id: &str) -> bool {
-        self.members.contains_key(member_id)
-    }
-
-    /// The group epoch and the target assignment epoch.
-    pub(in crate::coordinator) fn epochs(&self) -> (i32, i32) {
-        (self.metadata.epoch, self.target.assignment_epoch)
-    }
-
-    pub(super) fn target_of(&self, member_id: &str) -> Option<&Partitions> {
-        self.member_targets.get(member_id).map(|target| &target.topic_partitions)
     }
 
     /// The subscriptions of all members.

@@ -8,18 +8,16 @@ use streamkeeper_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHear
 use streamkeeper_protocol::{is_share_member_id, message, wire_uuid};
 
 use super::group::{Subscriptions, subscribed_topics};
-use super::records::{
-    ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue,
-    ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
-};
-use super::{HashCheck, Partitions, ShareGroup, assignor, find, find_existing, leave, offsets};
+use super::records::{ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue};
+use super::{HashCheck, Partitions, ShareGroup, assignor, find, find_existing, membership, offsets};
 use crate::coordinator::members::config::group_config;
-use crate::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
+use crate::coordinator::members::epochs::unknown_member;
 use crate::coordinator::members::history::{Cause, HistoryEntry};
+use crate::coordinator::members::lookup::{self, Sender};
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
-use crate::coordinator::members::{pace, presence};
-use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
+use crate::coordinator::members::{GroupRecords, TargetMetadata, pace, presence};
+use crate::coordinator::{Coordinator, GroupError, Record, Soft, capacity};
 use crate::{Decision, Env, RequestContext};
 
 /// Handles a join, a regular heartbeat or a leave.
@@ -67,31 +65,27 @@ fn handle(
         JOIN_EPOCH => find(coordinator, soft, group_id)?.unwrap_or(&empty_group),
         _ => find_existing(coordinator, soft, group_id)?,
     };
-    if !group.has_member(member_id) {
-        admit(soft, group, group_id, request, env.config.group_share_max_size)?;
-    }
-
     let mut response =
         message!(ShareGroupHeartbeatResponse { member_id: Some(request.member_id.clone()), member_epoch: LEAVE_EPOCH });
     if request.member_epoch == LEAVE_EPOCH {
-        decision.records = leave::fence_member(group, soft, env, group_id, member_id, Cause::Left);
+        if !group.has_member(member_id) {
+            return Err(unknown_member(member_id, group_id));
+        }
+        decision.records = membership::fence_member(group, soft, env, group_id, member_id, Cause::Left);
         return Ok(response);
     }
 
-    let empty_assignment = ShareGroupCurrentMemberAssignmentValue::default();
-    let current = group.current.get(member_id).unwrap_or(&empty_assignment);
-    let stored_epochs = MemberEpochs { current: current.member_epoch, previous: current.previous_member_epoch };
+    check_size(group, member_id, env.config.group_share_max_size)?;
+    let sender = Sender { group_id, member_id, instance_id: None, epoch: request.member_epoch };
     // Partitions are shared, so it is harmless if a member that missed a response still reads its old partitions.
-    let owns_only_assigned = || true;
-    let accepted =
-        epochs::accept_or_fence(GroupType::Share.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
+    let member = lookup::by_member_id(group, &soft.presence, sender, &|_| true)?;
+    let current = &*member.current;
 
     let timing = group_config(env, group_id).share_timing();
-    let stored_metadata = group.members.get(member_id);
-    if stored_metadata.is_none() {
+    if member.is_new {
         capacity::check_room(env, group_id, member_id, group.members.len())?;
     }
-    let metadata = &updated_metadata(stored_metadata, context);
+    let metadata = &updated_metadata(&member.metadata, context);
     let hash_check = soft.shares.get(group_id).map(|soft| soft.hash_check).unwrap_or_default();
     let mut heartbeat = Heartbeat {
         env,
@@ -113,7 +107,7 @@ fn handle(
         member_id,
         connection: context.connection,
         timing,
-        is_new: stored_metadata.is_none(),
+        is_new: member.is_new,
         is_static: false,
         has_work: !latest_assignment.assigned_partitions.is_empty(),
         is_waiting: heartbeat.is_waiting,
@@ -126,7 +120,7 @@ fn handle(
     }
 
     let includes_assignment = request.subscribed_topic_names.is_some()
-        || accepted == AcceptedEpoch::LostResponse
+        || member.lost_response
         || latest_assignment.assigned_partitions != current.assigned_partitions;
     response.member_epoch = latest_assignment.member_epoch;
     if includes_assignment {
@@ -151,40 +145,30 @@ fn validate(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupError> {
     Ok(())
 }
 
-/// Accepts a heartbeat from outside the group if it is a join, and the group is not full.
-fn admit(
-    soft: &Soft,
-    group: &ShareGroup,
-    group_id: &GroupId,
-    request: &ShareGroupHeartbeatRequest,
-    max_size: i32,
-) -> Result<(), GroupError> {
+/// Rejects a heartbeat from outside the group if the group is full.
+fn check_size(group: &ShareGroup, member_id: &str, max_size: i32) -> Result<(), GroupError> {
     let is_full = group.members.len() >= usize::try_from(max_size).unwrap_or(0);
-    if is_full && request.member_epoch != LEAVE_EPOCH {
+    if is_full && !group.has_member(member_id) {
         let text =
             format!("The share group has reached its maximum capacity of {max_size} members (group.share.max.size).");
         return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, text));
     }
-    match request.member_epoch {
-        JOIN_EPOCH => Ok(()),
-        LEAVE_EPOCH => Err(unknown_member(&request.member_id, group_id)),
-        _ => Err(soft.presence.unknown_member(group_id, &request.member_id)),
-    }
+    Ok(())
 }
 
 /// The member's metadata after applying the request.
 fn updated_metadata(
-    stored: Option<&ShareGroupMemberMetadataValue>,
+    stored: &ShareGroupMemberMetadataValue,
     context: &RequestContext<ShareGroupHeartbeatRequest>,
 ) -> ShareGroupMemberMetadataValue {
     let request = &context.request;
     let rack_id = match &request.rack_id {
         Some(rack_id) => Some(rack_id.as_str().to_owned()),
-        None => stored.and_then(|stored| stored.rack_id.clone()),
+        None => stored.rack_id.clone(),
     };
     let subscribed_topic_names = match &request.subscribed_topic_names {
         Some(names) => names.iter().map(|name| TopicName::from(&**name)).collect(),
-        None => stored.map(|stored| stored.subscribed_topic_names.clone()).unwrap_or_default(),
+        None => stored.subscribed_topic_names.clone(),
     };
     ShareGroupMemberMetadataValue {
         rack_id,
@@ -241,14 +225,9 @@ impl<'a> Heartbeat<'a> {
             if assigns_target { self.write_target(epoch) } else { self.subscribed_part_of_target() };
         let previous_member_epoch =
             if member_epoch == current.member_epoch { current.previous_member_epoch } else { current.member_epoch };
-        let value =
-            Some(ShareGroupCurrentMemberAssignmentValue { member_epoch, previous_member_epoch, assigned_partitions });
-        self.decision.records.push(Record::ShareGroupCurrentMemberAssignment {
-            group: self.group_id.clone(),
-            member: self.member_id.clone(),
-            value: value.clone(),
-        });
-        value
+        let next = ShareGroupCurrentMemberAssignmentValue { member_epoch, previous_member_epoch, assigned_partitions };
+        self.decision.records.push(ShareGroup::current_record(self.group_id, self.member_id, next.clone()));
+        Some(next)
     }
 
     /// The member's stored target assignment, without the topics that it no longer subscribes to.
@@ -280,7 +259,7 @@ impl<'a> Heartbeat<'a> {
     /// bump is skipped if an assignment is already pending.
     fn write_epoch(&mut self, member_cause: Option<Cause>) -> (i32, Option<Cause>) {
         let image = &self.env.image;
-        let stored = self.group.metadata;
+        let stored = *self.group.metadata;
         if member_cause.is_none() && self.hash_check.verified_at == Some((image.topics_version, stored.epoch)) {
             return (stored.epoch, None);
         }
@@ -318,18 +297,12 @@ impl<'a> Heartbeat<'a> {
     fn write_target(&mut self, assignment_epoch: i32) -> Partitions {
         let mut targets = assignor::assign(self.group, &self.subscriptions(), &self.env.image);
         for (member, target) in &targets {
-            if self.group.target_of(member) == Some(target) {
-                continue;
+            if self.group.target_of(member) != Some(target) {
+                self.decision.records.push(ShareGroup::target_record(self.group_id, member, target.clone()));
             }
-            self.decision.records.push(Record::ShareGroupTargetAssignmentMember {
-                group: self.group_id.clone(),
-                member: (*member).clone(),
-                value: Some(ShareGroupTargetAssignmentMemberValue { topic_partitions: target.clone() }),
-            });
         }
-        let value =
-            Some(ShareGroupTargetAssignmentMetadataValue { assignment_epoch, assignment_timestamp: self.env.wall() });
-        self.decision.records.push(Record::ShareGroupTargetAssignmentMetadata { group: self.group_id.clone(), value });
+        let metadata = TargetMetadata { assignment_epoch, assignment_timestamp: self.env.wall() };
+        self.decision.records.push(ShareGroup::target_metadata_record(self.group_id, metadata));
         targets.remove(self.member_id).expect("the assignor returns a target for every member")
     }
 

@@ -3,17 +3,13 @@
 //! A partition can be assigned to several members, so there is no revocation: a new target assignment takes effect with
 //! each member's next heartbeat. The delivery state of records is kept in `state::share_partitions`, which receives a
 //! group's start offsets through an effect.
-//!
-//! A member is fenced by `members::epochs::accept_or_fence` if its epoch is invalid, and by `leave::fence_member` if
-//! its session expires.
 
 mod assignor;
 pub(super) mod describe;
 pub mod explain;
 mod group;
 pub(super) mod heartbeat;
-mod invariants;
-pub(super) mod leave;
+pub(super) mod membership;
 pub(super) mod offsets;
 pub mod records;
 

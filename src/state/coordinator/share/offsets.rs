@@ -28,7 +28,7 @@ type StartOffsets = Vec<(TopicPartition, i64)>;
 /// The number of start offsets after which a heartbeat initializes no further topic. Each is stored with the group id,
 /// like the record measured here. The last topic can double the number, and the heartbeat has other records too.
 fn start_offsets_max(env: &Env, group_id: &GroupId) -> usize {
-    let record = Record::ShareGroupMetadata { group: group_id.clone(), value: Some(ShareGroup::default().metadata) };
+    let record = Record::ShareGroupMetadata { group: group_id.clone(), value: Some(*ShareGroup::default().metadata) };
     (env.limits.decision_bytes / 4 / record.stored_bytes()).max(1)
 }
 
@@ -156,7 +156,7 @@ fn store_start_offsets(
     check_empty(group)?;
 
     if existing_group.is_none() {
-        decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });
+        decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(*group.metadata) });
     }
     initialize(group, &group_id, &env.image, starts, &mut decision);
     let for_tool = |error| GroupError { code: crate::coordinator::capacity::NO_ROOM_FOR_TOOL, ..error };

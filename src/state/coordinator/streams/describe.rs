@@ -55,7 +55,7 @@ fn has_former_default(group_id: &str, group: &StreamsGroup, env: &Env) -> bool {
                 .is_some_and(|configs| configs.contains_key("streams.assignor.name"))
     };
     group.members.is_empty()
-        && group.target.as_ref().is_some_and(|target| target.assignment_timestamp.0 == 0)
+        && group.target.stored().is_some_and(|target| target.assignment_timestamp.0 == 0)
         && !is_chosen()
 }
 

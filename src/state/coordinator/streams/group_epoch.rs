@@ -1,18 +1,17 @@
 //! Decides when the topics or the config of a streams group require a new group epoch, and builds its metadata record.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use streamkeeper_base::config::GroupConfig;
 
 use super::configure::ConfiguredTopology;
-use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
+use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::StreamsGroupMetadataValue;
 use super::{StreamsGroup, config};
 
 /// The stored group metadata, and the values that a new group epoch would have.
 pub(super) struct NextMetadata<'a> {
-    stored: Cow<'a, StreamsGroupMetadataValue>,
+    stored: &'a StreamsGroupMetadataValue,
     metadata_hash: i64,
     validated_topology_epoch: i32,
     assignment_configs: BTreeMap<String, String>,
@@ -20,12 +19,8 @@ pub(super) struct NextMetadata<'a> {
 
 impl<'a> NextMetadata<'a> {
     pub(super) fn new(group: &'a StreamsGroup, config: &GroupConfig, configured: &ConfiguredTopology) -> Self {
-        let stored = match &group.metadata {
-            Some(stored) => Cow::Borrowed(stored),
-            None => Cow::Owned(initial_metadata()),
-        };
         Self {
-            stored,
+            stored: &group.metadata,
             metadata_hash: configured.metadata_hash,
             validated_topology_epoch: if configured.is_ready() { configured.topology_epoch } else { NO_TOPOLOGY_EPOCH },
             assignment_configs: config::assignment_configs(config),

@@ -1,16 +1,15 @@
 //! Derives a streams group's rebalance history from the records of each decision (see [`super::explain`]).
 
-use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::StreamsGroupMetadataValue;
 use super::{StreamsGroup, topology};
 pub(crate) use crate::coordinator::members::history::{Cause, History, HistoryEntry};
-use streamkeeper_base::types::{GroupId, MemberId, TimestampMs};
+use streamkeeper_base::types::{GroupId, TimestampMs};
 
-use crate::coordinator::members::history::{Trigger, truncated_id};
-use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, members};
+use crate::coordinator::members::history::{Summary, Trigger, summarize};
+use crate::coordinator::{Coordinator, GroupError, GroupType, Record, Soft};
 
 /// Adds a decision to the group's history if it affects the whole group. Must be called before the records are
 /// replayed.
@@ -51,24 +50,17 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
         causes.push(Cause::TopologyChanged);
         records = join_records;
     }
-    causes.extend(member_causes(group, trigger, records));
-    let mut metadata = None;
-    let mut is_assigned = false;
-    for record in records {
-        match record {
-            Record::StreamsGroupMetadata { value: Some(value), .. } => metadata = Some(value),
-            // A zero timestamp marks the group as empty and is not a new assignment.
-            Record::StreamsGroupTargetAssignmentMetadata { value: Some(value), .. } => {
-                is_assigned = value.assignment_timestamp > TimestampMs(0);
-            }
-            _ => {}
-        }
+    let Summary { metadata, epoch, mut is_assigned, causes: member_causes } = summarize(group, trigger, records);
+    if trigger == Trigger::Topology {
+        causes.push(Cause::TopologyInitialized);
+    } else {
+        causes.extend(member_causes);
     }
-    if let (Some(before), Some(after)) = (&group.metadata, metadata) {
+    if let (Some(before), Some(after)) = (group.metadata.stored(), metadata) {
         causes.extend(metadata_causes(before, after));
     }
     // A group that is not ready gets an empty assignment.
-    is_assigned &= metadata.or(group.metadata.as_ref()).is_some_and(is_ready);
+    is_assigned &= is_ready(metadata.unwrap_or(&group.metadata));
 
     if metadata.is_none() && !is_assigned && !causes.iter().any(Cause::is_kept_alone) {
         return None;
@@ -79,7 +71,6 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
         // Only a probe bumps the group epoch without another cause.
         causes.push(if metadata.is_some() { Cause::NextStep } else { cause });
     }
-    let epoch = metadata.map_or(group.epoch(), |metadata| metadata.epoch);
     Some(HistoryEntry { at: now, epoch, causes, is_assigned })
 }
 
@@ -89,30 +80,6 @@ fn after_topology_update<'a>(group: &StreamsGroup, records: &'a [Record]) -> Opt
     let is_update = |record: &Record| matches!(record, Record::StreamsGroupTopology { value: Some(next), .. } if !topology::is_same(next, stored));
     let index = records.iter().position(is_update)?;
     records.get(index + 1..)
-}
-
-/// Returns the member changes behind a decision, which concerns at most one member and the one that it replaces.
-fn member_causes(group: &StreamsGroup, trigger: Trigger, records: &[Record]) -> Vec<Cause> {
-    if trigger == Trigger::Topology {
-        return vec![Cause::TopologyInitialized];
-    }
-    let mut removed = None;
-    let mut updated = None;
-    for record in records {
-        match record {
-            Record::StreamsGroupMemberMetadata { member, value: None, .. } => removed = Some(member),
-            Record::StreamsGroupMemberMetadata { member, value: Some(_), .. } => updated = Some(member),
-            Record::StreamsGroupCurrentMemberAssignment { member, value: Some(value), .. }
-                if value.member_epoch == LEAVE_STATIC_EPOCH =>
-            {
-                return vec![Cause::LeftTemporarily(truncated_id(member))];
-            }
-            _ => {}
-        }
-    }
-    let was_member = |member: &MemberId| group.members.contains_key(member);
-    let has_left = |member: &MemberId| group.epoch_of(member) == LEAVE_STATIC_EPOCH;
-    members::history::member_causes(trigger, removed, updated, was_member, has_left)
 }
 
 fn is_ready(metadata: &StreamsGroupMetadataValue) -> bool {

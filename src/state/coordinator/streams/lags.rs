@@ -55,7 +55,7 @@ impl Coordinator {
         let Some((group_id, group)) = self.groups.get_key_value(group_id) else { return };
         let Some(group) = group.kind.as_streams() else { return };
         let Some((member_id, target)) = group.member_targets.get_key_value(&*request.member_id) else { return };
-        let mut replicas = target.tasks.standby.iter().chain(target.tasks.warmup.iter()).peekable();
+        let mut replicas = target.standby.iter().chain(target.warmup.iter()).peekable();
         let assignor = || AssignorKind::of(&config::effective(env, group_id, group));
         if replicas.peek().is_none() || settled_assignor.unwrap_or_else(assignor) == AssignorKind::Immediate {
             return;

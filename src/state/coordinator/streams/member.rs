@@ -3,29 +3,29 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::{CollectMap, GroupId, MemberId, ProcessId};
+use streamkeeper_base::types::{CollectMap, ProcessId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 
 use super::group::{NO_TOPOLOGY_EPOCH, StreamsGroup};
 use super::records::{Endpoint, StreamsGroupMemberMetadataValue};
 use crate::RequestContext;
-use crate::coordinator::Record;
 use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 
-/// Returns the metadata of a new member before its first heartbeat is applied.
-pub(super) fn initial_metadata() -> StreamsGroupMemberMetadataValue {
-    StreamsGroupMemberMetadataValue {
-        instance_id: None,
-        rack_id: None,
-        client_id: String::new(),
-        client_host: String::new(),
-        rebalance_timeout_ms: NO_REBALANCE_TIMEOUT,
-        topology_epoch: NO_TOPOLOGY_EPOCH,
-        topology_id: None,
-        process_id: ProcessId::default(),
-        user_endpoint: None,
-        client_tags: BTreeMap::new(),
+impl Default for StreamsGroupMemberMetadataValue {
+    fn default() -> Self {
+        Self {
+            instance_id: None,
+            rack_id: None,
+            client_id: String::new(),
+            client_host: String::new(),
+            rebalance_timeout_ms: NO_REBALANCE_TIMEOUT,
+            topology_epoch: NO_TOPOLOGY_EPOCH,
+            topology_id: None,
+            process_id: ProcessId::default(),
+            user_endpoint: None,
+            client_tags: BTreeMap::new(),
+        }
     }
 }
 
@@ -109,15 +109,4 @@ pub(super) fn affects_assignment(
 pub(super) fn transactional_id(group_id: &str, metadata: &StreamsGroupMemberMetadataValue) -> Option<String> {
     let (_, thread) = metadata.client_id.strip_suffix("-consumer")?.rsplit_once("-StreamThread-")?;
     Some(format!("{group_id}-{}-{thread}", metadata.process_id))
-}
-
-/// Returns the tombstones that delete a member.
-pub(super) fn tombstones(group_id: &GroupId, member_id: &MemberId) -> [Record; 3] {
-    let group = group_id.clone();
-    let member = member_id.clone();
-    [
-        Record::StreamsGroupCurrentMemberAssignment { group: group.clone(), member: member.clone(), value: None },
-        Record::StreamsGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value: None },
-        Record::StreamsGroupMemberMetadata { group, member, value: None },
-    ]
 }

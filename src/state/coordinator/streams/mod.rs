@@ -4,8 +4,7 @@
 //! state. Topology configuration (`configure`), task assignment (`assignor`) and reconciliation (`reconcile`) are pure
 //! functions that do not depend on the group.
 //!
-//! `leave::fence_member` removes a member that leaves or whose session or rebalance timeout expires (see `timers`).
-//! `heartbeat::lookup` rejects a heartbeat that has a fenced member epoch or instance id.
+//! [`super::members`] fences members, with the rules in [`membership`].
 
 pub mod assignor;
 pub(crate) mod config;
@@ -22,8 +21,8 @@ pub(crate) mod history;
 pub(super) mod internal_topics;
 mod invariants;
 mod lags;
-mod leave;
 mod member;
+mod membership;
 pub mod moves;
 pub(super) mod offload;
 mod offset_rules;

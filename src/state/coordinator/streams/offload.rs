@@ -64,14 +64,14 @@ pub(in crate::coordinator) fn on_computed(
 fn records(group_id: &GroupId, group: &StreamsGroup, assignment: Assignment, wall: TimestampMs) -> Vec<Record> {
     let assignment = target::add_missing_members(assignment, group.members.keys());
     let stored = |member_id: &MemberId| group.target_of(member_id);
-    let metadata = group.metadata.as_ref();
+    let metadata = group.metadata.stored();
     let Some(mut target) = metadata.and_then(|metadata| target::to_store(assignment, (group, metadata), stored, wall))
     else {
         return Vec::new();
     };
     let bumped = target.bumped_group.take();
     let bumped = bumped.map(|metadata| Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
-    bumped.into_iter().chain(target::records(group_id, &target, stored)).collect()
+    bumped.into_iter().chain(target.records(group_id, &stored)).collect()
 }
 
 /// Whether the result still applies to the group. Member ids are compared too, because a static member can rejoin with

@@ -12,12 +12,12 @@ use super::configure::ConfiguredTopology;
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
-    StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
 };
 use super::soft::restores::Restores;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{ActiveTasks, SubtopologyId, TaskSet, Tasks};
 use super::{StreamsGroup, assignor, config};
+use crate::coordinator::members::{TargetMetadata, target_records};
 use crate::coordinator::{GroupError, Record};
 
 /// The highest cost at which a built-in assignor runs on the sequencer, which it then holds for a few milliseconds. The
@@ -130,9 +130,20 @@ pub(super) fn candidates<'a>(
 /// A new target assignment.
 pub(super) struct Target {
     pub(super) assignment: Assignment,
-    pub(super) metadata: StreamsGroupTargetAssignmentMetadataValue,
+    pub(super) metadata: TargetMetadata,
     /// The group metadata with the next epoch. A probe that changes the assignment needs an epoch of its own.
     pub(super) bumped_group: Option<StreamsGroupMetadataValue>,
+}
+
+impl Target {
+    /// `stored` looks up a member's previous target.
+    pub(super) fn records<'a>(
+        &self,
+        group_id: &GroupId,
+        stored: &dyn Fn(&MemberId) -> Option<&'a Tasks>,
+    ) -> Vec<Record> {
+        target_records::<StreamsGroup>(group_id, &self.assignment, self.metadata, stored)
+    }
 }
 
 /// Runs the group's assignor inline. Returns `None` if the computation must be offloaded. Every member gets an empty
@@ -198,7 +209,7 @@ pub(super) fn to_store<'a>(
     let epoch = metadata.epoch.saturating_add(is_probe.into());
     Some(Target {
         assignment,
-        metadata: StreamsGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: wall },
+        metadata: TargetMetadata { assignment_epoch: epoch, assignment_timestamp: wall },
         bumped_group: is_probe.then(|| StreamsGroupMetadataValue { epoch, ..metadata.clone() }),
     })
 }
@@ -243,30 +254,6 @@ pub(super) fn input(
         settings: config::assignment_settings(&metadata.last_assignment_configs, config),
     };
     AssignorInput { spec, uncopied: eligible.map(|(_, candidate)| candidate.uncopied()).collect() }
-}
-
-/// Returns a record for each member whose target changed, followed by the target assignment metadata record. `stored`
-/// looks up a member's previous target.
-pub(super) fn records<'a>(
-    group_id: &GroupId,
-    target: &Target,
-    stored: impl Fn(&MemberId) -> Option<&'a Tasks>,
-) -> Vec<Record> {
-    let changed = target.assignment.iter().filter(|(member_id, tasks)| stored(member_id) != Some(tasks));
-    let mut records: Vec<_> =
-        changed.map(|(member_id, tasks)| member_record(group_id, member_id, tasks.clone())).collect();
-    let value = Some(target.metadata.clone());
-    records.push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value });
-    records
-}
-
-/// Returns the target assignment record of one member.
-pub(super) fn member_record(group_id: &GroupId, member_id: &MemberId, tasks: Tasks) -> Record {
-    Record::StreamsGroupTargetAssignmentMember {
-        group: group_id.clone(),
-        member: member_id.clone(),
-        value: Some(StreamsGroupTargetAssignmentMemberValue { tasks }),
-    }
 }
 
 /// The error for a failed assignor. Like Kafka's, it has no message.

@@ -11,7 +11,6 @@ use streamkeeper_protocol::{StrBytes, message};
 use crate::coordinator::Soft;
 use crate::coordinator::streams::assignor::PendingMoves;
 use crate::coordinator::streams::configure::configure;
-use crate::coordinator::streams::group::initial_assignment;
 use crate::coordinator::streams::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue};
 use crate::coordinator::streams::tasks::{SubtopologyId, Tasks};
 use crate::coordinator::streams::{StreamsGroup, StreamsGroupState, topology};
@@ -45,15 +44,14 @@ impl StreamsGroup {
 
     /// Returns the rack-aware assignment tags as of the group epoch.
     pub fn rack_aware_tags(&self) -> Vec<&str> {
-        let Some(metadata) = &self.metadata else { return Vec::new() };
-        let tags = metadata.last_assignment_configs.get("rack.aware.assignment.tags");
+        let tags = self.metadata.last_assignment_configs.get("rack.aware.assignment.tags");
         tags.map(|tags| tags.split(',').collect()).unwrap_or_default()
     }
 
     pub fn member_views(&self) -> Vec<MemberView<'_>> {
         let mut views = Vec::new();
         for (id, metadata) in &self.members {
-            let current = self.current.get(id).cloned().unwrap_or_else(initial_assignment);
+            let current = self.current_of(id).into_owned();
             let assigned = current.assigned;
             views.push(MemberView {
                 id,
@@ -73,15 +71,6 @@ impl StreamsGroup {
             });
         }
         views
-    }
-
-    pub fn has_member(&self, member_id: &str) -> bool {
-        self.members.contains_key(member_id)
-    }
-
-    /// Returns the group epoch and the assignment epoch.
-    pub fn epochs(&self) -> (i32, i32) {
-        (self.epoch(), self.assignment_epoch())
     }
 
     /// Whether the group's topics are ready, and were so at its last assignment.

@@ -1,16 +1,12 @@
-//! The timers of streams groups: session timeout, rebalance timeout and initial rebalance delay. A member whose session
-//! or rebalance timeout expires is fenced.
-//!
-//! Timers are soft state. After a restart, the session and rebalance timeouts start again in full, and the initial
-//! delay is skipped.
+//! The initial rebalance delay of a streams group, and the soft state of a group that is loaded or deleted. After a
+//! restart, the delay is skipped.
 
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{GroupId, MemberId};
 
-use super::reconcile::MemberState;
 use super::soft::SoftGroup;
-use super::{StreamsGroup, config, leave, target};
-use crate::coordinator::members::timers::{arm, rebalance, session};
+use super::{StreamsGroup, config, target};
+use crate::coordinator::members::timers;
 use crate::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
 use crate::{Decision, Env};
 
@@ -19,16 +15,10 @@ pub(super) const FIRST_START_DELAY_MS: i32 = 200;
 
 /// Arms the timers of a group that was just loaded.
 pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {
-    let config = config::group_config(env, group_id);
-    for (member_id, metadata) in &group.members {
-        let key = session(group_id, member_id);
-        soft.timers.set_session(key, env.now, config.streams_session_timeout_ms, config.streams_heartbeat_interval_ms);
-        let Some(current) = group.current.get(member_id) else { continue };
-        if MemberState::from_byte(current.state) == MemberState::UnrevokedTasks {
-            arm(&mut soft.timers, rebalance(group_id, member_id), env.now, metadata.rebalance_timeout_ms);
-            let soft_group = soft.streams.entry(group_id.clone()).or_default();
-            soft_group.members.entry(member_id.clone()).or_default().rebalance_epoch = Some(current.member_epoch);
-        }
+    timers::arm_all(soft, env, group_id, group);
+    for member_id in group.member_ids().filter(|member_id| group.is_revoking(member_id)) {
+        let soft_group = soft.streams.entry(group_id.clone()).or_default();
+        soft_group.members.entry(member_id.clone()).or_default().rebalance_epoch = Some(group.epoch_of(member_id));
     }
 }
 
@@ -49,32 +39,6 @@ pub(super) fn initial_delay_is_running(soft: &Soft, group_id: &GroupId) -> bool 
 pub(in crate::coordinator) fn clear_group(soft: &mut Soft, group_id: &GroupId) {
     soft.timers.cancel(&TimerKey::StreamsInitialRebalance(group_id.clone()));
     soft.streams.remove(group_id);
-}
-
-/// Fences a member whose session has timed out, or that did not revoke its tasks within the rebalance timeout. A rebalance
-/// timeout is ignored if the member's epoch has changed since the timer was armed.
-pub(in crate::coordinator) fn fence_on_timeout(
-    soft: &mut Soft,
-    env: &Env,
-    group: &StreamsGroup,
-    key: &TimerKey,
-) -> Decision<Coordinator> {
-    let (TimerKey::Session(group_id, member_id) | TimerKey::Rebalance(group_id, member_id)) = key else {
-        return Decision::empty();
-    };
-    // A heartbeat may have re-armed the timer after it fired but before this input was processed.
-    if soft.timers.deadline(key).is_some() || !group.members.contains_key(member_id) {
-        return Decision::empty();
-    }
-    if matches!(key, TimerKey::Rebalance(..)) {
-        let soft_member = soft.streams.get(group_id).and_then(|group| group.members.get(member_id));
-        let armed_epoch = soft_member.and_then(|member| member.rebalance_epoch);
-        let epoch = group.current.get(member_id).map(|current| current.member_epoch);
-        if armed_epoch.is_none() || armed_epoch != epoch {
-            return Decision::empty();
-        }
-    }
-    Decision { records: leave::fence_member(group, soft, env, group_id, member_id), ..Decision::empty() }
 }
 
 /// Computes the first assignment when the initial rebalance delay ends. Members receive it with their next heartbeats.
@@ -105,7 +69,7 @@ fn first_assignment(
     env: &Env,
     group_id: &GroupId,
 ) -> Option<Vec<Record>> {
-    let metadata = group.metadata.as_ref()?;
+    let metadata = group.metadata.stored()?;
     if group.is_empty() || metadata.epoch <= group.assignment_epoch() {
         return None;
     }
@@ -117,5 +81,5 @@ fn first_assignment(
     let Ok(Some(plan)) = target::compute(&candidates, configured, metadata, &config, None) else { return None };
     let stored = |member_id: &MemberId| group.target_of(member_id);
     let target = target::to_store(plan.assignment, (group, metadata), stored, env.wall())?;
-    Some(target::records(group_id, &target, stored))
+    Some(target.records(group_id, &stored))
 }

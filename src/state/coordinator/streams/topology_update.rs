@@ -24,18 +24,15 @@ use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use streamkeeper_protocol::shortened;
 
 use super::configure::configure;
-use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
-use super::member::tombstones;
-use super::records::{
-    StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue, StreamsGroupTopologyValue, Subtopology,
-};
+use super::group::NO_TOPOLOGY_EPOCH;
+use super::records::{StreamsGroupMetadataValue, StreamsGroupTopologyValue, Subtopology};
 use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
 use super::topology::diff::TopologyDiff;
 use super::topology::hazards::{Hazard, HazardKind};
 use super::{StreamsGroup, TopicOffsets, config, topology};
 use crate::Env;
-use crate::coordinator::members::timers;
+use crate::coordinator::members::{GroupRecords, TargetMetadata, timers};
 use crate::coordinator::{Coordinator, Effect, GroupError, InternalTopic, Record, Soft, capacity};
 
 /// The topology of a request, compared with that of the group.
@@ -288,13 +285,13 @@ fn next_group(group: &StreamsGroup, topology: StreamsGroupTopologyValue) -> Stre
         validated_topology_epoch: NO_TOPOLOGY_EPOCH,
         stored_description_topology_epoch: NO_TOPOLOGY_EPOCH,
         failed_description_topology_epoch: NO_TOPOLOGY_EPOCH,
-        ..group.metadata.clone().unwrap_or_else(initial_metadata)
+        ..(*group.metadata).clone()
     };
-    let target = StreamsGroupTargetAssignmentMetadataValue {
-        assignment_epoch: metadata.epoch,
-        assignment_timestamp: TimestampMs(0),
-    };
-    StreamsGroup { metadata: Some(metadata), topology: Some(topology), target: Some(target), ..StreamsGroup::default() }
+    let target = TargetMetadata { assignment_epoch: metadata.epoch, assignment_timestamp: TimestampMs(0) };
+    let mut next = StreamsGroup { topology: Some(topology), ..StreamsGroup::default() };
+    next.base.metadata = Some(metadata).into();
+    next.base.target = Some(target).into();
+    next
 }
 
 impl TopologyUpdate {
@@ -315,15 +312,14 @@ impl TopologyUpdate {
     pub(super) fn records(&self, group: &StreamsGroup, group_id: &GroupId) -> Vec<Record> {
         let mut records = Vec::new();
         for member_id in group.members.keys() {
-            records.extend(tombstones(group_id, member_id));
+            records.extend(StreamsGroup::member_tombstones(group_id, member_id));
         }
         if group.topology_description.is_some() {
             records.push(Record::StreamsGroupTopologyDescription { group: group_id.clone(), value: None });
         }
         let next = &self.next_group;
         records.push(Record::StreamsGroupTopology { group: group_id.clone(), value: next.topology.clone() });
-        records
-            .push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value: next.target.clone() });
+        records.push(StreamsGroup::target_metadata_record(group_id, *next.target));
         records
     }
 }

@@ -6,7 +6,6 @@ use streamkeeper_base::types::GroupId;
 
 use super::plan::HeartbeatPlan;
 use crate::coordinator::Soft;
-use crate::coordinator::consumer::member::session_timing_ms;
 use crate::coordinator::consumer::reconcile::MemberState;
 use crate::coordinator::consumer::soft::SoftGroup;
 use crate::coordinator::members::presence::{self, Heartbeat};
@@ -58,11 +57,9 @@ pub(super) fn renew_session(
 ) -> i32 {
     let member_id = &plan.member.member_id;
     // A classic client chooses its own interval, and may close its connection at every rebalance.
-    if plan.metadata().classic_member_metadata.is_some() {
-        let (timeout_ms, interval_ms) = session_timing_ms(plan.metadata(), config);
-        soft.timers.set_session(timers::session(group_id, member_id), env.now, timeout_ms, interval_ms);
+    if let Some(classic) = &plan.metadata().classic_member_metadata {
         soft.presence.forget(group_id, member_id);
-        return interval_ms;
+        return timers::renew_classic_session(soft, env, group_id, member_id, classic.session_timeout_ms);
     }
     let current = plan.current();
     let heartbeat = Heartbeat {

@@ -13,14 +13,15 @@ mod request;
 mod response;
 
 use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{ErrorCode, GroupId, base64};
+use streamkeeper_base::types::{GroupId, base64};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
 use super::member::MemberRequest;
 use super::soft::SoftGroup;
-use super::{ConsumerGroup, SlowRegexes, leave};
+use super::{ConsumerGroup, SlowRegexes};
 use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::leave;
 use crate::coordinator::members::presence::Presence;
 use crate::coordinator::{Coordinator, Effect, GroupError, GroupType, Soft, capacity};
 use crate::{Decision, Env, RequestContext};
@@ -80,7 +81,8 @@ fn handle(
     if request.member_epoch < JOIN_EPOCH
         && let Some(group) = existing_group
     {
-        return leave::handle(group, soft, env, &group_id, &request);
+        let records = leave::handle(group, soft, env, request.sender(&group_id))?;
+        return Ok((response::for_leave(&request), Decision { records, ..Decision::empty() }));
     }
     if request.member_id.is_empty() {
         request.member_id = new_member_id(env);
@@ -115,9 +117,8 @@ pub(super) fn update_member(
     let plan = plan::build(&view, request)?;
     let records = records::from_plan(&view.group_id, &plan);
     if !records.is_empty() {
-        let members = &view.group.members;
-        if plan.member.replaces.is_none() && !members.contains_key(&plan.member.member_id) {
-            capacity::check_room(env, &view.group_id, &plan.member.member_id, members.len())?;
+        if plan.member.is_new {
+            capacity::check_room(env, &view.group_id, &plan.member.member_id, view.group.members.len())?;
         }
         capacity::check_fits(coordinator, env, &records)?;
     }
@@ -127,24 +128,6 @@ pub(super) fn update_member(
     let response = response::from_plan(&plan, interval_ms, request);
     let effects = plan.offloaded.map(Effect::ComputeAssignment).into_iter().collect();
     Ok((response, Decision { records, effects, ..Decision::empty() }))
-}
-
-/// Rejects an unknown member if the group is full. Existing members and replacements for static members are always
-/// accepted. As in Kafka, this check precedes all others that depend on the group.
-pub(super) fn check_size(
-    group: &ConsumerGroup,
-    env: &Env,
-    member_id: &str,
-    instance_id: Option<&str>,
-) -> Result<(), GroupError> {
-    let size_max = env.config.group_consumer_max_size;
-    let is_full = usize::try_from(size_max).is_ok_and(|max| group.members.len() >= max);
-    let is_known_instance = instance_id.is_some_and(|instance_id| group.instances.contains_key(instance_id));
-    if is_full && !group.members.contains_key(member_id) && !is_known_instance {
-        let text = format!("The consumer group has reached its maximum capacity of {size_max} members.");
-        return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, text));
-    }
-    Ok(())
 }
 
 /// Generates an id for a member that did not supply one.

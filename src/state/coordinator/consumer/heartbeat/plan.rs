@@ -5,20 +5,19 @@ use std::sync::Arc;
 
 use streamkeeper_base::types::MemberId;
 
-use super::HeartbeatView;
-use super::lookup::{self, ResolvedMember};
+use super::{HeartbeatView, lookup};
 use crate::coordinator::consumer::assignor::{self, Assignment};
-use crate::coordinator::consumer::group::initial_metadata;
 use crate::coordinator::consumer::member::{self, MemberRequest};
 use crate::coordinator::consumer::reconcile::{MemberState, ReconcileStep, reconcile};
 use crate::coordinator::consumer::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
-    ConsumerGroupTargetAssignmentMetadataValue,
 };
 use crate::coordinator::consumer::subscription::SubscribedTopics;
 use crate::coordinator::consumer::subscription_regex::{self, ResolvedRegex};
 use crate::coordinator::consumer::target::{AssignorInput, Candidate};
 use crate::coordinator::consumer::{ConsumerGroup, Partitions};
+use crate::coordinator::members::TargetMetadata;
+use crate::coordinator::members::lookup::ResolvedMember;
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::{AssignmentTask, GroupError, TaskInput};
 
@@ -26,7 +25,7 @@ use crate::coordinator::{AssignmentTask, GroupError, TaskInput};
 pub(super) struct HeartbeatPlan<'a> {
     pub(super) group: &'a ConsumerGroup,
     pub(super) is_new_group: bool,
-    pub(super) member: ResolvedMember<'a>,
+    pub(super) member: ResolvedMember<'a, ConsumerGroup>,
     pub(super) next_metadata: Option<ConsumerGroupMemberMetadataValue>,
     /// Set if this heartbeat resolved the member's subscription regex.
     pub(super) resolved_regex: Option<ResolvedRegex>,
@@ -34,7 +33,7 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) unused_regex: Option<Arc<str>>,
     pub(super) next_group_metadata: Option<ConsumerGroupMetadataValue>,
     /// The new target assignment of all members and its metadata, if this heartbeat computed one.
-    pub(super) next_target: Option<(Assignment, ConsumerGroupTargetAssignmentMetadataValue)>,
+    pub(super) next_target: Option<(Assignment, TargetMetadata)>,
     /// The assignment to compute on a background thread instead.
     pub(super) offloaded: Option<Box<AssignmentTask>>,
     pub(super) next_current: Option<ConsumerGroupCurrentMemberAssignmentValue>,
@@ -74,7 +73,6 @@ pub(super) fn build<'a>(
     view: &HeartbeatView<'a, '_>,
     request: &MemberRequest,
 ) -> Result<HeartbeatPlan<'a>, GroupError> {
-    super::check_size(view.group, view.env, &request.member_id, request.instance_id.as_deref())?;
     let member = lookup::resolve_member(view, request)?;
     let next_metadata = member::updated_metadata(&member.metadata, request);
     let pattern = next_metadata.as_ref().unwrap_or(&member.metadata).subscribed_topic_regex.as_deref();
@@ -142,13 +140,12 @@ fn unused_regex(plan: &HeartbeatPlan<'_>) -> Option<Arc<str>> {
 /// Returns the new group metadata if the group epoch must be bumped because of a change to the membership, the
 /// subscription, the selected assignor or the topics.
 fn bump_group_epoch(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Option<ConsumerGroupMetadataValue> {
-    let stored = view.group.metadata.clone().unwrap_or_else(initial_metadata);
+    let stored = &view.group.metadata;
     let has_same_topics = view.soft.and_then(|soft| soft.topics_version) == Some(view.env.image.topics_version);
     let subscription_changes = plan.subscription_changes();
     // An existing member that takes over another member's instance id abandons its own partitions, which must be
     // reassigned.
-    let replaces_other = plan.member.replaces.is_some_and(|other| *other != plan.member.member_id);
-    let abandons_partitions = replaces_other && view.group.members.contains_key(&plan.member.member_id);
+    let abandons_partitions = plan.member.abandoned.is_some();
 
     let metadata_hash = if has_same_topics && !subscription_changes && !abandons_partitions {
         stored.metadata_hash
@@ -195,8 +192,7 @@ fn plan_target(view: &HeartbeatView<'_, '_>, plan: &mut HeartbeatPlan<'_>) {
         let (group, assignor) = (view.group_id.clone(), assignor.to_owned());
         plan.offloaded = Some(Box::new(AssignmentTask { group, epoch, assignor, input: TaskInput::Consumer(input) }));
     } else {
-        let metadata =
-            ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: env.wall() };
+        let metadata = TargetMetadata { assignment_epoch: epoch, assignment_timestamp: env.wall() };
         plan.next_target = Some((input.assign(assignor), metadata));
     }
 }

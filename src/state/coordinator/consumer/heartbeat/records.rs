@@ -4,8 +4,8 @@ use streamkeeper_base::types::{GroupId, MemberId};
 
 use super::plan::HeartbeatPlan;
 use crate::coordinator::Record;
-use crate::coordinator::consumer::member::tombstones;
-use crate::coordinator::consumer::target;
+use crate::coordinator::consumer::ConsumerGroup;
+use crate::coordinator::members::{GroupRecords, target_records};
 
 /// Returns the records for a plan, or none if nothing changes.
 pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {
@@ -15,7 +15,7 @@ pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Rec
 
     let mut records = Vec::new();
     if let Some(replaced) = plan.member.replaces {
-        records.extend(tombstones(group_id, replaced));
+        records.extend(ConsumerGroup::member_tombstones(group_id, replaced));
     }
     if plan.next_metadata.is_some() || is_replacement {
         let value = Some(plan.metadata().clone());
@@ -36,17 +36,16 @@ pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Rec
     }
     if is_replacement {
         let inherited_target = plan.member.target.cloned().unwrap_or_default();
-        records.push(target::member_record(group_id, &member, inherited_target));
+        records.push(ConsumerGroup::target_record(group_id, &member, inherited_target));
     }
     if let Some((targets, metadata)) = &plan.next_target {
         let stored_target = |member_id: &MemberId| {
             if *member_id == member { plan.member.target } else { plan.group.target_of(member_id) }
         };
-        records.extend(target::records(group_id, targets, stored_target, metadata));
+        records.extend(target_records::<ConsumerGroup>(group_id, targets, *metadata, &stored_target));
     }
     if plan.next_current.is_some() || is_replacement {
-        let value = Some(plan.current().clone());
-        records.push(Record::ConsumerGroupCurrentMemberAssignment { group, member, value });
+        records.push(ConsumerGroup::current_record(group_id, &member, plan.current().clone()));
     }
     records
 }

@@ -18,6 +18,13 @@ pub(super) fn from_error(error: GroupError) -> ConsumerGroupHeartbeatResponse {
     })
 }
 
+pub(super) fn for_leave(request: &MemberRequest) -> ConsumerGroupHeartbeatResponse {
+    message!(ConsumerGroupHeartbeatResponse {
+        member_id: Some(request.member_id.as_str().into()),
+        member_epoch: request.member_epoch,
+    })
+}
+
 /// The response to a join or a regular heartbeat.
 pub(super) fn from_plan(
     plan: &HeartbeatPlan<'_>,

@@ -17,7 +17,7 @@ fn computing() -> Script {
 fn state(script: &Script) -> String {
     script.harness.check();
     let group = script.group();
-    let sizes = group.member_targets.iter().map(|(id, target)| format!("{id}={}", target.topic_partitions.len()));
+    let sizes = group.member_targets.iter().map(|(id, target)| format!("{id}={}", target.len()));
     format!("{} of {}: {}", group.assignment_epoch(), group.epoch(), sizes.collect::<Vec<_>>().join(" "))
 }
 

@@ -193,7 +193,7 @@ impl World {
             }
         }
         let mut targeted = BTreeSet::new();
-        let mut targets = group.member_targets.values().flat_map(|target| target.topic_partitions.iter());
+        let mut targets = group.member_targets.values().flat_map(crate::coordinator::consumer::Partitions::iter);
         assert!(targets.all(|partition| targeted.insert(partition)), "no partition is in two targets");
         assert!(group.epoch() >= self.group_epoch, "the group epoch never decreases");
         self.group_epoch = group.epoch();

@@ -37,7 +37,7 @@ pub(super) fn update_soft_state(
     if plan.is_new_group || !soft.streams.contains_key(group_id) {
         soft.streams.insert(group_id.clone(), SoftGroup::default());
     }
-    if let Some(replaced) = &plan.member.replaces {
+    if let Some(replaced) = plan.member.replaces {
         members::timers::end_session(soft, group_id, replaced);
     }
     let group = soft.streams.get_mut(group_id).expect("the group's soft state exists or has just been added");
@@ -118,7 +118,7 @@ pub(super) fn renew_session(
 
 /// Moves the soft state of a replaced member to its successor.
 fn inherit_soft_state(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) {
-    let Some(replaced) = &plan.member.replaces else { return };
+    let Some(replaced) = plan.member.replaces else { return };
     if let Some(soft_member) = group.members.remove(replaced) {
         group.members.insert(plan.member.member_id.clone(), soft_member);
     } else {
@@ -165,8 +165,7 @@ fn endpoints_change(plan: &HeartbeatPlan<'_>) -> bool {
     }
     let before = &plan.member.metadata.user_endpoint;
     let after = &plan.metadata().user_endpoint;
-    let abandoned = plan.member.abandoned_metadata(plan.group);
-    let drops_own_endpoint = abandoned.is_some_and(|metadata| metadata.user_endpoint.is_some());
+    let drops_own_endpoint = plan.member.abandoned.is_some_and(|metadata| metadata.user_endpoint.is_some());
     before != after || drops_own_endpoint || (after.is_some() && plan.assigned_tasks_change())
 }
 

@@ -25,7 +25,7 @@ pub(super) fn update_target(
     plan: &HeartbeatPlan<'_>,
 ) -> Result<TargetUpdate, GroupError> {
     let group = view.group;
-    let Some(metadata) = plan.next_group_metadata.as_ref().or(group.metadata.as_ref()) else {
+    let Some(metadata) = plan.next_group_metadata.as_ref().or(group.metadata.stored()) else {
         return Ok(TargetUpdate::default());
     };
     let interval_ms = group.assignment_interval_ms(&view.config);
@@ -102,7 +102,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
     for member_id in &plan.predecessors {
         candidates.get_mut(*member_id).expect("every member is a candidate").may_be_replaced = true;
     }
-    if let Some(replaced) = &plan.member.replaces {
+    if let Some(replaced) = plan.member.replaces {
         candidates.remove(replaced);
     }
     let soft_member = view.soft_state_of(&plan.member);

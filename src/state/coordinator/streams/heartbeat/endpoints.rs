@@ -26,7 +26,7 @@ pub(super) fn entries(plan: &HeartbeatPlan<'_>, image: &MetadataImage) -> Vec<re
         }
     }
     // The plan is not stored yet, so replace the stored entries of the sender and of the static member it replaces.
-    for member_id in plan.member.replaces.iter().chain([&plan.member.member_id]) {
+    for member_id in plan.member.replaces.into_iter().chain([&plan.member.member_id]) {
         members.remove(member_id);
     }
     if let Some(endpoint) = &plan.metadata().user_endpoint {

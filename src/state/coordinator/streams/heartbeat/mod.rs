@@ -21,13 +21,15 @@ pub(in crate::coordinator) mod unchanged;
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{Authorizer, GroupId, MemberId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
+use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
-use super::{StreamsGroup, config, explain, history, leave, offload, timers, topology_description};
+use super::{StreamsGroup, config, explain, history, offload, timers, topology_description};
+use crate::coordinator::members::leave;
 use crate::coordinator::members::presence::Presence;
 use crate::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
 use crate::{Decision, Env, RequestContext, Timers};
@@ -66,7 +68,7 @@ struct HeartbeatView<'a, 's> {
 impl<'s> HeartbeatView<'_, 's> {
     /// Returns the soft state of the member, or of the static member it replaces.
     fn soft_state_of(&self, member: &ResolvedMember<'_>) -> Option<&'s SoftMember> {
-        self.soft?.members.get(member.replaces.as_ref().unwrap_or(&member.member_id))
+        self.soft?.members.get(member.replaces.unwrap_or(&member.member_id))
     }
 
     /// Whether the member has missed heartbeats, is disconnected or has left temporarily.
@@ -150,7 +152,7 @@ fn update_member(
     if request.member_epoch < JOIN_EPOCH
         && let Some(group) = existing
     {
-        return leave::handle(group, soft, env, request);
+        return handle_leave(group, soft, env, request);
     }
 
     let empty_group = StreamsGroup::default();
@@ -185,7 +187,7 @@ fn update_member(
     if let Some(update) = &update {
         records.splice(..0, update.records(stored, &group_id));
     }
-    if plan.is_join && plan.member.is_new(group) {
+    if plan.member.is_new {
         capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
     }
     capacity::check_fits(coordinator, env, &records)?;
@@ -212,8 +214,29 @@ fn update_member(
     Ok((response, Decision { records, effects, ..Decision::empty() }))
 }
 
+fn handle_leave(
+    group: &StreamsGroup,
+    soft: &mut Soft,
+    env: &Env,
+    request: &StreamsGroupHeartbeatRequest,
+) -> Result<(StreamsGroupHeartbeatResponse, Decision<Coordinator>), GroupError> {
+    let group_id = GroupId::from(&*request.group_id);
+    // A member that was fenced before its fatal error can still shut down the application.
+    if request.shutdown_application && !group.is_empty() {
+        let soft_group = soft.streams.entry(group_id.clone()).or_default();
+        soft_group.shutdown_requested_by.get_or_insert_with(|| MemberId::from(&*request.member_id));
+    }
+
+    let records = leave::handle(group, soft, env, lookup::sender(&group_id, request))?;
+    let response = message!(StreamsGroupHeartbeatResponse {
+        member_id: request.member_id.clone(),
+        member_epoch: request.member_epoch,
+    });
+    Ok((response, Decision { records, ..Decision::empty() }))
+}
+
 /// Whether the group will lack the description of its topology after the heartbeat, and the member can send it.
 fn lacks_description(plan: &HeartbeatPlan<'_>, env: &Env, version: i16) -> bool {
-    let group_metadata = plan.next_group_metadata.as_ref().or(plan.group.metadata.as_ref());
+    let group_metadata = plan.next_group_metadata.as_ref().or(plan.group.metadata.stored());
     topology_description::is_needed(env, group_metadata, plan.metadata(), plan.topology_epoch, version)
 }

@@ -128,12 +128,7 @@ pub(super) fn build<'a>(
 ) -> Result<HeartbeatPlan<'a>, GroupError> {
     let request = &context.request;
     let owned = wire::owned_tasks(request);
-    let member = if let Some(successor) = lookup::resolve_restarted(view, context) {
-        successor
-    } else {
-        lookup::check_size(view, request)?;
-        lookup::resolve_member(view, request, owned.as_ref())?
-    };
+    let member = lookup::resolve_member(view, context, owned.as_ref())?;
     let next_metadata = member::updated(&member.metadata, context, view.group, view.topology_id);
 
     let next_topology = next_topology(view, offered)?;
@@ -156,7 +151,7 @@ pub(super) fn build<'a>(
     let metadata = next_metadata.as_ref().unwrap_or(&member.metadata);
     let member_changed = triggers_assignment(&member.metadata, metadata, request)
         // Reassign abandoned tasks now. Kafka 4.4.0 leaves them unassigned until something else triggers an assignment.
-        || member.abandoned_metadata(view.group).is_some();
+        || member.abandoned.is_some();
     let next = NextMetadata::new(view.group, &view.config, &configured);
     let next_group_metadata = if member_changed || next.has_changed() { Some(next.bump_epoch()) } else { None };
     let starts_initial_delay = view.group.is_empty() && view.initial_delay_ms > 0 && !view.initial_delay_is_running;
@@ -187,7 +182,7 @@ fn predecessors<'a>(
     member: &ResolvedMember<'_>,
     process_id: &ProcessId,
 ) -> Vec<&'a MemberId> {
-    if !member.is_new(view.group) || AssignorKind::of(&view.config) != AssignorKind::Stepwise {
+    if !member.is_new || AssignorKind::of(&view.config) != AssignorKind::Stepwise {
         return Vec::new();
     }
     view.group.members_of(process_id.clone()).collect()
@@ -269,7 +264,7 @@ fn adjusted_ownership(plan: &HeartbeatPlan<'_>) -> Option<Ownership> {
     }
 
     let mut ownership = group.ownership.clone();
-    let stored_ids: BTreeSet<&MemberId> = member.replaces.iter().chain([&member.member_id]).collect();
+    let stored_ids: BTreeSet<&MemberId> = member.replaces.into_iter().chain([&member.member_id]).collect();
     for stored_id in stored_ids {
         if let (Some(metadata), Some(current)) = (group.members.get(stored_id), group.current.get(stored_id)) {
             ownership.remove(&metadata.process_id, current);

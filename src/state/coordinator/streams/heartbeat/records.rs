@@ -4,8 +4,8 @@ use streamkeeper_base::types::{GroupId, MemberId};
 
 use super::plan::HeartbeatPlan;
 use crate::coordinator::Record;
-use crate::coordinator::streams::member::tombstones;
-use crate::coordinator::streams::target;
+use crate::coordinator::members::GroupRecords;
+use crate::coordinator::streams::StreamsGroup;
 
 /// Returns the records for `plan`. A heartbeat that changes nothing has none.
 pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {
@@ -30,33 +30,27 @@ pub(super) fn from_plan(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Rec
             let is_own = *member_id == plan.member.member_id;
             if is_own { plan.member.target } else { plan.group.target_of(member_id) }
         };
-        records.extend(target::records(group_id, target, stored));
+        records.extend(target.records(group_id, &stored));
     }
     if let Some(current) = &plan.next_current {
-        let member = plan.member.member_id.clone();
-        records.push(Record::StreamsGroupCurrentMemberAssignment { group, member, value: Some(current.clone()) });
+        records.push(StreamsGroup::current_record(group_id, &plan.member.member_id, current.clone()));
     }
     records
 }
 
 /// Moves the records of a replaced member to its successor, whose member id may be the same.
 fn replacement_records(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> Vec<Record> {
-    let Some(replaced) = &plan.member.replaces else { return Vec::new() };
-    let group = group_id.clone();
-    let member = plan.member.member_id.clone();
-    let mut records = Vec::from(tombstones(group_id, replaced));
+    let member = &plan.member;
+    let Some(replaced) = member.replaces else { return Vec::new() };
+    let mut records = Vec::from(StreamsGroup::member_tombstones(group_id, replaced));
     records.extend([
         Record::StreamsGroupMemberMetadata {
-            group: group.clone(),
-            member: member.clone(),
-            value: Some(plan.member.metadata.clone().into_owned()),
+            group: group_id.clone(),
+            member: member.member_id.clone(),
+            value: Some(member.metadata.clone().into_owned()),
         },
-        target::member_record(group_id, &member, plan.member.target.cloned().unwrap_or_default()),
-        Record::StreamsGroupCurrentMemberAssignment {
-            group,
-            member,
-            value: Some(plan.member.current.clone().into_owned()),
-        },
+        StreamsGroup::target_record(group_id, &member.member_id, member.target.cloned().unwrap_or_default()),
+        StreamsGroup::current_record(group_id, &member.member_id, member.current.clone().into_owned()),
     ]);
     records
 }

@@ -92,7 +92,7 @@ fn track_restores(
     let kind = AssignorKind::of(&view.config);
     let no_reports = SoftMember::default();
     let before = view.soft_state_of(member).unwrap_or(&no_reports);
-    let has_returned = view.is_unresponsive(member.replaces.as_ref().unwrap_or(&member.member_id));
+    let has_returned = view.is_unresponsive(member.replaces.unwrap_or(&member.member_id));
     // The moves that wait for this heartbeat are not known yet if their assignment is still being computed.
     reported.has_news = kind != AssignorKind::Immediate && (has_returned || before.may_be_replaced);
     if kind == AssignorKind::Immediate || reported.omits_offsets {
@@ -141,9 +141,9 @@ pub(super) fn request_forgotten_offsets(
         return None;
     }
     let group = coordinator.streams_group(&request.group_id)?;
-    let (member_id, stored) = group.member_targets.get_key_value(&*request.member_id)?;
+    let (member_id, target) = group.member_targets.get_key_value(&*request.member_id)?;
     let soft_member = soft.streams.get(&*request.group_id).and_then(|group| group.members.get(member_id));
-    let has_replicas = !stored.tasks.standby.is_empty() || !stored.tasks.warmup.is_empty();
+    let has_replicas = !target.standby.is_empty() || !target.warmup.is_empty();
     let knows_offsets = soft_member.is_some_and(|member| member.knows_offsets);
     if !has_replicas || knows_offsets || lacks_offset_support(context, soft_member) {
         return None;

@@ -150,7 +150,7 @@ fn unchanged_member<'a>(
     }
 
     let needs_description =
-        topology_description::is_needed(env, group.metadata.as_ref(), metadata, topology_epoch, context.version);
+        topology_description::is_needed(env, group.metadata.stored(), metadata, topology_epoch, context.version);
     if needs_description && soft_group.description_backoff.is_due(topology_epoch, env.now) {
         return None;
     }

@@ -318,8 +318,8 @@ fn check_converged(script: &Script, group: &StreamsGroup) {
         }
     }
     for (member_id, current) in &group.current {
-        assert_eq!(current.assigned.active.to_set(), group.member_targets[member_id].tasks.active);
-        assert_eq!(current.assigned.standby, group.member_targets[member_id].tasks.standby);
+        assert_eq!(current.assigned.active.to_set(), group.member_targets[member_id].active);
+        assert_eq!(current.assigned.standby, group.member_targets[member_id].standby);
     }
 }
 

@@ -12,7 +12,7 @@ use streamkeeper_protocol::messages::{
 };
 
 use super::StreamsGroup;
-use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
+use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{
     StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTopologyDescriptionValue,
 };
@@ -129,7 +129,7 @@ fn store(
 ) -> Result<(), GroupError> {
     let group_id = GroupId::from(&*request.group_id);
     let epoch = request.topology_epoch;
-    let metadata = group.metadata.clone().unwrap_or_else(initial_metadata);
+    let metadata = (*group.metadata).clone();
     let bytes = description.bytes();
     let record = Record::StreamsGroupTopologyDescription { group: group_id.clone(), value: Some(description) };
     let failure = if bytes > DESCRIPTION_BYTES_MAX {
