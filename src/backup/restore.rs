@@ -15,7 +15,7 @@ use streamkeeper_runtime::{BackupContents, finish_restore};
 use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path, sync_all};
 use streamkeeper_storage::log::partition_dir;
 use streamkeeper_storage::store::{
-    DataDir, SledStore, StoreBuilder, exported_entries, kept_retention, last_backup, retention_hold,
+    DataDir, SledStore, StoreBuilder, exported_entries, initial_options, kept_retention, last_backup, retention_hold,
 };
 
 use super::archive::read_archive;
@@ -121,6 +121,10 @@ fn fill(
     retention_hold::create(&RealDisk::new(), dir.path()).map_err(BackupError::io("write to", dir.path()))?;
     let retention = Config::default().shortened_retention(&manifest.origin.retention);
     kept_retention::write(&RealDisk::new(), dir.path(), &retention).map_err(BackupError::io("write to", dir.path()))?;
+    if let Some(options) = &manifest.origin.initial_options {
+        let written = initial_options::write(&RealDisk::new(), dir.path(), options.as_bytes());
+        written.map_err(BackupError::io("write to", dir.path()))?;
+    }
     // Record the time of the backup, so that the backup alert fires if the restored broker is never backed up.
     let _ = last_backup::write(&RealDisk::new(), dir.path(), manifest.origin.time_ms);
     dir.finish()?;

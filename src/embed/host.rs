@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use streamkeeper_base::clock::Clock;
-use streamkeeper_base::config::{Address, Config, ConfigError, NewTopic};
-use streamkeeper_base::types::{Authorizer, MetadataImage, ProducerId, TopicId, TopicName, random_seed};
+use streamkeeper_base::config::{Address, Config, ConfigError};
+use streamkeeper_base::types::{AccessImage, Authorizer, MetadataImage, ProducerId, TopicId, TopicName, random_seed};
 use streamkeeper_broker::hook::Hook;
 use streamkeeper_broker::spool::Spool;
 use streamkeeper_broker::{ConnectionRegistry, KafkaListener, Running, ServerState};
@@ -32,10 +32,9 @@ use tokio::sync::{Mutex, RwLock, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::initial;
+use super::initial::{Initial, InitialChanges};
 use super::location::DataLocation;
 use super::snapshots::{Snapshot, Snapshots};
-use super::users::Users;
 
 /// The maximum number of old runtimes that may still be shutting down in the background.
 const STOPPING_MAX: usize = 4;
@@ -47,8 +46,7 @@ type TopicIds = BTreeMap<TopicName, TopicId>;
 /// The configuration and state that all successive runtimes of a server share.
 pub(super) struct HostOptions {
     pub(super) config: Config,
-    pub(super) topics: BTreeMap<String, NewTopic>,
-    pub(super) users: Users,
+    pub(super) initial: Initial,
     pub(super) assignors: Assignors,
     pub(super) clock: Clock,
     pub(super) seed: u64,
@@ -378,6 +376,21 @@ impl Host {
         Ok(())
     }
 
+    /// Fails if the server must not run on this data. Changes nothing in the data directory.
+    async fn check_data(
+        &self,
+        dir: &DataLocation,
+        listeners: &[KafkaListener],
+        metrics: &Metrics,
+        config: &Config,
+        image: &Arc<MetadataImage>,
+        access: &AccessImage,
+    ) -> Result<InitialChanges<'_>, StartError> {
+        streamkeeper_broker::authentication::apply_stored(listeners, image, metrics).await?;
+        check_acls_are_enforced(config, access)?;
+        self.options.initial.changes(dir, config, image, access, listeners)
+    }
+
     async fn start_runtime(
         &self,
         dir: Arc<DataLocation>,
@@ -404,15 +417,23 @@ impl Host {
             assignors: self.options.assignors.clone(),
             predecessor: predecessor.as_ref().map(|predecessor| predecessor.state.clone()),
         };
-        let mut opened = blocking(move || Ok(Runtime::load(&options)?)).await?;
+        let opened = blocking(move || Ok(Box::new(Runtime::open(options)?))).await?;
+        let checked =
+            self.check_data(&dir, &listeners, &metrics, &opened.config(), &opened.image(), &opened.access()).await;
+        let changes = match checked {
+            Ok(changes) => changes,
+            Err(error) => {
+                let _ = run_blocking(move || opened.reject()).await;
+                return Err(error);
+            }
+        };
+        let mut opened = blocking(move || Ok(opened.accept()?)).await?;
         LocalAccess::publish(self.options.backup_access.as_ref(), &data_dir);
         opened.reuse_topic_ids(predecessor.map(|predecessor| predecessor.topic_ids).unwrap_or_default());
         let instance = Instance { runtime: opened.start(), dir };
         let handle = instance.runtime.handle().clone();
         let loaded = instance.runtime.loaded();
-        streamkeeper_broker::authentication::apply_stored(&listeners, &handle, &metrics).await?;
-        check_acls_are_enforced(&handle)?;
-        initial::apply(&handle, &instance.dir, &self.options.topics, &self.options.users).await?;
+        self.options.initial.apply(changes, &handle, &instance.dir).await?;
         let ready_after = started.elapsed();
         metrics.record_load(ready_after.as_secs_f64(), loaded.records);
 
@@ -476,12 +497,12 @@ impl Instance {
 }
 
 /// Fails if the data has ACLs, and the authorizer is neither on nor turned off on purpose.
-fn check_acls_are_enforced(handle: &Handle) -> Result<(), ConfigError> {
-    let count: usize = handle.access().acls.counts().sum();
-    if count == 0 || handle.config().has_authorizer() {
+fn check_acls_are_enforced(config: &Config, access: &AccessImage) -> Result<(), ConfigError> {
+    let count: usize = access.acls.counts().sum();
+    if count == 0 || config.has_authorizer() {
         return Ok(());
     }
-    if handle.config().disables_authorizer() {
+    if config.disables_authorizer() {
         tracing::warn!(count, "the stored ACLs are not enforced, because authorizer.class.name is empty");
         return Ok(());
     }

@@ -34,6 +34,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::host::{Host, HostOptions};
+use super::initial::Initial;
 use super::location::DataLocation;
 use super::users::Users;
 use super::{commands, crashes};
@@ -342,8 +343,7 @@ impl ServerBuilder {
         builder.report_options(http_address, schema_registry.as_ref().map(|(address, _)| *address));
         let options = HostOptions {
             config: builder.config,
-            topics: builder.topics,
-            users: builder.users,
+            initial: Initial::new(builder.topics, builder.users),
             assignors: builder.assignors,
             clock: builder.clock.unwrap_or_else(Clock::system),
             seed: builder.seed.unwrap_or_else(random_seed),

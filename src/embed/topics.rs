@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use streamkeeper_base::config::{ConfigError, NewTopic, TopicConfig, keeps_more};
-use streamkeeper_base::types::TopicImage;
+use streamkeeper_base::config::{Config, ConfigError, NewTopic, TopicConfig, keeps_more};
+use streamkeeper_base::types::{MetadataImage, TopicImage};
 use streamkeeper_coordinator::StartError;
 use streamkeeper_http::requests::{ConfigChanges, Rejection, alter_topic, create_topics};
 use streamkeeper_runtime::{Handle, Unavailable};
@@ -22,50 +22,71 @@ impl From<&NewTopic> for TopicOption {
     }
 }
 
-/// Applies `topics`, or none of them if one is invalid. `earlier` has the options of earlier startups, if they are known.
-pub(super) async fn apply(
-    handle: &Handle,
-    topics: &BTreeMap<String, NewTopic>,
-    earlier: Option<&BTreeMap<String, TopicOption>>,
-) -> Result<(), StartError> {
-    let image = handle.image();
-    let (mut missing, mut changed) = (Vec::new(), Vec::new());
-    for topic in topics.values() {
-        // An existing topic is not validated otherwise.
-        TopicConfig::check_names(topic.configs.keys().map(String::as_str))
-            .map_err(|error| StartError::Topic { name: topic.name.clone(), reason: error.message })?;
-        let Some(existing) = image.topic(&topic.name) else {
-            missing.push(topic);
-            continue;
-        };
-        let earlier = earlier.map(|earlier| earlier.get(&topic.name).cloned().unwrap_or_default());
-        check_partitions(topic, existing, earlier.as_ref())?;
-        let configs = config_changes(handle, topic, existing, earlier.as_ref());
-        if !configs.is_empty() {
-            changed.push((&topic.name, configs));
-        }
-    }
+/// The topics to create, and the configs to change.
+pub(super) struct TopicChanges<'a> {
+    missing: Vec<&'a NewTopic>,
+    changed: Vec<(&'a str, ConfigChanges)>,
+}
 
-    // The requests are not atomic across topics, so validate all of them first.
-    for validate_only in [true, false] {
-        let unavailable = |error: Unavailable| StartError::Internal(error.to_string());
-        if !missing.is_empty()
-            && let Some(Rejection { name, reason, .. }) =
-                create_topics(handle, &missing, validate_only).await.map_err(unavailable)?
-        {
-            return Err(StartError::Topic { name, reason });
-        }
-        for (name, configs) in &changed {
-            if let Some(reason) = alter_topic(handle, name, configs, validate_only).await.map_err(unavailable)? {
-                return Err(cannot_change(name, &reason));
+impl<'a> TopicChanges<'a> {
+    /// `earlier` has the options of earlier startups, if they are known.
+    pub(super) fn new(
+        config: &Config,
+        image: &MetadataImage,
+        topics: &'a BTreeMap<String, NewTopic>,
+        earlier: Option<&BTreeMap<String, TopicOption>>,
+    ) -> Result<Self, StartError> {
+        let defaults = TopicConfig::effective(config, &image.broker_configs, []);
+        let validate =
+            |configs: &BTreeMap<String, String>| TopicConfig::validate(config, &image.broker_configs, configs);
+        let (mut missing, mut changed) = (Vec::new(), Vec::new());
+        for topic in topics.values() {
+            let cannot_create =
+                |error: ConfigError| StartError::Topic { name: topic.name.clone(), reason: error.message };
+            // An existing topic is not validated otherwise.
+            TopicConfig::check_names(topic.configs.keys().map(String::as_str)).map_err(cannot_create)?;
+            let Some(existing) = image.topic(&topic.name) else {
+                validate(&topic.configs).map_err(cannot_create)?;
+                missing.push(topic);
+                continue;
+            };
+            let earlier = earlier.map(|earlier| earlier.get(&topic.name).cloned().unwrap_or_default());
+            check_partitions(topic, existing, earlier.as_ref())?;
+            let changes = config_changes(&defaults, topic, existing, earlier.as_ref())?;
+            if !changes.is_empty() {
+                let mut configs = BTreeMap::clone(&existing.configs);
+                configs.retain(|key, _| !changes.contains_key(key));
+                configs.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
+                validate(&configs).map_err(|error| cannot_change(&topic.name, &error.message))?;
+                changed.push((topic.name.as_str(), changes));
             }
         }
+        Ok(Self { missing, changed })
     }
-    let image = handle.image();
-    for (topic, existing) in topics.values().filter_map(|topic| Some((topic, image.topic(&topic.name)?))) {
-        warn_if_different(topic, existing);
+
+    /// Applies the changes, or none of them if one exceeds a limit. `topics` has all options.
+    pub(super) async fn apply(&self, handle: &Handle, topics: &BTreeMap<String, NewTopic>) -> Result<(), StartError> {
+        // The requests are not atomic across topics, so validate all of them first.
+        for validate_only in [true, false] {
+            let unavailable = |error: Unavailable| StartError::Internal(error.to_string());
+            if !self.missing.is_empty()
+                && let Some(Rejection { name, reason, .. }) =
+                    create_topics(handle, &self.missing, validate_only).await.map_err(unavailable)?
+            {
+                return Err(StartError::Topic { name, reason });
+            }
+            for (name, configs) in &self.changed {
+                if let Some(reason) = alter_topic(handle, name, configs, validate_only).await.map_err(unavailable)? {
+                    return Err(cannot_change(name, &reason));
+                }
+            }
+        }
+        let image = handle.image();
+        for (topic, existing) in topics.values().filter_map(|topic| Some((topic, image.topic(&topic.name)?))) {
+            warn_if_different(topic, existing);
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 fn cannot_change(topic: &str, reason: &str) -> StartError {
@@ -74,9 +95,11 @@ fn cannot_change(topic: &str, reason: &str) -> StartError {
 
 /// Fails if the option has a new partition count that is not the topic's.
 fn check_partitions(topic: &NewTopic, existing: &TopicImage, earlier: Option<&TopicOption>) -> Result<(), StartError> {
-    let (Some(count), Some(earlier)) = (topic.partition_count, earlier) else { return Ok(()) };
+    let Some(count) = topic.partition_count else { return Ok(()) };
     let actual = existing.partition_count;
-    if count == actual || Some(count) == earlier.partitions {
+    // A client can only add partitions.
+    let may_be_outdated = earlier.map_or(count < actual, |earlier| Some(count) == earlier.partitions);
+    if count == actual || may_be_outdated {
         return Ok(());
     }
     let reason = format!(
@@ -89,12 +112,11 @@ fn check_partitions(topic: &NewTopic, existing: &TopicImage, earlier: Option<&To
 
 /// The configs that the option has changed. Where it does not clearly ask for that, the topic never keeps less.
 fn config_changes(
-    handle: &Handle,
+    defaults: &TopicConfig,
     topic: &NewTopic,
     existing: &TopicImage,
     earlier: Option<&TopicOption>,
-) -> ConfigChanges {
-    let defaults = TopicConfig::effective(handle.config(), &handle.image().broker_configs, []);
+) -> Result<ConfigChanges, StartError> {
     let default = |key: &str| defaults.text(key).flatten().unwrap_or_default();
     let keeps_more = |key: &str, value: &str, other: &str| {
         TopicConfig::key(key).and_then(|key| key.synonym).is_some_and(|setting| keeps_more(setting, value, other))
@@ -102,9 +124,18 @@ fn config_changes(
 
     let mut changes = ConfigChanges::new();
     for (key, value) in &topic.configs {
-        let is_new = match earlier {
-            Some(earlier) => earlier.configs.get(key) != Some(value),
-            None => !existing.configs.contains_key(key) && !keeps_more(key, &default(key), value),
+        let is_new = match (earlier, existing.configs.get(key)) {
+            (Some(earlier), _) => earlier.configs.get(key) != Some(value),
+            (None, Some(actual)) if actual.trim() == value.trim() => false,
+            (None, None) if !keeps_more(key, &default(key), value) => true,
+            (None, actual) => {
+                let actual = actual.map_or("unset", String::as_str);
+                let reason = format!(
+                    "{key} is {actual}, not {value}, and the data directory does not record which is newer; to keep \
+                     it, remove {key} from the option; to change it, start once without {key}, and then add it again"
+                );
+                return Err(cannot_change(&topic.name, &reason));
+            }
         };
         if is_new {
             changes.insert(key.clone(), Some(value.clone()));
@@ -120,7 +151,7 @@ fn config_changes(
             changes.insert(key.clone(), None);
         }
     }
-    changes
+    Ok(changes)
 }
 
 /// Warns if a client has made a topic differ from its option.

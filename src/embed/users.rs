@@ -5,7 +5,8 @@ use std::fmt;
 
 use streamkeeper_base::config::{Config, ConfigError};
 use streamkeeper_base::types::access::scram_keys::{credential, salted_password};
-use streamkeeper_base::types::{ScramCredential, ScramMechanism};
+use streamkeeper_base::types::{AccessImage, ScramCredential, ScramMechanism};
+use streamkeeper_broker::KafkaListener;
 use streamkeeper_coordinator::StartError;
 use streamkeeper_http::requests::submit;
 use streamkeeper_protocol::messages::AlterUserScramCredentialsRequest;
@@ -38,15 +39,15 @@ impl Users {
         Ok(())
     }
 
-    /// Creates the users that have never existed, and those whose password differs from the `earlier` one. If the earlier
-    /// options are not known, stored users stay as they are. Returns the hashes to remember.
-    pub(super) async fn apply(
+    /// Returns the users that have never existed or whose password differs from the `earlier` one, and the hashes to
+    /// remember. If the earlier options are not known, the options must agree with the stored users.
+    pub(super) fn changed(
         &self,
-        handle: &Handle,
+        access: &AccessImage,
+        listeners: &[KafkaListener],
         earlier: Option<&PasswordHashes>,
-    ) -> Result<PasswordHashes, StartError> {
-        let access = handle.access();
-        let mut hashes = PasswordHashes::new();
+    ) -> Result<(Self, PasswordHashes), StartError> {
+        let (mut changed, mut hashes) = (Self::default(), PasswordHashes::new());
         for (name, password) in &self.0 {
             let earlier_hash = earlier.and_then(|earlier| earlier.get(name));
             let salt = earlier_hash.map_or_else(|| random_text().into_bytes(), |hash| hash.salt.clone());
@@ -56,17 +57,48 @@ impl Users {
 
             let stored = access.users.get(name.as_str());
             let is_deleted = access.deleted_users.contains_key(name.as_str());
+            let differs = || stored.into_iter().flatten().any(|stored| !is_for(password, stored));
             if is_changed || (stored.is_none() && !is_deleted) {
-                let to_error = |reason| StartError::User { name: name.clone(), reason };
-                set_password(handle, name, password).await.map_err(to_error)?;
+                check_password(password).map_err(|reason| StartError::User { name: name.clone(), reason })?;
+                if differs() {
+                    check_plain_password(listeners, name, password)?;
+                }
+                changed.0.insert(name.clone(), password.clone());
+            } else if earlier.is_none() && (is_deleted || differs()) {
+                let difference = if is_deleted { "it was deleted" } else { "it has another password" };
+                let reason = format!(
+                    "{difference}, and the data directory does not record whether the option is newer; to keep it so, \
+                     remove the option; to apply the option, start once without it, and then add it again"
+                );
+                return Err(cannot_change(name, &reason));
             } else if is_deleted {
                 tracing::warn!(user = ?name, "user was deleted and is not created again; remove it from the initial users");
-            } else if earlier.is_none() && stored.into_iter().flatten().any(|stored| !is_for(password, stored)) {
-                tracing::warn!(user = ?name, "user keeps a stored password that differs; change it with `users alter`");
             }
         }
-        Ok(hashes)
+        Ok((changed, hashes))
     }
+
+    pub(super) async fn set_passwords(&self, handle: &Handle) -> Result<(), StartError> {
+        for (name, password) in &self.0 {
+            set_password(handle, name, password)
+                .await
+                .map_err(|reason| StartError::User { name: name.clone(), reason })?;
+        }
+        Ok(())
+    }
+}
+
+fn cannot_change(user: &str, reason: &str) -> StartError {
+    ConfigError::new("create.users", format!("cannot change user {user:?}: {reason}")).into()
+}
+
+/// As for a client's request, a password can be replaced only with the user's PLAIN password, if it has one.
+fn check_plain_password(listeners: &[KafkaListener], name: &str, password: &str) -> Result<(), StartError> {
+    let mut plain_passwords = listeners.iter().filter_map(|listener| listener.security.plain_password(name));
+    let Some((_, setting)) = plain_passwords.find(|(plain, _)| plain != password) else { return Ok(()) };
+    let reason =
+        format!("it could still authenticate with PLAIN; remove the user, or set the new password, in {setting}");
+    Err(cannot_change(name, &reason))
 }
 
 fn hash(mechanism: ScramMechanism, password: &str, salt: Vec<u8>, iterations: u32) -> ScramCredential {
@@ -77,13 +109,17 @@ fn is_for(password: &str, (mechanism, stored): (&ScramMechanism, &ScramCredentia
     hash(*mechanism, password, stored.salt.clone(), stored.iterations) == *stored
 }
 
-async fn set_password(handle: &Handle, name: &str, password: &str) -> Result<(), String> {
+fn check_password(password: &str) -> Result<(), String> {
     if password.is_empty() {
         return Err("the password is empty".to_owned());
     }
     if is_placeholder(password) {
         return Err(format!("the password {PLACEHOLDER_ERROR}"));
     }
+    Ok(())
+}
+
+async fn set_password(handle: &Handle, name: &str, password: &str) -> Result<(), String> {
     let upsertion = |mechanism: ScramMechanism| {
         let salt = random_text();
         message!(ScramCredentialUpsertion {

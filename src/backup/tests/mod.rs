@@ -88,6 +88,7 @@ impl Broker {
                 writer: "1".to_owned(),
                 oldest_reader: 2,
                 retention: [].into(),
+                initial_options: None,
             },
             state_bytes: STATE.len() as u64,
             state_crc32c: crc32c::crc32c(if self.damages_state { b"stale" } else { STATE }),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use streamkeeper_base::config::{Config, ConfigError};
-use streamkeeper_runtime::Handle;
+use streamkeeper_base::types::MetadataImage;
 use streamkeeper_runtime::blocking::run_blocking;
 use streamkeeper_runtime::metrics::Metrics;
 use streamkeeper_security::sasl::Mechanism;
@@ -32,8 +32,16 @@ pub struct ListenerSecurity {
 impl ListenerSecurity {
     /// Loads the configuration of the listener `name`, including the files it refers to.
     pub fn new(config: &Config, name: &str) -> Result<Self, ConfigError> {
+        Self::load(config, name, &Settings::for_listener(config, name).provisional())
+    }
+
+    /// Like [`ListenerSecurity::new`], for a broker that has no stored settings that could complete the configuration.
+    pub fn without_stored(config: &Config, name: &str) -> Result<Self, ConfigError> {
+        Self::load(config, name, &Settings::for_listener(config, name))
+    }
+
+    fn load(config: &Config, name: &str, settings: &Settings) -> Result<Self, ConfigError> {
         let protocol = config.protocol_of(name)?;
-        let settings = Settings::for_listener(config, name).provisional();
         if config.has_authorizer() {
             settings.reject_custom_class("principal.builder.class")?;
         }
@@ -100,7 +108,7 @@ impl ListenerSecurity {
     }
 
     /// The PLAIN password of `user` and the setting that defines it, if there is one.
-    pub(crate) fn plain_password(&self, user: &str) -> Option<(String, String)> {
+    pub fn plain_password(&self, user: &str) -> Option<(String, String)> {
         self.sasl.as_ref()?.get().plain_password(user).map(|(password, setting)| (password.clone(), setting.clone()))
     }
 
@@ -170,9 +178,13 @@ pub(crate) fn secured(listeners: &[KafkaListener]) -> Vec<Arc<ListenerSecurity>>
 ///
 /// # Errors
 /// [`ConfigError`] if a listener has only static settings, and they are unusable.
-pub async fn apply_stored(listeners: &[KafkaListener], handle: &Handle, metrics: &Metrics) -> Result<(), ConfigError> {
+pub async fn apply_stored(
+    listeners: &[KafkaListener],
+    image: &Arc<MetadataImage>,
+    metrics: &Metrics,
+) -> Result<(), ConfigError> {
     let secured = secured(listeners);
-    refresh(&secured, handle, metrics).await;
+    refresh(&secured, image, metrics).await;
     for security in secured {
         security.tls.iter().try_for_each(Reloadable::check_static)?;
         security.sasl.iter().try_for_each(|sasl| sasl.check_static())?;
@@ -181,10 +193,10 @@ pub async fn apply_stored(listeners: &[KafkaListener], handle: &Handle, metrics:
 }
 
 /// Reloads the listeners' TLS and SASL configuration if their files or dynamic configs have changed.
-pub(crate) async fn refresh(listeners: &[Arc<ListenerSecurity>], handle: &Handle, metrics: &Metrics) {
+pub(crate) async fn refresh(listeners: &[Arc<ListenerSecurity>], image: &Arc<MetadataImage>, metrics: &Metrics) {
     for security in listeners {
         let security = Arc::clone(security);
-        let image = handle.image();
+        let image = Arc::clone(image);
         let refresh = move || {
             if let Some(tls) = &security.tls {
                 tls.refresh(&image.broker_configs);

@@ -55,7 +55,7 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
     let mut reload = pin!(async {
         while !secured.is_empty() {
             tokio::time::sleep(authentication::REFRESH_INTERVAL).await;
-            authentication::refresh(secured, &shared.handle, &shared.metrics).await;
+            authentication::refresh(secured, &shared.handle.image(), &shared.metrics).await;
         }
     });
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{ClusterId, Lsn, TimestampMs};
+use streamkeeper_storage::store::initial_options;
 use streamkeeper_storage::store::migrate::OLDEST_RECORD_READER;
 
 use crate::BackupView;
@@ -67,6 +68,9 @@ pub struct Origin {
     /// The broker's retention settings in effect, by name. Empty before version 0.5.0.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub retention: BTreeMap<String, String>,
+    /// The contents of the [`initial_options`] file. Missing before version 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial_options: Option<String>,
 }
 
 impl Origin {
@@ -79,6 +83,7 @@ impl Origin {
             writer: env!("CARGO_PKG_VERSION").to_owned(),
             oldest_reader: OLDEST_RECORD_READER,
             retention: view.retention.clone(),
+            initial_options: initial_options::read(&view.backups.data_dir),
         }
     }
 }

@@ -2,6 +2,7 @@
 //! `rewrite`).
 
 pub(super) mod loader;
+mod opened;
 pub(super) mod read_only;
 mod replay;
 pub(super) mod rewrite;

@@ -6,10 +6,11 @@ use std::{fs, io};
 use super::files::replace_file;
 use crate::disk::Disk;
 
-const FILE_NAME: &str = "INITIAL_OPTIONS";
+pub(super) const FILE_NAME: &str = "INITIAL_OPTIONS";
 
-pub fn read(data_dir: &Path) -> io::Result<Vec<u8>> {
-    fs::read(data_dir.join(FILE_NAME))
+/// Returns `None` if the file is missing or unreadable. The earlier options are then unknown.
+pub fn read(data_dir: &Path) -> Option<String> {
+    fs::read_to_string(data_dir.join(FILE_NAME)).ok()
 }
 
 /// Replaces the file atomically and durably.

@@ -88,6 +88,31 @@ async fn first_start_of_a_copy_reports_no_lost_writes() {
 }
 
 #[tokio::test]
+async fn import_continues_after_a_rejected_startup() {
+    let mut it = Move::new(&[AUTHORIZER, ("super.users", "User:ANONYMOUS")]).await;
+    tool(&it.source, "acls --add --allow-principal User:ann --operation Read --topic orders");
+    let rejected = |launcher: Launcher| expect_failure(launcher.command().env("STREAMKEEPER_LOG", "off"));
+    let launcher = || Launcher::on(&it.target).set(AUTHORIZER.0, AUTHORIZER.1);
+    // A rejected startup also leaves no new data directory behind.
+    assert!(rejected(launcher().argument("--topic=a:1:cleanup.policy=shred")).contains("Invalid value"));
+    assert_eq!(it.import(&[]).0, 0);
+
+    assert!(rejected(Launcher::on(&it.target)).contains("has ACLs"));
+    for (option, expected) in [
+        ("--topic=orders:3", "it has 2 partitions"),
+        ("--topic=orders:2:retention.ms=5", "retention.ms is unset"),
+        ("--topic=orders:2:compression.type=zip", "Invalid value"),
+        ("--override=listeners=SSL://127.0.0.1:0", "ssl.keystore"),
+    ] {
+        let error = rejected(launcher().argument(option));
+        assert!(error.contains(expected), "{option}: {error}");
+    }
+    produce(&mut it.client, "orders", 0, 2).await;
+    assert_eq!(it.import(&[]).0, 0);
+    assert_eq!(offsets(&it.start_target(), 0), [0, 1]);
+}
+
+#[tokio::test]
 async fn copy_has_the_offsets_configs_groups_and_acls_but_no_aborted_record() {
     let mut it = Move::new(&[AUTHORIZER, ("super.users", "User:ANONYMOUS"), ("log.retention.ms", "-1")]).await;
     produce(&mut it.client, "orders", 0, 5).await;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 
+use serde_json::json;
 use streamkeeper::client::admin::{Admin, AdminOptions};
 
-use crate::support::{Launcher, Process, expect_failure};
+use crate::support::{Launcher, Process, expect_failure, http};
 
 /// All topics with their partition counts.
 async fn topics(server: &Process) -> BTreeMap<String, usize> {
@@ -81,16 +82,20 @@ fn later_change_of_a_topic_wins_whether_by_its_option_or_by_a_client() {
     start("t:3:retention.ms=6000", "retention.ms=6000").kill();
     start("t:3", "").kill();
 
-    // As after a restore, the earlier options are unknown. Only a missing config that keeps more is added.
-    let forget = || fs::remove_file(dir.path().join("INITIAL_OPTIONS")).expect("the file exists");
-    for (option, expected) in [
-        ("t:1:retention.ms=5", ""),
-        ("t:1:retention.ms=-1", "retention.ms=-1"),
-        ("t::retention.ms=5", "retention.ms=-1"),
-    ] {
-        forget();
-        start(option, expected).kill();
-    }
-    start("t::retention.ms=-1", "retention.ms=-1").kill();
+    // As after an import, the earlier options are unknown. A missing config that keeps more is added.
+    fs::remove_file(dir.path().join("INITIAL_OPTIONS")).expect("the file exists");
+    start("t:1:retention.ms=-1", "retention.ms=-1").kill();
     start("t", "retention.ms=-1").kill();
+}
+
+#[test]
+fn snapshot_keeps_a_config_that_a_client_has_changed() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    let arguments = "serve --ephemeral --test-control --listen 127.0.0.1:0 --topic t:1:retention.ms=-1";
+    let server = Process::spawn(command.args(arguments.split(' ')).env("STREAMKEEPER_LOG", "error"));
+    tool(&server, "configs set topic t retention.ms=5000");
+    for path in ["/test/v1/snapshots/a", "/test/v1/snapshots/a/restore"] {
+        assert_eq!(http::post(server.http(), path, &json!({})), (200, json!({})), "{path}");
+    }
+    assert!(tool(&server, "topics describe t").contains("retention.ms=5000"));
 }

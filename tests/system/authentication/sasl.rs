@@ -190,9 +190,6 @@ fn later_change_of_a_password_wins_whether_by_its_option_or_by_a_client() {
     start("rescue:x", "altered", "second").kill();
     start("di:second", "altered", "second").kill();
     start("di:third", "third", "altered").kill();
-    // As after a restore, the earlier options are unknown.
-    std::fs::remove_file(secrets.path().join("data/INITIAL_OPTIONS")).unwrap();
-    start("di:first", "third", "first").kill();
 }
 
 #[test]

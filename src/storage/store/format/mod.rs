@@ -16,7 +16,7 @@ use streamkeeper_base::types::ClusterId;
 
 use super::files::{replace_file, sync_dir};
 use super::migrate::{self, FORMAT, OLDEST_FORMAT, OLDEST_READER};
-use super::{StoreError, clear, import_progress, kept_retention, last_backup, retention_hold};
+use super::{StoreError, clear, import_progress, initial_options, kept_retention, last_backup, retention_hold};
 use crate::disk::{Disk, FileLock, RealDisk, private};
 
 pub(super) const FORMAT_FILE: &str = "FORMAT";
@@ -223,7 +223,9 @@ impl DataDir {
     /// Removes the files of a directory that was begun but not finished.
     pub fn discard(&self) {
         // `FORMAT` goes first, because it would make the remains a valid directory.
-        for name in [FORMAT_FILE, retention_hold::FILE_NAME, kept_retention::FILE_NAME, last_backup::TIME_FILE] {
+        let others =
+            [retention_hold::FILE_NAME, kept_retention::FILE_NAME, initial_options::FILE_NAME, last_backup::TIME_FILE];
+        for name in std::iter::once(FORMAT_FILE).chain(others) {
             let _ = platform::fs::remove_file(&self.path.join(name));
             let _ = platform::fs::remove_file(&self.path.join(name).with_extension("new"));
         }

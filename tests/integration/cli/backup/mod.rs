@@ -4,6 +4,7 @@
 
 mod application;
 mod generated;
+mod initial;
 mod repair;
 mod salvage;
 mod schemas;
