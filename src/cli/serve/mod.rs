@@ -20,9 +20,11 @@ use streamkeeper_base::platform::signals::is_hangup_ignored;
 use streamkeeper_base::platform::system::raise_open_file_limit;
 use streamkeeper_base::platform::{self, Os};
 use streamkeeper_base::signals::{StopSignals, stdin_closed};
+use streamkeeper_broker::{ListenerSecurity, check_client_auth_applies};
 use streamkeeper_embed::{Chaos, ChaosKind, ChaosState, Server, ServerBuilder};
 use streamkeeper_http::base_url;
 use streamkeeper_runtime::Durability;
+use streamkeeper_storage::store::DataDir;
 
 use self::error::ServeError;
 use self::listeners::listeners;
@@ -105,7 +107,6 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
         None if is_for_test_run(arguments) && config.explicit_text("http.listen").is_none() => "127.0.0.1:0".to_owned(),
         None => config.http_listen.clone(),
     };
-    let data_dir = arguments.data_dir.clone().or_else(|| config.data_dir().map(PathBuf::from));
 
     let mut builder = Server::builder().listeners(listeners(arguments, &config)?);
     for (name, password) in users(arguments)? {
@@ -117,8 +118,8 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     if let Some(address) = &arguments.schema_registry {
         builder = builder.schema_registry(address.to_string());
     }
-    if !arguments.ephemeral {
-        builder = builder.data_dir(data_dir.unwrap_or_else(|| PathBuf::from("./data")));
+    if let Some(dir) = data_dir(arguments, &config) {
+        builder = builder.data_dir(dir);
     }
     for topic in topics(arguments)? {
         builder = builder.topic(topic);
@@ -134,6 +135,12 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
         builder = builder.chaos(Chaos::new(seed).intensity(arguments.chaos_intensity.unwrap_or_default()).kinds(kinds));
     }
     Ok(builder.config(config))
+}
+
+/// Returns `None` for an ephemeral broker.
+fn data_dir(arguments: &ServeArguments, config: &Config) -> Option<PathBuf> {
+    let configured = || config.data_dir().unwrap_or("./data").into();
+    (!arguments.ephemeral).then(|| arguments.data_dir.clone().unwrap_or_else(configured))
 }
 
 /// Describes the first option that an external Kafka cannot follow.
@@ -231,12 +238,35 @@ fn load_config(arguments: &ServeArguments) -> Result<Config, ServeError> {
     errors.extend(invalid);
     errors.extend(config.misplaced_listener_settings().0);
     errors.extend(data_dir::check(arguments, &config, &settings).err());
+    if !errors.is_empty() {
+        for error in later_errors(arguments, &config) {
+            if errors.iter().all(|known| known.message != error.message) {
+                errors.push(error);
+            }
+        }
+    }
     report(warnings, errors)?;
     let ignored_keys = config.without_effect();
     if !ignored_keys.is_empty() {
         tracing::info!("these settings are accepted but have no effect: {}", ignored_keys.join(", "));
     }
     Ok(config)
+}
+
+/// The errors in the options and the listeners' security that the startup would find once the settings are valid.
+fn later_errors(arguments: &ServeArguments, config: &Config) -> Vec<ConfigError> {
+    let option_errors = [users(arguments).err(), topics(arguments).err()].into_iter().flatten();
+    let mut errors: Vec<_> = option_errors.map(|error| ConfigError::new("", error.to_string())).collect();
+    let listeners = match listeners(arguments, config) {
+        Ok(listeners) => listeners,
+        Err(error) => return [errors, vec![error]].concat(),
+    };
+    let names: Vec<&str> = listeners.iter().map(|listener| listener.name.as_str()).collect();
+    let may_have_stored = data_dir(arguments, config).is_some_and(|dir| DataDir::exists(&dir));
+    let load = if may_have_stored { ListenerSecurity::new } else { ListenerSecurity::without_stored };
+    errors.extend(names.iter().filter_map(|name| load(config, name).err()));
+    errors.extend(check_client_auth_applies(config, &names).err());
+    errors
 }
 
 /// Prints all errors but the last, which it returns for the command to fail with. Without errors, logs the warnings.

@@ -217,6 +217,23 @@ fn all_errors_are_named_in_one_run_and_harmless_lines_are_none() {
 }
 
 #[test]
+fn security_and_user_errors_are_named_beside_invalid_settings() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = || Launcher::on(&dir.path().join("data")).set("num.partitions", "x");
+    for (launcher, expected) in [
+        (launcher().set("ssl.client.auth", "required"), "no listener has TLS"),
+        (launcher().set("listeners", "SSL://127.0.0.1:0").set("ssl.keystore.location", "gone.pem"), "gone.pem"),
+        (launcher().set("listeners", "SASL_PLAINTEXT://127.0.0.1:0").set("sasl.enabled.mechanisms", "PLAIN"), "jaas"),
+        (launcher().argument("--user=ann"), "--user"),
+    ] {
+        let output = launcher.command().output().expect("the binary starts");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!((output.status.code(), stderr.lines().count()), (Some(1), 2), "{stderr}");
+        assert!(stderr.contains("num.partitions") && stderr.contains(expected), "{stderr}");
+    }
+}
+
+#[test]
 fn usage_error_exits_with_code_2() {
     for (arguments, fragment) in [
         (&["serve", "--override", "num.partitions"][..], "KEY=VALUE"),
