@@ -149,10 +149,11 @@ impl Writer<'_> {
         else {
             return describe(self.style, error);
         };
-        match self.targets.batch_bytes_max(self.admin, &partition.topic).await {
+        let problem = match self.targets.batch_bytes_max(self.admin, &partition.topic).await {
             Some(max) => format!("the record does not fit in {max} bytes, the topic's max.message.bytes"),
             None => format!("the record exceeds the topic's max.message.bytes ({})", describe(self.style, error)),
-        }
+        };
+        format!("{problem}; raise that limit, or try {} zstd", self.style.pick("--compression-codec", "-z"))
     }
 }
 

@@ -32,8 +32,8 @@ fn oversized_line_is_named_and_nothing_after_it_is_written() {
             |number: usize| format!("{number}:{}\n", if number == 42 { "x".repeat(len) } else { number.to_string() });
         let input: String = (1..=60).map(line).collect();
         let error = format!(
-            "streamkeeper: line 42: the record does not fit in {max} bytes, the topic's max.message.bytes; the 41 \
-             record(s) before it were written\n"
+            "streamkeeper: line 42: the record does not fit in {max} bytes, the topic's max.message.bytes; raise that \
+             limit, or try -z zstd; the 41 record(s) before it were written\n"
         );
         assert_eq!(pipe(&broker.server, &format!("streamkeeper produce {topic} -K :"), input), (1, error));
         assert_eq!(numbers(&broker, topic), (1..42).collect::<Vec<_>>());
