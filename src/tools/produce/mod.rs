@@ -1,5 +1,6 @@
 //! `streamkeeper produce` and `kafka-console-producer`: write each line of stdin as a record.
 
+mod created;
 mod encode;
 mod format;
 mod input;
@@ -51,13 +52,17 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
         output::eprint_now("Enter one record per line. Press Ctrl-D to finish.");
     }
     let mut progress = Progress::default();
+    let mut targets = Targets::new(session.clock.clone());
     let outcome = tokio::select! {
-        result = write_all(session, &mut progress) => result,
+        result = write_all(session, &mut targets, &mut progress) => result,
         exit_code = signals.received() => {
             session.output.set_signal(exit_code);
             if progress.pending > 0 { Err(ToolError::failed("interrupted")) } else { Ok(()) }
         }
     };
+    if let Err(message) = targets.restore_limits(&mut session.admin).await {
+        session.output.stderr_error("Error: ", message);
+    }
     let Progress { acknowledged, pending } = progress;
     let message = format!(
         "{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written, and any further input was not sent"
@@ -68,12 +73,15 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     }
 }
 
-async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) -> Result<(), ToolError> {
+async fn write_all(
+    session: &mut Session<ProducePlan>,
+    targets: &mut Targets,
+    progress: &mut Progress,
+) -> Result<(), ToolError> {
     session.warn_if_mistyped().await?;
     let style = session.options.style;
     let Session { tool: plan, admin, clock, .. } = session;
     let Some(format) = plan.format.take() else { return Ok(()) };
-    let targets = Targets::new(clock.wall());
     let mut chunks =
         input::spawn_reader(format, clock.clone()).map_err(|error| ToolError::failed(error.to_string()))?;
     let seed = usize::try_from(clock.wall().0).unwrap_or(0);

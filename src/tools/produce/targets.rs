@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{NewTopic, TopicConfig};
 use streamkeeper_base::types::{CollectMap, ErrorCode, TimestampMs};
 use streamkeeper_client::Admin;
 use streamkeeper_client::admin::all;
 use streamkeeper_client::records::{Record, partition_of};
 
+use super::created::{Configs, CreatedTopic};
 use crate::advice::admin_error;
 use crate::json_record::{COPIED_CONFIGS, InputRecord, Source};
 use crate::output::eprint_now;
@@ -16,7 +18,7 @@ const HOUR_MS: i64 = 3_600_000;
 /// Kafka's defaults, which are assumed for a topic whose configs cannot be read.
 const DEFAULT_RETENTION_MS: i64 = 7 * 24 * HOUR_MS;
 const DEFAULT_BATCH_BYTES_MAX: usize = 1_048_588;
-const BATCH_HEADER_BYTES: usize = 61;
+pub(super) const BATCH_HEADER_BYTES: usize = 61;
 /// The size limit is not looked up for a record of at most this size, because the client may lack that permission.
 const SMALL_RECORD_BYTES: usize = 1024;
 
@@ -25,22 +27,25 @@ pub(super) struct Targets {
     topics: BTreeMap<String, Topic>,
     /// A record from before this time is a copy that brings its own timestamp.
     started_at: TimestampMs,
+    clock: Clock,
 }
 
 #[derive(Default)]
 struct Topic {
     /// Empty if the configs cannot be read.
-    configs: BTreeMap<String, String>,
+    configs: Configs,
     partition_count: usize,
     /// Whether the topic was missing at the lookup.
     is_missing: bool,
+    /// Set if this command has created the topic.
+    created: Option<CreatedTopic>,
     /// The size of the copied records, by the partition that they name.
     copied_bytes: BTreeMap<Option<i32>, usize>,
 }
 
 impl Targets {
-    pub(super) fn new(started_at: TimestampMs) -> Self {
-        Self { topics: BTreeMap::new(), started_at }
+    pub(super) fn new(clock: Clock) -> Self {
+        Self { topics: BTreeMap::new(), started_at: clock.wall(), clock }
     }
 
     async fn topic(&mut self, admin: &mut Admin, name: &str) -> Result<&mut Topic, String> {
@@ -111,8 +116,10 @@ impl Targets {
 
         self.topics.remove(name);
         if create(admin, &new_topic).await? {
+            let topic = self.topic(admin, name).await?;
             // The client may lack the permission to read them back.
-            self.topic(admin, name).await?.configs.extend(new_topic.configs);
+            topic.configs.extend(new_topic.configs.clone());
+            topic.created = line.source.is_some().then(|| CreatedTopic::new(name, new_topic.configs));
             if expires {
                 eprint_now(format_args!(
                     "Created topic {name} with retention.ms=-1, because its records would expire at once."
@@ -120,6 +127,24 @@ impl Targets {
             }
         }
         Ok(())
+    }
+
+    /// If the topic was created like a source, lifts the limits that would reject this record of the source.
+    pub(super) async fn admit(&mut self, admin: &mut Admin, name: &str, line: &InputRecord) {
+        if let Some(Topic { created: Some(created), configs, .. }) = self.topics.get_mut(name)
+            && line.source.is_some()
+        {
+            created.admit(admin, configs, &line.record, self.clock.wall()).await;
+        }
+    }
+
+    /// Restores the limits that [`Targets::admit`] has lifted.
+    pub(super) async fn restore_limits(&self, admin: &mut Admin) -> Result<(), String> {
+        let mut errors = Vec::new();
+        for created in self.topics.values().filter_map(|topic| topic.created.as_ref()) {
+            errors.extend(created.restore(admin).await.err());
+        }
+        if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
     }
 
     /// Returns the partition of a record. Rejects a copy if later records of its key may go to another partition.
@@ -153,6 +178,7 @@ impl Targets {
     }
 
     /// Rejects a copied record if the topic's retention would at once delete it, or the records copied before it.
+    /// A topic that was created like a source loses that limit instead.
     pub(super) async fn check_retention(
         &mut self,
         admin: &mut Admin,
@@ -161,11 +187,18 @@ impl Targets {
     ) -> Result<(), String> {
         let Some(age_ms) = self.age_ms(&line.record) else { return Ok(()) };
         let topic = self.topic(admin, name).await?;
-        let Some((problem, config)) = topic.exceeded_limit(age_ms, line.partition, &line.record) else { return Ok(()) };
-        Err(format!(
-            "the retention of topic {name} would delete records at once, because {problem}; create or alter the topic \
-             with a higher {config}, or use --ignore-retention"
-        ))
+        while let Some((problem, config)) = topic.exceeded_limit(age_ms, line.partition, &line.record) {
+            if let Some(created) = &mut topic.created
+                && created.remove_limit(admin, &mut topic.configs, config).await
+            {
+                continue;
+            }
+            return Err(format!(
+                "the retention of topic {name} would delete records at once, because {problem}; create or alter the \
+                 topic with a higher {config}, or use --ignore-retention"
+            ));
+        }
+        Ok(())
     }
 }
 

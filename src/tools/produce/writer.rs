@@ -33,7 +33,7 @@ pub(super) struct Writer<'a> {
     pub(super) admin: &'a mut Admin,
     pub(super) producer: Producer,
     pub(super) encoder: Option<Encoder>,
-    pub(super) targets: Targets,
+    pub(super) targets: &'a mut Targets,
     pub(super) progress: &'a mut Progress,
 }
 
@@ -108,6 +108,7 @@ impl Writer<'_> {
         if plan.checks_retention {
             self.targets.check_retention(self.admin, topic, line).await?;
         }
+        self.targets.admit(self.admin, topic, line).await;
         Ok(())
     }
 

@@ -71,6 +71,64 @@ fn new_target_takes_no_defaults_from_its_broker() {
     assert!(described.contains("cleanup.policy=delete") && described.contains("retention.ms=604800000"), "{described}");
 }
 
+/// A line from a source with one partition and these configs.
+fn line_from(configs: &str, fields: &str) -> String {
+    format!("{{{fields},\"offset\":0,\"partition_count\":1,\"topic_configs\":{{{configs}}}}}\n")
+}
+
+/// The configs that are set on a topic.
+fn own_configs(broker: &Broker, topic: &str) -> String {
+    let described = broker.call(&format!("streamkeeper topics describe {topic}"));
+    let (_, rest) = described.split_once("Configs:").expect(&described);
+    rest.lines().next().unwrap_or_default().trim().to_owned()
+}
+
+#[test]
+fn new_target_takes_records_from_before_a_limit_and_ends_with_the_limit() {
+    let broker = start();
+    broker.call("streamkeeper configs set --broker-defaults log.message.timestamp.before.max.ms=3600000");
+    let configs = r#""cleanup.policy":"compact","max.message.bytes":"2000""#;
+    let ordinary = line_from(configs, r#""key":"a","value":1"#);
+    assert_eq!(copy(&broker, "ordinary", &ordinary), printed(""));
+
+    let large = format!(r#""key":"b","value":"{}""#, "x".repeat(5000));
+    for (topic, fields, lifted) in [
+        ("keyless", r#""value":1"#, "cleanup.policy=delete"),
+        ("large", &large, "max.message.bytes="),
+        ("past", r#""key":"b","value":1,"timestamp":1600000000000"#, "message.timestamp.before.max.ms="),
+        ("future", r#""key":"b","value":1,"timestamp":99000000000000"#, "message.timestamp.after.max.ms="),
+    ] {
+        let input = format!("{ordinary}{}", line_from(configs, fields)).repeat(2);
+        let (exit_code, printed) = copy(&broker, topic, &input);
+        assert!(exit_code == 0 && printed.lines().count() == 1 && printed.contains(lifted), "{printed}");
+        assert_eq!(lines(&broker, topic).lines().count(), 4, "{topic}");
+        assert_eq!(own_configs(&broker, topic), own_configs(&broker, "ordinary"));
+
+        // An existing topic keeps its limits.
+        assert_eq!(copy(&broker, topic, &input).0, 1, "{topic}");
+    }
+
+    let input = line_from(configs, r#""value":1"#) + "not JSON\n";
+    assert_eq!(copy(&broker, "failed", &input).0, 1);
+    assert_eq!(lines(&broker, "failed").lines().count(), 1);
+    assert_eq!(own_configs(&broker, "failed"), own_configs(&broker, "ordinary"));
+}
+
+#[test]
+fn new_target_keeps_later_records_that_exceed_the_retention_of_the_source() {
+    let broker = start();
+    let configs = r#""cleanup.policy":"compact,delete","retention.bytes":"10""#;
+    let old = r#""key":"b","value":"more than ten bytes","timestamp":1600000000000"#;
+    let input = [r#""value":1"#, old].map(|fields| line_from(configs, fields)).concat();
+    let (exit_code, printed) = copy(&broker, "new", &input);
+    assert!(exit_code == 0 && printed.contains("because its records would expire at once"), "{printed}");
+    assert_eq!(lines(&broker, "new").lines().count(), 2);
+    let configs = own_configs(&broker, "new");
+    for config in ["cleanup.policy=compact,delete", "retention.bytes=-1", "retention.ms=-1"] {
+        assert!(configs.contains(config), "{configs}");
+    }
+}
+
 #[test]
 fn key_stays_in_one_partition() {
     let broker = start();
