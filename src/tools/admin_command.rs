@@ -2,6 +2,7 @@
 
 use super::ToolError;
 use super::command::Session;
+use super::common_options::BOOTSTRAP_SERVER;
 use super::options::Options;
 use super::output::Format;
 use super::rules::reject_if;
@@ -10,7 +11,7 @@ use super::table::{Table, Width};
 
 /// Rejects a call of a Kafka tool without an address, with that tool's message.
 pub(super) fn require_address(options: &Options, text: &str) -> Result<(), ToolError> {
-    if options.style == Style::Native || options.has("bootstrap-server") {
+    if options.style == Style::Native || options.has(BOOTSTRAP_SERVER) {
         return Ok(());
     }
     let client = options.client()?;

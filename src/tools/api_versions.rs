@@ -2,27 +2,25 @@
 //! a broker is reachable.
 
 use std::collections::BTreeMap;
-use std::process::ExitCode;
 
 use serde_json::{Value, json};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_protocol::ApiKey;
 
 use super::ToolError;
-use super::command::{Invocation, Runner, Session, no_positional};
-use super::output::Output;
+use super::command::{Session, to_stderr};
+use super::common_options::CONNECTION;
+use super::spec::{CommandSpec, script};
 
 /// The APIs that Kafka's tool knows and the API table lacks. Each has only version 0.
 const TELEMETRY_APIS: [(i16, &str); 2] = [(71, "GetTelemetrySubscriptions"), (72, "PushTelemetry")];
 
-/// Runs the tool.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = Runner::new(invocation, "kafka-broker-api-versions", no_positional);
-    runner.run(|options, output| {
-        let report = |output: &mut Output, message: String| output.stderr_error("", message);
-        runner.with_admin((), options, output, &report, async |session| show(session).await)
-    })
-}
+pub(super) const KAFKA: CommandSpec = CommandSpec {
+    about: "Show the API versions that each broker supports.",
+    sections: &[CONNECTION],
+    examples: &[("Check that a broker is reachable", "")],
+    ..script("kafka-broker-api-versions", |invocation| invocation.with_admin((), &to_stderr(""), show))
+};
 
 /// Prints the API versions of every broker.
 pub(super) async fn show(session: &mut Session<()>) -> Result<(), ToolError> {

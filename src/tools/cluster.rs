@@ -1,32 +1,33 @@
 //! `kafka-cluster`: the read-only actions, which health checks call. Kafka's counterpart is `ClusterTool`.
 
-use std::process::ExitCode;
-
-use super::command::{Invocation, Runner, Session};
+use super::command::{Invocation, Session, to_stderr};
+use super::common_options::{ADDRESS, BOOTSTRAP_CONTROLLER, HELP, TIMEOUT};
 use super::options::Options;
 use super::output::Output;
-use super::spec::{Arity, CommandSpec, OptionSpec, Section};
-use super::specs::COMMAND_CONFIG;
+use super::spec::{CommandSpec, options, script};
+use super::style::Style;
 use super::{ToolError, api_versions};
 
-pub(super) const SPEC: CommandSpec = CommandSpec {
-    command: "kafka-cluster",
+pub(super) const KAFKA: CommandSpec = CommandSpec {
     about: "Print the cluster ID (cluster-id), the brokers (list-endpoints) or their API versions (api-versions).",
-    sections: &[&Section {
-        title: "Options",
-        options: &[&[
-            OptionSpec::value("bootstrap-server", "host:port", "Comma-separated list of brokers to connect to."),
-            COMMAND_CONFIG,
-            OptionSpec::new("timeout", Arity::Millis, "Timeout, including retries (default: 30000)."),
-            OptionSpec::flag("include-fenced-brokers", "With list-endpoints, also list fenced brokers."),
-            OptionSpec::flag("help", "Print help."),
-            OptionSpec::unsupported("bootstrap-controller", "controllers are not supported; use --bootstrap-server"),
-        ]],
-    }],
-    rules: &[],
-    shares_code_with: &[],
+    sections: &[("Options", &[ADDRESS, OPTIONS])],
     examples: &[("Print the cluster ID", "cluster-id"), ("Check that every broker responds", "api-versions")],
+    parser: Some(parse),
+    read_operands: |_| Ok(()),
+    ..script("kafka-cluster", run)
 };
+
+options! {
+    OPTIONS {
+        /// Timeout, including retries (default: 30000).
+        TIMEOUT: Millis;
+        /// With list-endpoints, also list fenced brokers.
+        INCLUDE_FENCED_BROKERS = "include-fenced-brokers": Flag;
+        /// Print help.
+        HELP: Flag;
+        BOOTSTRAP_CONTROLLER: Unsupported("controllers are not supported; use --bootstrap-server");
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
@@ -35,25 +36,23 @@ enum Action {
     ApiVersions,
 }
 
-/// Runs the tool.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let mut arguments: Vec<String> = invocation.arguments.iter().map(String::as_str).map(long_form).collect();
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let action = check_action(&invocation.options)?;
+    invocation.with_admin((), &to_stderr(""), async |session| match action {
+        Action::ClusterId => print_id(session).await,
+        Action::ListEndpoints => print_endpoints(session).await,
+        Action::ApiVersions => api_versions::show(session).await,
+    })
+}
+
+fn parse(arguments: &[String]) -> Result<Options, ToolError> {
+    let mut arguments: Vec<String> = arguments.iter().map(String::as_str).map(long_form).collect();
     // These actions of Kafka's tool are not supported. Drop their options, so that the error is about the action and
     // not about an unknown option.
     if let Some("unregister" | "unregister-controller") = arguments.first().map(String::as_str) {
         arguments.truncate(1);
     }
-
-    let runner = Runner::new(Invocation { arguments: &arguments, ..invocation }, SPEC.command, |_| Ok(()));
-    runner.run(|options, output| {
-        let action = check_action(&options)?;
-        let report = |output: &mut Output, message: String| output.stderr_error("", message);
-        runner.with_admin((), options, output, &report, async |session| match action {
-            Action::ClusterId => print_id(session).await,
-            Action::ListEndpoints => print_endpoints(session).await,
-            Action::ApiVersions => api_versions::show(session).await,
-        })
-    })
+    KAFKA.parse(Style::Kafka, &arguments)
 }
 
 /// Expands the short options of Kafka's tool and its older name for `--command-config`.
@@ -80,7 +79,7 @@ fn check_action(options: &Options) -> Result<Action, ToolError> {
             return Err(ToolError::Usage(text.to_owned()));
         }
     };
-    if options.has("include-fenced-brokers") && action != Action::ListEndpoints {
+    if options.has(INCLUDE_FENCED_BROKERS) && action != Action::ListEndpoints {
         return Err(ToolError::Usage("--include-fenced-brokers applies only to list-endpoints.".to_owned()));
     }
     Ok(action)
@@ -97,7 +96,7 @@ async fn print_endpoints(session: &mut Session<()>) -> Result<(), ToolError> {
     /// The width of the rack column if no broker has a rack.
     const RACK_WIDTH: usize = 10;
 
-    let mut brokers = session.admin.describe_brokers(session.options.has("include-fenced-brokers")).await?;
+    let mut brokers = session.admin.describe_brokers(session.options.has(INCLUDE_FENCED_BROKERS)).await?;
     brokers.sort_by_key(|broker| broker.broker_id);
     let host_width = brokers.iter().map(|broker| broker.host.len()).max().unwrap_or_default();
     let racks = brokers.iter().filter_map(|broker| broker.rack.as_deref());

@@ -8,11 +8,13 @@ use streamkeeper_client::admin::Admin;
 use tokio::runtime::{Builder, Runtime};
 
 use super::client_properties::ClientKind;
+use super::common_options::{HELP, JSON, OUTPUT, VERSION};
+use super::group_options::{EXPORT, EXPORT_OFFSETS};
 use super::options::Options;
 use super::output::{Format, Output};
-use super::spec::CommandSpec;
+use super::spec::{CommandSpec, OptionSpec};
 use super::style::Style;
-use super::{GroupTool, ToolError, connection, native_tools, operands, rules};
+use super::{GroupTool, ToolError, connection, operands, rules};
 
 /// The Kafka release that these tools are compatible with.
 const KAFKA_VERSION: &str = "4.4.0";
@@ -27,128 +29,94 @@ pub(super) struct Session<T = GroupTool> {
 }
 
 /// A call of a tool, as its handler receives it.
-#[derive(Clone, Copy)]
 pub(super) struct Invocation<'a> {
-    pub(super) style: Style,
-    pub(super) spec: &'static CommandSpec,
     /// The arguments after the tool's name.
     pub(super) arguments: &'a [String],
+    pub(super) options: Options,
+    pub(super) output: Output,
+    client_id: &'static str,
 }
-
-/// A function that interprets the positional arguments.
-pub(super) type Positional = fn(&mut Options) -> Result<(), ToolError>;
-
-/// The body of a command. It is boxed so that the steps around it are compiled only once.
-type Execute<'a> = Box<dyn FnOnce(Options, Output) -> Result<Output, ToolError> + 'a>;
 
 /// Prints the message of a failed command. Each of Kafka's tools has its own prefix and stream for it.
 type Report<'a> = &'a dyn Fn(&mut Output, String);
 
-/// Runs a command: parses its arguments, connects to the cluster and prints its output.
-#[derive(Clone, Copy)]
-pub(super) struct Runner<'a> {
-    invocation: Invocation<'a>,
-    /// The default `client.id`.
-    client_id: &'static str,
-    positional: Positional,
+/// Reports a failure on stderr.
+pub(super) fn to_stderr(prefix: &'static str) -> impl Fn(&mut Output, String) {
+    move |output, message| output.stderr_error(prefix, message)
 }
 
-/// Rejects all positional arguments. If they were allowed, `--delete --group a b` would delete `a` and silently ignore
-/// `b`.
-pub(super) fn no_positional(options: &mut Options) -> Result<(), ToolError> {
-    match options.positional.first() {
-        Some(argument) => Err(ToolError::Usage(format!("Unexpected argument '{argument}'"))),
-        None => Ok(()),
-    }
-}
-
-/// Treats the positional arguments as values of `--topic`.
-pub(super) fn positional_topics(options: &mut Options) -> Result<(), ToolError> {
-    operands::check_topics(options, false)?;
-    let topics = std::mem::take(&mut options.positional);
-    if !topics.is_empty() {
-        options.add("topic", topics);
-    }
-    Ok(())
-}
-
-/// Treats one positional argument as the value of the option `name`.
-pub(super) fn single_positional(options: &mut Options, name: &'static str) -> Result<(), ToolError> {
-    if !options.positional.is_empty() && !options.has(name) {
-        let value = options.positional.remove(0);
-        options.add(name, [value]);
-    }
-    no_positional(options)
-}
-
-impl<'a> Runner<'a> {
-    pub(super) fn new(invocation: Invocation<'a>, client_id: &'static str, positional: Positional) -> Self {
-        Self { invocation, client_id, positional }
-    }
-
-    /// Parses the options, checks the spec's rules, calls `execute` and prints its output. `execute` returns an error
-    /// for invalid usage.
-    pub(super) fn run(self, execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>) -> ExitCode {
-        self.run_without_rules(Box::new(|options, output| {
-            rules::check(self.invocation.spec.rules, &options)?;
-            execute(options, output)
-        }))
-    }
-
-    /// Parses the options, calls `execute` and prints its output. `execute` must check the spec's rules itself.
-    pub(super) fn run_without_rules(self, execute: Execute<'_>) -> ExitCode {
-        let style = self.invocation.style;
-        match self.dispatch(execute) {
-            Ok(output) => output.finish(),
-            Err(error) => {
-                let mut output = Output::new(Format::Text, style);
-                match error {
-                    ToolError::Usage(message) => {
-                        output
-                            .stderr_error("", style.pick(message.clone(), with_dashes(self.invocation.spec, message)));
-                        output.warning("For more information, try '--help'.");
-                    }
-                    ToolError::Failed(failure) => output.stderr_error("Error: ", failure.text(style)),
-                }
-                output.finish()
+impl CommandSpec {
+    /// Parses the options, checks the rules, calls the handler and prints its output.
+    pub(super) fn run(&self, style: Style, arguments: &[String]) -> ExitCode {
+        let error = match self.dispatch(style, arguments) {
+            Ok(output) => return output.finish(),
+            Err(error) => error,
+        };
+        let mut output = Output::new(Format::Text, style);
+        match error {
+            ToolError::Usage(message) => {
+                output.stderr_error("", style.pick(message.clone(), self.with_dashes(message)));
+                output.warning("For more information, try '--help'.");
             }
+            ToolError::Failed(failure) => output.stderr_error("Error: ", failure.text(style)),
         }
+        output.finish()
     }
 
-    fn dispatch(self, execute: Execute<'_>) -> Result<Output, ToolError> {
-        let Invocation { style, spec, arguments } = self.invocation;
-        let mut options = spec.parse(style, arguments).map_err(|error| self.subcommand_error().unwrap_or(error))?;
+    fn dispatch(&self, style: Style, arguments: &[String]) -> Result<Output, ToolError> {
+        let parsed = self.parser.map_or_else(|| self.parse(style, arguments), |parse| parse(arguments));
+        let mut options = parsed.map_err(|error| self.subcommand_error(arguments).unwrap_or(error))?;
         let mut format = output_format(&options)?;
         // A command that has `--json` prints its records as they arrive, and not in one array.
-        if format == Format::Json && spec.options().any(|option| option.name == "json") {
-            options.add("json", []);
+        if format == Format::Json && self.has_option(JSON) {
+            options.add(JSON, []);
             format = Format::Text;
         }
         let mut output = Output::new(format, style);
-        if options.has("help") {
-            output.data(&spec.to_string());
+        if options.has(HELP) {
+            output.data(&self.to_string());
             return Ok(output);
         }
-        if options.has("version") {
+        if options.has(VERSION) {
             output.data(&format!("{KAFKA_VERSION} (streamkeeper {})\n", env!("CARGO_PKG_VERSION")));
             return Ok(output);
         }
         // The command's own error is more specific.
-        let checked = style.pick(Ok(()), operands::check(spec, &options));
-        (self.positional)(&mut options)?;
+        let checked = style.pick(Ok(()), operands::check(self, &options));
+        (self.read_operands)(&mut options)?;
         checked?;
-        execute(options, output)
+        rules::check(self.rules, &options)?;
+        let handler = self.handler.expect("the catalog selects only tools");
+        handler(Invocation { arguments, options, output, client_id: self.client_id })
     }
 
     /// Checks the words before an invalid option. If a subcommand is mistyped, its options are unknown too.
-    fn subcommand_error(self) -> Option<ToolError> {
-        let Invocation { style, spec, arguments } = self.invocation;
-        let name = spec.command.strip_prefix("streamkeeper ")?;
-        if native_tools(Some(name)).is_empty() {
+    fn subcommand_error(&self, arguments: &[String]) -> Option<ToolError> {
+        if !self.subcommands.iter().any(Self::is_tool) {
             return None;
         }
-        let mut options = (0..arguments.len()).rev().find_map(|end| spec.parse(style, arguments.get(..end)?).ok())?;
-        (self.positional)(&mut options).err()
+        let mut options =
+            (0..arguments.len()).rev().find_map(|end| self.parse(Style::Native, arguments.get(..end)?).ok())?;
+        (self.read_operands)(&mut options).err()
+    }
+
+    /// Writes the options in a usage error as users type them. Kafka's messages have `"[topic]"` for `--topic`.
+    fn with_dashes(&self, mut message: String) -> String {
+        for OptionSpec { name, .. } in self.options() {
+            for quote in ["\"", "'", ""] {
+                message = message.replace(&format!("{quote}[{name}]{quote}"), &format!("--{name}"));
+            }
+        }
+        message
+    }
+}
+
+impl Invocation<'_> {
+    /// Ends the command before it has connected. Passes a failure to `report`, and returns a usage error.
+    pub(super) fn fail(mut self, error: ToolError, report: Report<'_>) -> Result<Output, ToolError> {
+        let ToolError::Failed(failure) = error else { return Err(error) };
+        report(&mut self.output, failure.text(self.options.style));
+        Ok(self.output)
     }
 
     /// Connects to the cluster and calls `execute`. Passes any connection or execution failure to `report`.
@@ -158,33 +126,25 @@ impl<'a> Runner<'a> {
     pub(super) fn with_admin<T>(
         self,
         tool: T,
-        options: Options,
-        output: Output,
         report: Report<'_>,
         execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
     ) -> Result<Output, ToolError> {
-        self.with_client(ClientKind::Admin, tool, options, output, report, execute)
+        self.with_client(ClientKind::Admin, tool, report, execute)
     }
 
-    /// Like [`Runner::with_admin`], but connects with the properties of the given kind of client.
+    /// Like [`Invocation::with_admin`], but connects with the properties of the given kind of client.
     pub(super) fn with_client<T>(
         self,
         kind: ClientKind,
         tool: T,
-        options: Options,
-        mut output: Output,
         report: Report<'_>,
         execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
     ) -> Result<Output, ToolError> {
-        let (runtime, admin) = match self.connect(kind, &options) {
+        let (runtime, admin) = match connect(kind, self.client_id, &self.options) {
             Ok(connected) => connected,
-            Err(ToolError::Failed(failure)) => {
-                report(&mut output, failure.text(options.style));
-                return Ok(output);
-            }
-            Err(usage) => return Err(usage),
+            Err(error) => return self.fail(error, report),
         };
-        let mut session = Session { tool, options, admin, output, clock: Clock::system() };
+        let mut session = Session { tool, options: self.options, admin, output: self.output, clock: Clock::system() };
         // With boxed futures, all commands share one copy of `block_on`.
         let result = runtime.block_on(execute(&mut session).boxed_local());
         match result {
@@ -202,31 +162,21 @@ impl<'a> Runner<'a> {
         }
         Ok(session.output)
     }
-
-    fn connect(self, kind: ClientKind, options: &Options) -> Result<(Runtime, Admin), ToolError> {
-        let connecting = connection::prepare(kind, self.client_id, options)?;
-        let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| ToolError::failed(error.to_string()))?;
-        let admin = runtime.block_on(connecting)?;
-        Ok((runtime, admin))
-    }
 }
 
-/// Writes the options in a usage error as users type them. Kafka's messages have `"[topic]"` for `--topic`.
-fn with_dashes(spec: &CommandSpec, mut message: String) -> String {
-    for name in spec.known_names() {
-        for quote in ["\"", "'", ""] {
-            message = message.replace(&format!("{quote}[{name}]{quote}"), &format!("--{name}"));
-        }
-    }
-    message
+fn connect(kind: ClientKind, client_id: &str, options: &Options) -> Result<(Runtime, Admin), ToolError> {
+    let connecting = connection::prepare(kind, client_id, options)?;
+    let runtime = Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| ToolError::failed(error.to_string()))?;
+    let admin = runtime.block_on(connecting)?;
+    Ok((runtime, admin))
 }
 
 fn output_format(options: &Options) -> Result<Format, ToolError> {
-    if options.has("export") || options.has("export-offsets") {
+    if options.has(EXPORT) || options.has(EXPORT_OFFSETS) {
         return Ok(Format::Csv);
     }
-    match options.value("output") {
+    match options.value(OUTPUT) {
         None | Some("text") => Ok(Format::Text),
         Some("json") => Ok(Format::Json),
         Some(other) => Err(ToolError::Usage(format!("Invalid output format '{other}'. Valid formats are: text, json"))),

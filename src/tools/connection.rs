@@ -6,14 +6,17 @@ use streamkeeper_client::admin::{Admin, AdminError, AdminOptions, bootstrap_addr
 
 use super::ToolError;
 use super::client_properties::ClientKind;
+use super::common_options::{BOOTSTRAP_SERVER, TIMEOUT};
 use super::options::Options;
 use super::output;
+use super::produce::spec::{MAX_BLOCK_MS, REQUEST_TIMEOUT_MS, RETRY_BACKOFF_MS};
+use super::spec::Name;
 use super::style::Style;
 
 /// The default address for native commands, which is the broker's default listener. Kafka's tools have no default.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 /// Kafka's default for `--timeout`.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// `consume --timeout` also limits the wait for a record, so it can be shorter than a fetch or a commit.
 const CONSUMER_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 /// The port for an address that has none, as in kcat and rpk.
@@ -33,9 +36,8 @@ pub(super) fn prepare(
     let admin = AdminOptions {
         client_id: client.text("client.id").unwrap_or(client_id).to_owned(),
         timeout: timeout(kind, options)?,
-        request_timeout: millis(options, "request-timeout-ms", "request.timeout.ms")?
-            .unwrap_or(defaults.request_timeout),
-        retry_backoff: millis(options, "retry-backoff-ms", "retry.backoff.ms")?.unwrap_or(defaults.retry_backoff),
+        request_timeout: millis(options, REQUEST_TIMEOUT_MS, "request.timeout.ms")?.unwrap_or(defaults.request_timeout),
+        retry_backoff: millis(options, RETRY_BACKOFF_MS, "retry.backoff.ms")?.unwrap_or(defaults.retry_backoff),
         retry_backoff_max: client.millis("retry.backoff.max.ms")?.unwrap_or(defaults.retry_backoff_max),
         ..defaults
     };
@@ -59,7 +61,7 @@ pub(super) async fn connect(client_id: &str, options: &Options) -> Result<Admin,
 fn timeout(kind: ClientKind, options: &Options) -> Result<Duration, ToolError> {
     let is_producer = kind == ClientKind::Producer;
     // Kafka's console producer uses `--max-block-ms` for this. Its `--timeout` is the time to wait for a batch to fill.
-    let option = if is_producer && options.style == Style::Kafka { "max-block-ms" } else { "timeout" };
+    let option = if is_producer && options.style == Style::Kafka { MAX_BLOCK_MS } else { TIMEOUT };
     let mut timeout = millis(options, option, "default.api.timeout.ms")?;
     if is_producer && !options.has(option) {
         let client = options.client()?;
@@ -70,11 +72,11 @@ fn timeout(kind: ClientKind, options: &Options) -> Result<Duration, ToolError> {
     if kind == ClientKind::Consumer && options.has(option) {
         timeout = timeout.max(Some(CONSUMER_TIMEOUT_MIN));
     }
-    Ok(timeout.unwrap_or(TIMEOUT))
+    Ok(timeout.unwrap_or(DEFAULT_TIMEOUT))
 }
 
 /// Reads a duration from an option, or else from a client property.
-fn millis(options: &Options, option: &str, property: &str) -> Result<Option<Duration>, ToolError> {
+fn millis(options: &Options, option: Name, property: &str) -> Result<Option<Duration>, ToolError> {
     match options.number(option)? {
         Some(ms) => Ok(Some(Duration::from_millis(ms))),
         None => options.client()?.millis(property),
@@ -84,7 +86,7 @@ fn millis(options: &Options, option: &str, property: &str) -> Result<Option<Dura
 /// Returns the addresses from `--bootstrap-server`, falling back to `bootstrap.servers` and then to the default.
 fn addresses(options: &Options) -> Result<Vec<String>, ToolError> {
     let property = options.client()?.text("bootstrap.servers");
-    let list = match options.value("bootstrap-server").or(property) {
+    let list = match options.value(BOOTSTRAP_SERVER).or(property) {
         Some(list) => list,
         None if options.style == Style::Native => DEFAULT_BOOTSTRAP,
         None => return Err(ToolError::Usage("Missing required argument \"[bootstrap-server]\"".to_owned())),

@@ -8,6 +8,7 @@ use streamkeeper_client::admin::{AdminError, GroupDetails, GroupState, Subject};
 use super::command::Session;
 use super::error::Failure;
 use super::exceptions::{GROUP_ID_NOT_FOUND, GROUP_NOT_EMPTY, ILLEGAL_ARGUMENT};
+use super::group_options::DELETE_ALL_INTERNAL_TOPICS;
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
 
@@ -41,7 +42,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         }
     }
     report(session, &failed, &deleted);
-    if session.options.has("delete-all-internal-topics") {
+    if session.options.has(DELETE_ALL_INTERNAL_TOPICS) {
         delete_internal_topics(session, &deleted).await?;
     }
     Ok(())

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::process::ExitCode;
 
 use regex::Regex;
 use serde_json::json;
@@ -10,11 +9,15 @@ use streamkeeper_client::admin::{Isolation, OffsetSpec, TopicPartition};
 
 use super::ToolError;
 use super::advice::Missing;
-use super::command::{Invocation, Runner, Session, no_positional};
+use super::command::{Invocation, Session, to_stderr};
+use super::common_options::{CONNECTION, PARTITIONS, TOPIC};
 use super::error::Failure;
+use super::operands::no_operands;
 use super::options::Options;
-use super::output::{Format, Output};
+use super::output::Output;
+use super::rules::Rule::{Conflicts, Excludes};
 use super::scope::{reject_glob, whole_name_regex};
+use super::spec::{CommandSpec, options, script, tool};
 use super::style::Style;
 
 /// The values of `--time` other than timestamps. Each has a number and a name.
@@ -46,42 +49,76 @@ impl Filter {
     }
 }
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let Invocation { style, spec, arguments } = invocation;
+pub(super) const KAFKA: CommandSpec = CommandSpec {
+    about: "Print an offset of each partition as TOPIC:PARTITION:OFFSET.",
+    sections: &[("Options", &[OPTIONS]), CONNECTION],
+    rules: &[Excludes(
+        TOPIC_PARTITIONS,
+        &[TOPIC, PARTITIONS],
+        "Error occurred: --topic-partitions cannot be used with --topic or --partitions",
+    )],
+    examples: &[
+        ("Print the log end offsets of a topic", "--topic orders"),
+        ("Print the log start offsets of its first three partitions", "--topic-partitions orders:0-3 --time earliest"),
+    ],
     // Unlike Kafka's other tools, this one prefixes the errors of the option parser too.
-    if style == Style::Kafka
-        && let Err(error) = spec.parse(style, arguments)
-    {
-        let mut output = Output::new(Format::Text, style);
-        output.stderr_error("Error occurred: ", error);
-        return output.finish();
-    }
+    parser: Some(|arguments| KAFKA.parse(Style::Kafka, arguments).map_err(|error| error.in_context("Error occurred"))),
+    client_id: "GetOffsetShell",
+    ..script("kafka-get-offsets", run)
+};
 
-    let runner = match style {
-        Style::Kafka => Runner::new(invocation, "GetOffsetShell", no_positional),
-        Style::Native => Runner::new(invocation, "streamkeeper-topics", topic_list),
-    };
-    runner.run(|options, output| {
-        let usage = |message| ToolError::Usage(format!("{}{message}", style.pick("Error occurred: ", "")));
-        let filters = filters(&options).map_err(usage)?;
-        let time = parse_time(options.value("time").unwrap_or("latest")).map_err(usage)?;
-        let report = |output: &mut Output, message: String| output.stderr_error("Error occurred: ", message);
-        runner.with_admin((), options, output, &report, async |session| print(session, &filters, time).await)
-    })
+pub(super) const NATIVE: CommandSpec = CommandSpec {
+    about: KAFKA.about,
+    sections: KAFKA.sections,
+    rules: &[Conflicts(TOPIC_PARTITIONS, &[TOPIC, PARTITIONS])],
+    examples: &[
+        ("Print the log end offsets of a topic", "orders"),
+        ("Print the log start offsets of all topics", "--time earliest"),
+    ],
+    read_operands: topic_list,
+    client_id: "streamkeeper-topics",
+    operands: "[TOPIC|REGEX]...",
+    main_options: &[PARTITIONS, TIME],
+    ..tool("offsets", "Print the offsets of partitions", run)
+};
+
+options! {
+    OPTIONS {
+        /// Comma-separated list of topic names or regexes (default: all topics).
+        TOPIC: One("regex");
+        /// Comma-separated list of partitions (default: all partitions).
+        PARTITIONS: One("list");
+        /// Comma-separated list of TOPIC[:PARTITIONS], instead of --topic and --partitions. TOPIC is a regex, and may
+        /// be empty. PARTITIONS is a number or a range that excludes its end: 0-3, 5- or -3.
+        TOPIC_PARTITIONS = "topic-partitions": One("patterns");
+        /// Exclude Kafka's internal topics.
+        EXCLUDE_INTERNAL_TOPICS = "exclude-internal-topics": Flag;
+        /// The offset to print. One of latest (default), earliest, max-timestamp, earliest-local, latest-tiered and
+        /// earliest-pending-upload, or -1 to -6 in that order. A timestamp in milliseconds selects the first record at
+        /// or after that time. Partitions without such an offset are omitted.
+        TIME = "time": One("time");
+    }
+}
+
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let options = &invocation.options;
+    let usage = |message| ToolError::Usage(format!("{}{message}", options.style.pick("Error occurred: ", "")));
+    let filters = filters(options).map_err(usage)?;
+    let time = parse_time(options.value(TIME).unwrap_or("latest")).map_err(usage)?;
+    invocation.with_admin((), &to_stderr("Error occurred: "), async |session| print(session, &filters, time).await)
 }
 
 /// Treats the positional arguments as the list in `--topic`.
 fn topic_list(options: &mut Options) -> Result<(), ToolError> {
-    if !options.positional.is_empty() && !options.has("topic") {
+    if !options.positional.is_empty() && !options.has(TOPIC) {
         let list = std::mem::take(&mut options.positional).join(",");
-        options.add("topic", [list]);
+        options.add(TOPIC, [list]);
     }
-    no_positional(options)
+    no_operands(options)
 }
 
 async fn print(session: &mut Session<()>, filters: &[Filter], time: OffsetSpec) -> Result<(), ToolError> {
-    let excludes_internal = session.options.has("exclude-internal-topics");
+    let excludes_internal = session.options.has(EXCLUDE_INTERNAL_TOPICS);
     let mut specs = BTreeMap::new();
     let topics = session.admin.list_topics().await?;
     for (name, topic) in topics.iter().filter(|(_, topic)| !(topic.is_internal && excludes_internal)) {
@@ -145,11 +182,11 @@ fn parse_time(text: &str) -> Result<OffsetSpec, String> {
 }
 
 fn filters(options: &Options) -> Result<Vec<Filter>, String> {
-    if let Some(patterns) = options.value("topic-partitions") {
+    if let Some(patterns) = options.value(TOPIC_PARTITIONS) {
         reject_glob(options.style, patterns)?;
         return patterns.split_terminator(',').map(parse_pattern).collect();
     }
-    let list = options.value("partitions").unwrap_or_default();
+    let list = options.value(PARTITIONS).unwrap_or_default();
     let partitions = if list.is_empty() {
         Some(vec![ALL_PARTITIONS])
     } else {
@@ -158,7 +195,7 @@ fn filters(options: &Options) -> Result<Vec<Filter>, String> {
     let partitions = partitions.ok_or_else(|| {
         format!("--partitions expects a comma separated list of numeric partition ids, but received: {list}")
     })?;
-    let topics = options.value("topic").unwrap_or(".*");
+    let topics = options.value(TOPIC).unwrap_or(".*");
     reject_glob(options.style, topics)?;
     let mut filters = Vec::new();
     for name in options.style.pick(vec![topics], topics.split_terminator(',').collect()) {

@@ -6,8 +6,10 @@ use streamkeeper_client::admin::{
 
 use super::advice::{Missing, active_group};
 use super::command::Session;
+use super::common_options::GROUP;
 use super::error::Failure;
 use super::exceptions::GROUP_ID_NOT_FOUND;
+use super::group_options::{ALL_GROUPS, TOPOLOGY};
 use super::{GroupTool, ToolError};
 
 /// The description of a group, or `None` if it does not exist.
@@ -17,13 +19,13 @@ impl Session<GroupTool> {
     /// Returns the distinct IDs given with `--group`. With `--all-groups`, returns the IDs of all groups of this tool's
     /// type.
     pub(super) async fn group_ids(&mut self) -> Result<Vec<String>, ToolError> {
-        if self.options.has("all-groups") {
+        if self.options.has(ALL_GROUPS) {
             let groups = self.list_groups().await?;
             return Ok(groups.into_iter().map(|group| group.group_id).collect());
         }
 
         let mut group_ids: Vec<String> = Vec::new();
-        for group_id in self.options.values("group") {
+        for group_id in self.options.values(GROUP) {
             if !group_ids.contains(group_id) {
                 group_ids.push(group_id.clone());
             }
@@ -61,7 +63,7 @@ impl Session<GroupTool> {
     pub(super) async fn describe_each(&mut self, group_ids: &[String]) -> Result<Vec<(String, Described)>, ToolError> {
         let ids: Vec<&str> = group_ids.iter().map(String::as_str).collect();
         let options =
-            DescribeGroupsOptions { include_topology_description: self.options.has("topology"), ..Default::default() };
+            DescribeGroupsOptions { include_topology_description: self.options.has(TOPOLOGY), ..Default::default() };
         let mut responses = self.admin.describe_existing_groups(&ids, &options).await?;
 
         let mut groups = Vec::new();

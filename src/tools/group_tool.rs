@@ -2,6 +2,10 @@
 
 use streamkeeper_client::admin::{GroupDetails, GroupType};
 
+use super::common_options::TOPIC;
+use super::group_options::{ALL_INPUT_TOPICS, ALL_TOPICS, INPUT_TOPIC};
+use super::spec::Name;
+
 /// One of Kafka's group tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GroupTool {
@@ -25,15 +29,6 @@ impl GroupTool {
         }
     }
 
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Consumer => "kafka-consumer-groups",
-            Self::Share => "kafka-share-groups",
-            Self::Streams => "kafka-streams-groups",
-            Self::Groups => "kafka-groups",
-        }
-    }
-
     /// The group type, as this tool's messages spell it.
     pub(super) const fn kind(self) -> &'static str {
         match self {
@@ -44,19 +39,19 @@ impl GroupTool {
         }
     }
 
-    /// The name of the option that selects specific topics.
-    pub(super) const fn topic_option(self) -> &'static str {
+    /// The option that selects specific topics.
+    pub(super) const fn topic_option(self) -> Name {
         match self {
-            Self::Streams => "input-topic",
-            _ => "topic",
+            Self::Streams => INPUT_TOPIC,
+            _ => TOPIC,
         }
     }
 
-    /// The name of the option that selects all topics.
-    pub(super) const fn all_topics_option(self) -> &'static str {
+    /// The option that selects all topics.
+    pub(super) const fn all_topics_option(self) -> Name {
         match self {
-            Self::Streams => "all-input-topics",
-            _ => "all-topics",
+            Self::Streams => ALL_INPUT_TOPICS,
+            _ => ALL_TOPICS,
         }
     }
 

@@ -13,6 +13,7 @@ use streamkeeper_client::admin::{
 use super::ToolError;
 use super::command::Session;
 use super::exceptions::message;
+use super::group_options::{DELETE_ALL_INTERNAL_TOPICS, DELETE_INTERNAL_TOPIC};
 use super::reset_scope::input_topics;
 
 /// The endings of the names of changelog, repartition and foreign-key join topics.
@@ -145,7 +146,7 @@ pub(super) fn of(details: Option<&GroupDetails>) -> Vec<String> {
 
 /// Checks that each `--delete-internal-topic` is an internal topic of one of the groups.
 pub(super) fn check(session: &Session, groups: &[(String, Option<GroupDetails>)]) -> Result<(), ToolError> {
-    for topic in session.options.values("delete-internal-topic") {
+    for topic in session.options.values(DELETE_INTERNAL_TOPIC) {
         if !groups.iter().any(|(_, details)| of(details.as_ref()).contains(topic)) {
             let group_ids: Vec<&str> = groups.iter().map(|(group_id, _)| group_id.as_str()).collect();
             let reason = format!("'{topic}' is not an internal topic of the group '{}'", group_ids.join("', '"));
@@ -175,10 +176,10 @@ pub(super) fn select_all(session: &mut Session, details: &GroupDetails) -> Vec<S
 /// Deletes the group's internal topics that are selected by `--delete-internal-topic` or
 /// `--delete-all-internal-topics`.
 pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDetails) -> Result<(), ToolError> {
-    let topics = if session.options.has("delete-all-internal-topics") {
+    let topics = if session.options.has(DELETE_ALL_INTERNAL_TOPICS) {
         select_all(session, details)
     } else {
-        let named = session.options.values("delete-internal-topic");
+        let named = session.options.values(DELETE_INTERNAL_TOPIC);
         of(Some(details)).into_iter().filter(|topic| named.contains(topic)).collect()
     };
     if topics.is_empty() {

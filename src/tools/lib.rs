@@ -6,7 +6,7 @@
 //!
 //! Options, columns and messages match Kafka 4.4.0. `docs/tools.md` lists the main differences. A command
 //! parses and validates its options, sends requests through [`streamkeeper_client::admin`], and prints its
-//! buffered output on exit. `catalog` has the table of all tools.
+//! buffered output on exit. `catalog` lists all tools, and `spec` explains their declarations.
 //!
 //! # Invariants
 //!
@@ -24,6 +24,7 @@ mod catalog;
 mod client_properties;
 mod cluster;
 mod command;
+mod common_options;
 mod config_names;
 mod configs;
 mod connection;
@@ -38,9 +39,13 @@ mod exceptions;
 mod get_offsets;
 mod group_command;
 mod group_lookup;
+mod group_options;
+mod group_rules;
+mod group_spec;
 mod group_tool;
 pub mod internal_topics;
 mod json_record;
+mod kafka_help;
 mod list;
 mod mirror;
 pub mod operands;
@@ -56,7 +61,6 @@ mod rules;
 pub mod schema_registry;
 mod scope;
 mod spec;
-mod specs;
 mod style;
 mod suggestions;
 mod table;
@@ -65,17 +69,17 @@ mod topics;
 mod topology;
 mod transactions;
 mod transfer;
-mod usage;
 mod users;
 
-pub use catalog::{NativeCall, native_tools, run_as};
-pub use spec::{Arity, CommandSpec, OptionSpec};
+pub use catalog::{NATIVE_TOOLS, NativeCall, run_as};
+pub use spec::{Arity, CommandSpec, Examples, OptionSpec, page, visible_options};
 pub use style::Style;
 
 use std::time::Duration;
 
 use streamkeeper_client::admin::Admin;
 
+use self::common_options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, TIMEOUT};
 use self::error::ToolError;
 use self::group_tool::GroupTool;
 use self::options::Options;
@@ -86,10 +90,10 @@ pub async fn connect(
     command_config: Option<&str>,
     timeout: Option<Duration>,
 ) -> Result<Admin, String> {
-    let mut options = Options::for_connection();
+    let mut options = Options::new(Style::Native);
     let timeout = timeout.map(|timeout| timeout.as_millis().to_string());
     for (name, value) in
-        [("timeout", timeout.as_deref()), ("bootstrap-server", bootstrap), ("command-config", command_config)]
+        [(TIMEOUT, timeout.as_deref()), (BOOTSTRAP_SERVER, bootstrap), (COMMAND_CONFIG, command_config)]
     {
         if let Some(value) = value {
             options.add(name, [value.to_owned()]);

@@ -6,6 +6,7 @@ use streamkeeper_client::admin::{GroupState, GroupType, ListGroupsOptions};
 
 use super::command::Session;
 use super::group_lookup::type_of;
+use super::group_options::{CONSUMER, GROUP_TYPE, PROTOCOL, SHARE, STATE, STREAMS, TYPE};
 use super::options::Options;
 use super::table::{Cell, Table, Width};
 use super::{GroupTool, ToolError};
@@ -25,8 +26,8 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         groups.retain(|group| types.contains(&type_of(group)));
     }
 
-    let with_state = session.options.has("state");
-    let with_type = session.options.has("type");
+    let with_state = session.options.has(STATE);
+    let with_type = session.options.has(TYPE);
     let longest = groups.iter().map(|group| group.group_id.chars().count()).max().unwrap_or(0).max(15);
     let mut table = match session.tool {
         GroupTool::Consumer if with_state || with_type => {
@@ -75,7 +76,7 @@ fn states(tool: GroupTool, options: &Options) -> Result<BTreeSet<GroupState>, To
         GroupTool::Streams => &[Empty, Reconciling, Dead, Assigning, NotReady, Stable],
         _ => &[PreparingRebalance, Empty, Assigning, Stable, CompletingRebalance, Dead, Reconciling],
     };
-    let Some(list) = options.value("state") else { return Ok(BTreeSet::new()) };
+    let Some(list) = options.value(STATE) else { return Ok(BTreeSet::new()) };
     let parse = |name: &str| GroupState::parse(name).filter(|state| valid.contains(state));
     list.split(',').map(parse).collect::<Option<_>>().ok_or_else(|| {
         let valid: Vec<&str> = valid.iter().map(|state| state.name()).collect();
@@ -84,7 +85,7 @@ fn states(tool: GroupTool, options: &Options) -> Result<BTreeSet<GroupState>, To
 }
 
 fn types(options: &Options) -> Result<BTreeSet<GroupType>, ToolError> {
-    let Some(list) = options.value("type") else { return Ok(BTreeSet::new()) };
+    let Some(list) = options.value(TYPE) else { return Ok(BTreeSet::new()) };
     let parse = |name: &str| {
         GroupType::parse(name).filter(|group_type| [GroupType::Consumer, GroupType::Classic].contains(group_type))
     };
@@ -95,7 +96,7 @@ fn types(options: &Options) -> Result<BTreeSet<GroupType>, ToolError> {
 }
 
 fn group_type(options: &Options) -> Result<Option<GroupType>, ToolError> {
-    let Some(name) = options.value("group-type") else { return Ok(None) };
+    let Some(name) = options.value(GROUP_TYPE) else { return Ok(None) };
     match GroupType::parse(name) {
         None | Some(GroupType::Unknown) => Err(ToolError::Usage("--group-type must be a valid group type.".to_owned())),
         Some(group_type) => Ok(Some(group_type)),
@@ -110,11 +111,11 @@ async fn list_all(session: &mut Session) -> Result<(), ToolError> {
     if let Some(group_type) = group_type {
         groups.retain(|group| type_of(group) == group_type);
     }
-    if let Some(protocol) = options.value("protocol") {
+    if let Some(protocol) = options.value(PROTOCOL) {
         groups.retain(|group| group.protocol == protocol);
     }
-    for tool in [GroupTool::Consumer, GroupTool::Share, GroupTool::Streams] {
-        if options.has(tool.kind()) {
+    for (option, tool) in [(CONSUMER, GroupTool::Consumer), (SHARE, GroupTool::Share), (STREAMS, GroupTool::Streams)] {
+        if options.has(option) {
             groups.retain(|group| tool.manages(type_of(group), &group.protocol));
         }
     }

@@ -1,9 +1,12 @@
-//! Recognizes positional arguments that were meant as an action or a count, as in `backup list` and
-//! `topics create orders 3`.
+//! Interprets positional arguments, and recognizes those that were meant as an action or a count, as in `backup list`
+//! and `topics create orders 3`.
+
+use streamkeeper_base::config::did_you_mean;
 
 use super::ToolError;
+use super::common_options::{LIST, TOPIC};
 use super::options::Options;
-use super::spec::CommandSpec;
+use super::spec::{CommandSpec, Name};
 
 /// The words that are not taken for a name or a path.
 const ACTIONS: [&str; 10] = ["alter", "create", "delete", "describe", "help", "list", "ls", "remove", "rm", "show"];
@@ -16,6 +19,62 @@ const PATH_ACTIONS: [&str; 16] = [
 const NOUNS: [&str; 4] = ["group", "groups", "topic", "topics"];
 /// A longer number in a path is probably a date.
 const COUNT_DIGITS_MAX: usize = 3;
+
+/// Rejects all positional arguments. If they were allowed, `--delete --group a b` would delete `a` and silently ignore
+/// `b`.
+pub(super) fn no_operands(options: &mut Options) -> Result<(), ToolError> {
+    match options.positional.first() {
+        Some(argument) => Err(ToolError::Usage(format!("Unexpected argument '{argument}'"))),
+        None => Ok(()),
+    }
+}
+
+/// Treats the positional arguments as values of `--topic`.
+pub(super) fn topic_operands(options: &mut Options) -> Result<(), ToolError> {
+    check_topics(options, false)?;
+    let topics = std::mem::take(&mut options.positional);
+    if !topics.is_empty() {
+        options.add(TOPIC, topics);
+    }
+    Ok(())
+}
+
+/// Treats one positional argument as the value of the option `name`.
+pub(super) fn single_operand(options: &mut Options, name: Name) -> Result<(), ToolError> {
+    if !options.positional.is_empty() && !options.has(name) {
+        let value = options.positional.remove(0);
+        options.add(name, [value]);
+    }
+    no_operands(options)
+}
+
+/// Removes the word that selects an action. The default is `list`.
+pub(super) fn take_action_word(options: &mut Options) -> String {
+    if options.positional.is_empty() { LIST.to_string() } else { options.positional.remove(0) }
+}
+
+/// Treats the first positional argument as the flag with that name. An error lists `subcommands`, or else `actions`.
+pub(super) fn take_action(
+    options: &mut Options,
+    actions: &[Name],
+    subcommands: &[CommandSpec],
+) -> Result<Name, ToolError> {
+    let word = take_action_word(options);
+    let Some(&action) = actions.iter().find(|action| action.long == word) else {
+        return Err(unknown_action(&word, actions, subcommands));
+    };
+    options.add(action, []);
+    Ok(action)
+}
+
+pub(super) fn unknown_action(word: &str, actions: &[Name], subcommands: &[CommandSpec]) -> ToolError {
+    let names: Vec<&str> = match subcommands {
+        [] => actions.iter().map(|action| action.long).collect(),
+        _ => subcommands.iter().map(|subcommand| subcommand.name).collect(),
+    };
+    let suggestion = did_you_mean(word, names.iter().copied());
+    ToolError::Usage(format!("'{word}' is not a valid action{suggestion}; use one of {}", names.join(", ")))
+}
 
 fn is_among(word: &str, words: &[&str]) -> bool {
     words.iter().any(|other| other.eq_ignore_ascii_case(word))
@@ -49,8 +108,8 @@ pub fn check_name(word: &str) -> Result<(), String> {
 
 /// Checks the positional arguments of a native command that precede `--`.
 pub(super) fn check(spec: &CommandSpec, options: &Options) -> Result<(), ToolError> {
-    let has_actions = spec.entries().any(|option| ["list", "describe"].contains(&option.name));
-    let starts_with_action = has_actions && !options.order.iter().any(|name| ACTIONS.contains(name));
+    let has_actions = !spec.subcommands.is_empty() || spec.has_option(LIST);
+    let starts_with_action = has_actions && !options.order.iter().any(|name| ACTIONS.contains(&name.long));
     let mut operands = options.unescaped().iter().skip(usize::from(starts_with_action));
     operands.try_for_each(|word| check_name(word)).map_err(ToolError::Usage)
 }

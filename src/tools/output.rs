@@ -19,6 +19,7 @@ use streamkeeper_base::stdout;
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_json, printable_lines};
 
 use super::error::{Failure, ToolError};
+use super::spec::Name;
 use super::style::Style;
 use super::table::Table;
 
@@ -185,7 +186,7 @@ impl Output {
     }
 
     /// Reports an option that the command would ignore.
-    pub(super) fn unused_option(&mut self, name: &str, condition: &str) -> Result<(), ToolError> {
+    pub(super) fn unused_option(&mut self, name: Name, condition: &str) -> Result<(), ToolError> {
         let text = format!("--{name} has no effect {condition}");
         self.deviate(Some(&format!("WARN {text}.")), text)
     }

@@ -5,7 +5,7 @@ use streamkeeper_base::types::{duration, units};
 
 use super::ToolError;
 use super::options::Options;
-use super::spec::{Arity, CommandSpec, OptionSpec};
+use super::spec::{ALIASES, Arity, CommandSpec, Name, OptionSpec, visible_options};
 use super::style::Style;
 use super::time::parse_datetime;
 
@@ -13,7 +13,7 @@ impl CommandSpec {
     /// Parses a command line. As in Kafka, an option may have one or two dashes, and its value may follow an `=`.
     /// Most Kafka tools also accept unambiguous abbreviations, but native commands do not. `--` ends the options.
     pub(super) fn parse(&self, style: Style, arguments: &[String]) -> Result<Options, ToolError> {
-        let mut options = Options::new(style, self.known_names());
+        let mut options = Options::new(style);
         let dashes = style.pick("", "--");
         let mut rest = arguments.iter().peekable();
         while let Some(argument) = rest.next() {
@@ -29,10 +29,10 @@ impl CommandSpec {
 
             let has_one_dash = !argument.starts_with("--");
             let (name, inline) = split(option, has_one_dash);
-            let OptionSpec { name, arity, help, .. } = *find(self, style, name)?;
+            let OptionSpec { name, arity, .. } = *find(self, style, name)?;
             let value = match (arity, inline) {
-                (Arity::Unsupported | Arity::Positional, _) => {
-                    return Err(ToolError::Usage(format!("Option {dashes}{name} is not supported: {help}")));
+                (Arity::Unsupported(reason), _) => {
+                    return Err(ToolError::Usage(format!("Option {dashes}{name} is not supported: {reason}")));
                 }
                 (Arity::Flag, None) => None,
                 (Arity::Flag, Some(_)) => {
@@ -66,7 +66,7 @@ impl CommandSpec {
     }
 
     fn is_long_option(&self, argument: &str) -> bool {
-        argument.strip_prefix("--").is_some_and(|name| self.options().any(|option| option.name == name))
+        argument.strip_prefix("--").is_some_and(|name| self.options().any(|option| option.name.long == name))
     }
 }
 
@@ -87,15 +87,13 @@ fn split(option: &str, has_one_dash: bool) -> (&str, Option<&str>) {
 }
 
 /// Converts a duration such as `30s`, or a date, to the syntax that Kafka's tools have for the option.
-fn in_kafka_syntax(name: &str, arity: Arity, text: String) -> Result<String, ToolError> {
+fn in_kafka_syntax(name: Name, arity: Arity, text: String) -> Result<String, ToolError> {
     let converted = match arity {
         Arity::Millis if text.parse::<i128>().is_err() => units::duration_ms(&text).map(|ms| ms.to_string()),
         Arity::IsoDuration if duration::parse_ms(&text).is_none() => {
             units::duration_ms(&text).map(|ms| format!("PT{}.{:03}S", ms / 1000, ms % 1000))
         }
-        _ if name == "to-datetime" && parse_datetime(&format!("{text}T00:00:00")).is_ok() => {
-            Some(format!("{text}T00:00:00"))
-        }
+        Arity::DateTime if parse_datetime(&format!("{text}T00:00:00")).is_ok() => Some(format!("{text}T00:00:00")),
         _ => return Ok(text),
     };
     let expected = "expected a duration such as 500ms, 30s or 2m";
@@ -103,16 +101,19 @@ fn in_kafka_syntax(name: &str, arity: Arity, text: String) -> Result<String, Too
 }
 
 fn find(spec: &CommandSpec, style: Style, name: &str) -> Result<&'static OptionSpec, ToolError> {
-    if let Some(option) = spec.options().find(|exact| exact.name == name).or_else(|| spec.alias(style, name)) {
+    let is_letter = |option: Name| option.letter(style).is_some_and(|letter| name.parse() == Ok(letter));
+    let is_named = |option: Name| option.long == name || is_letter(option) || ALIASES.contains(&(name, option));
+    if let Some(option) = spec.options().find(|option| is_named(option.name)) {
         return Ok(option);
     }
-    let mut candidates = spec.options().filter(|option| !name.is_empty() && option.name.starts_with(name));
+    let mut candidates = spec.options().filter(|option| !name.is_empty() && option.name.long.starts_with(name));
     match (candidates.next(), candidates.next()) {
-        (Some(option), None) if spec.accepts_abbreviations() => Ok(option),
+        (Some(option), None) if spec.accepts_abbreviations => Ok(option),
         (first, _) if style == Style::Native => {
-            let names = spec.sections.iter().flat_map(|section| section.visible_options()).map(|option| option.name);
+            let names =
+                spec.sections.iter().flat_map(|(_, lists)| visible_options(lists)).map(|option| option.name.long);
             let nearest = if name == "json" { Some("output json") } else { similar(name, names) };
-            let nearest = nearest.or(first.map(|option| option.name));
+            let nearest = nearest.or(first.map(|option| option.name.long));
             let suggestion = nearest.map(|name| format!(" (did you mean --{name}?)")).unwrap_or_default();
             let dashes = if name.len() > 1 { "--" } else { "-" };
             Err(ToolError::Usage(format!("unknown option {dashes}{name}{suggestion}")))
@@ -128,39 +129,36 @@ fn find(spec: &CommandSpec, style: Style, name: &str) -> Result<&'static OptionS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::specs;
+    use crate::common_options::{BOOTSTRAP_SERVER, GROUP, KEY_SEPARATOR, LIST, PARTITION, TOPIC};
+    use crate::group_options::{ALL_TOPICS, SHIFT_BY, STATE, TO_OFFSET, TYPE};
+    use crate::produce::spec::{HEADER, KEY, TOMBSTONE};
+    use crate::{group_spec, produce};
 
     fn read(line: &str) -> Result<Options, String> {
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        specs::groups::CONSUMER.parse(Style::Kafka, &arguments).map_err(|error| error.to_string())
+        group_spec::KAFKA_CONSUMER.parse(Style::Kafka, &arguments).map_err(|error| error.to_string())
     }
 
     #[test]
     fn kafka_option_syntax_is_accepted() {
         let options = read("-reset-offsets -group a --group=b --shift-by -2 --all-t --state --type classic").unwrap();
-        assert_eq!(options.values("group"), ["a", "b"]);
-        assert_eq!(options.number::<i64>("shift-by").unwrap(), Some(-2));
-        assert!(options.has("all-topics") && options.has("state") && !options.has("list"));
-        assert_eq!((options.value("state"), options.value("type")), (None, Some("classic")));
+        assert_eq!(options.values(GROUP), ["a", "b"]);
+        assert_eq!(options.number::<i64>(SHIFT_BY).unwrap(), Some(-2));
+        assert!(options.has(ALL_TOPICS) && options.has(STATE) && !options.has(LIST));
+        assert_eq!((options.value(STATE), options.value(TYPE)), (None, Some("classic")));
     }
 
     #[test]
     fn native_commands_have_short_options_and_no_abbreviations() {
         let read = |line: &str| {
             let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            specs::records::PRODUCE.parse(Style::Native, &arguments).map_err(|error| error.to_string())
+            produce::spec::NATIVE.parse(Style::Native, &arguments).map_err(|error| error.to_string())
         };
         let options = read("-b=host -t orders -p0 -K= -k 42 -H a=1 -Z").unwrap();
-        let values = ["bootstrap-server", "topic", "partition", "key-separator", "key", "header"];
+        let values = [BOOTSTRAP_SERVER, TOPIC, PARTITION, KEY_SEPARATOR, KEY, HEADER];
         assert_eq!(values.map(|name| options.value(name).unwrap()), ["host", "orders", "0", "=", "42", "a=1"]);
-        assert!(options.has("tombstone"));
+        assert!(options.has(TOMBSTONE));
         assert_eq!(read("--time 5").unwrap_err(), "unknown option --time (did you mean --timeout?)");
-    }
-
-    #[test]
-    #[should_panic(expected = "the command's spec has no option dry_run")]
-    fn misspelled_name_is_a_panic() {
-        read("--dry-run").unwrap().has("dry_run");
     }
 
     #[test]
@@ -176,7 +174,7 @@ mod tests {
         ] {
             assert_eq!(read(line).unwrap_err(), expected);
         }
-        let error = read("--to-offset x").unwrap().number::<i64>("to-offset").unwrap_err();
+        let error = read("--to-offset x").unwrap().number::<i64>(TO_OFFSET).unwrap_err();
         assert_eq!(error.to_string(), "Cannot parse argument 'x' of option to-offset");
     }
 }

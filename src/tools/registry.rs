@@ -8,6 +8,7 @@ use streamkeeper_base::types::CollectMap;
 use streamkeeper_protocol::schema::{SchemaType, wire};
 
 use super::ToolError;
+use super::common_options::SCHEMA_REGISTRY;
 use super::options::Options;
 use crate::schema_registry::RegistryConfig;
 
@@ -80,7 +81,7 @@ impl<T> Parts<T> {
 pub(super) fn native_config(options: &Options, needed_by: Option<&str>) -> Result<Option<RegistryConfig>, ToolError> {
     let client = options.client()?;
     let property = if needed_by.is_some() { client.text(RegistryConfig::URL) } else { None };
-    match (options.value("schema-registry").or(property), needed_by) {
+    match (options.value(SCHEMA_REGISTRY).or(property), needed_by) {
         (Some(urls), _) => config(options, urls, BTreeMap::new()).map(Some),
         (None, Some(option)) => Err(ToolError::Usage(format!("{option} requires --schema-registry"))),
         (None, None) => Ok(None),

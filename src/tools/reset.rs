@@ -12,23 +12,28 @@ use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, TopicPartition};
 
 use super::command::Session;
+use super::common_options::{GROUP, TOPIC};
 use super::csv::{GroupOffsets, Rows, formulas, read_offsets, write_offsets};
 use super::error::Failure;
+use super::group_command::Action;
 use super::group_lookup::{self, not_found};
+use super::group_options::{
+    ALL_GROUPS, ALL_INPUT_TOPICS, DELETE_ALL_INTERNAL_TOPICS, DELETE_INTERNAL_TOPIC, DRY_RUN, EXECUTE, EXPORT,
+    FROM_FILE, INPUT_TOPIC,
+};
 use super::output::Format;
 use super::reset_plan::{Notice, PartitionOffsets, ResetTarget, clamp_to_log, only_older_records, plan};
 use super::reset_scope::{CurrentOffsets, input_topics};
 use super::scope::{TopicArgument, parse_topics};
 use super::style::Style;
 use super::table::{Cell, Table, Width};
-use super::usage::Action;
 use super::{GroupTool, ToolError, advice, internal_topics};
 
 const NOT_EXECUTED: &str = "WARN: No offsets are changed without --execute. Pass --dry-run to preview a reset; Kafka 5.0 will require one \
  of the two.";
 pub(super) const NEEDS_DRY_RUN_OR_EXECUTE: &str =
     "Use either --dry-run to preview the new offsets, or --execute to apply them";
-const DRY_RUN: &str = "\nDry run: nothing was changed. To set these offsets, use --execute.";
+const DRY_RUN_NOTICE: &str = "\nDry run: nothing was changed. To set these offsets, use --execute.";
 const EXPORT_IS_DEPRECATED: &str =
     "WARN: --export is deprecated and will be removed in Kafka 5.0. Use --export-offsets instead.";
 
@@ -57,20 +62,20 @@ struct SelectedGroup<'a> {
 pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), ToolError> {
     let is_export = action == Action::ExportOffsets;
     let options = &session.options;
-    let is_execute = options.has("execute");
-    let topic_option = if options.has("topic") { "topic" } else { "input-topic" };
+    let is_execute = options.has(EXECUTE);
+    let topic_option = if options.has(TOPIC) { TOPIC } else { INPUT_TOPIC };
     let mut topics = parse_topics(options.values(topic_option))?;
     let target = ResetTarget::read(options, session.clock.wall())?;
-    if options.has("export") {
+    if options.has(EXPORT) {
         session.output.warning(EXPORT_IS_DEPRECATED);
     }
-    if !is_export && !is_execute && !options.has("dry-run") {
+    if !is_export && !is_execute && !options.has(DRY_RUN) {
         session.output.deviate(Some(NOT_EXECUTED), NEEDS_DRY_RUN_OR_EXECUTE)?;
     }
 
     let group_ids = session.group_ids().await?;
     let mut file = None;
-    if let Some(path) = session.options.value("from-file").map(str::to_owned) {
+    if let Some(path) = session.options.value(FROM_FILE).map(str::to_owned) {
         let rows = read_offsets(&path, &read_file(&path)?, &group_ids, session.options.style)?;
         // The file determines the partitions.
         check_rows(session, &path, &rows, &std::mem::take(&mut topics))?;
@@ -106,15 +111,15 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         }
     }
 
-    if is_export || session.options.has("export") {
-        let with_group = session.options.has("all-groups") || group_ids.len() > 1;
+    if is_export || session.options.has(EXPORT) {
+        let with_group = session.options.has(ALL_GROUPS) || group_ids.len() > 1;
         // KIP-1359 specifies the output of `--export-offsets`.
         let style = if is_export { Style::Kafka } else { session.options.style };
         export(session, &planned, with_group, style);
     } else {
         print(session, &planned);
         if planned.iter().any(|group| !group.offsets.is_empty()) {
-            session.output.note(if is_execute { "\nThese offsets were set." } else { DRY_RUN });
+            session.output.note(if is_execute { "\nThese offsets were set." } else { DRY_RUN_NOTICE });
         }
     }
     Ok(())
@@ -137,7 +142,7 @@ fn check_rows(session: &mut Session, path: &str, rows: &Rows, topics: &[TopicArg
     if rows.is_empty() {
         output.deviate(None, format_args!("{path} contains no offsets"))?;
     }
-    if let Some(group_id) = options.values("group").iter().find(|group_id| !rows.contains_key(*group_id)) {
+    if let Some(group_id) = options.values(GROUP).iter().find(|group_id| !rows.contains_key(*group_id)) {
         output.deviate(None, format_args!("{path} contains no offsets for group '{group_id}'"))?;
     }
     let is_named = |partition| topics.is_empty() || topics.iter().any(|topic| topic.selects(partition));
@@ -150,7 +155,7 @@ fn check_rows(session: &mut Session, path: &str, rows: &Rows, topics: &[TopicArg
 
 /// Whether the command only prints offsets as CSV.
 fn only_exports(session: &Session) -> bool {
-    session.output.format() == Format::Csv && !session.options.has("execute")
+    session.output.format() == Format::Csv && !session.options.has(EXECUTE)
 }
 
 /// Reads an offsets file as text, rejecting one that is too large to parse within the memory limit.
@@ -210,7 +215,7 @@ async fn plan_groups(
         let current = current.remove(*group_id).transpose()?.unwrap_or_default();
         let exists = details.is_some() || !current.is_empty();
         // With `--all-groups`, a missing group is not an error: it was deleted after it was listed.
-        if needs_group && !exists && !session.options.has("all-groups") {
+        if needs_group && !exists && !session.options.has(ALL_GROUPS) {
             return Err(not_found(group_id));
         }
         let partitions = match &spec.file {
@@ -222,10 +227,9 @@ async fn plan_groups(
             }
             None => named_partitions.clone(),
         };
-        let may_be_empty =
-            session.options.has_any(&["all-groups", "delete-all-internal-topics", "delete-internal-topic"]);
+        let may_be_empty = session.options.has_any(&[ALL_GROUPS, DELETE_ALL_INTERNAL_TOPICS, DELETE_INTERNAL_TOPIC]);
         if spec.selects_all_topics() && partitions.is_empty() && !may_be_empty {
-            let option = if session.options.has("all-input-topics") { "input-topic" } else { "topic" };
+            let option = if session.options.has(ALL_INPUT_TOPICS) { INPUT_TOPIC } else { TOPIC };
             deviate(session, None, &format!("group '{group_id}' has no offsets; name a topic with --{option}"))?;
         }
         selected.push(SelectedGroup { group_id, partitions, current });

@@ -4,6 +4,7 @@ use streamkeeper_base::types::TimestampMs;
 use streamkeeper_client::admin::TopicPartition;
 
 use super::ToolError;
+use super::group_options::{BY_DURATION, SHIFT_BY, TO_CURRENT, TO_DATETIME, TO_EARLIEST, TO_LATEST, TO_OFFSET};
 use super::options::Options;
 use super::style::Style;
 use super::time::{parse_datetime, parse_duration};
@@ -24,21 +25,21 @@ pub(super) enum ResetTarget {
 impl ResetTarget {
     /// Parses the target from the options. Returns `None` if no target option was given.
     pub(super) fn read(options: &Options, now: TimestampMs) -> Result<Option<Self>, ToolError> {
-        if let Some(text) = options.value("to-datetime") {
+        if let Some(text) = options.value(TO_DATETIME) {
             return Ok(Some(Self::Time(parse_datetime(text)?)));
         }
-        if let Some(text) = options.value("by-duration") {
+        if let Some(text) = options.value(BY_DURATION) {
             let ms = parse_duration(text).map_err(ToolError::failed)?;
             return Ok(Some(Self::Time(now.0.saturating_sub(ms))));
         }
-        if let Some(offset) = options.number("to-offset")? {
+        if let Some(offset) = options.number(TO_OFFSET)? {
             return Ok(Some(Self::Offset(offset)));
         }
-        if let Some(shift) = options.number("shift-by")? {
+        if let Some(shift) = options.number(SHIFT_BY)? {
             return Ok(Some(Self::ShiftBy(shift)));
         }
-        let named = [("to-earliest", Self::Earliest), ("to-latest", Self::Latest), ("to-current", Self::Current)];
-        Ok(named.into_iter().find(|(name, _)| options.has(name)).map(|(_, target)| target))
+        let named = [(TO_EARLIEST, Self::Earliest), (TO_LATEST, Self::Latest), (TO_CURRENT, Self::Current)];
+        Ok(named.into_iter().find(|(name, _)| options.has(*name)).map(|(_, target)| target))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::ToolError;
 use super::options::Options;
+use super::spec::Name;
 
-type Name = &'static str;
 type Names = &'static [Name];
 type Message = &'static str;
 
@@ -44,7 +44,7 @@ impl Rule {
     fn check(&self, options: &Options) -> Result<(), ToolError> {
         match *self {
             Self::Conflicts(option, others) => match options.given(others).first() {
-                Some(other) if options.has(option) => Err(conflict(option, other)),
+                Some(other) if options.has(option) => Err(conflict(option, *other)),
                 _ => Ok(()),
             },
             Self::Excludes(option, others, message) => {
@@ -58,7 +58,8 @@ impl Rule {
             Self::ExactlyOne(names, message) => reject_if(options.given(names).len() != 1, message),
             Self::Required(names, message) => reject_if(!options.has_any(names), message),
             Self::TakesOneOf(option, others) => {
-                let message = format!("Option [{option}] takes one of these options: [{}]", others.join("], ["));
+                let list: Vec<String> = others.iter().map(|other| format!("[{other}]")).collect();
+                let message = format!("Option [{option}] takes one of these options: {}", list.join(", "));
                 reject_if(options.has(option) && !options.has_any(others), &message)
             }
             Self::Requires(option, others, message) => {
@@ -71,29 +72,9 @@ impl Rule {
             Self::Check(check_values) => check_values(options),
         }
     }
-
-    /// The names of all options in this rule.
-    #[cfg(test)]
-    pub(super) fn names(&self) -> Vec<Name> {
-        let nested = |rules: &[Rule]| -> Vec<Name> { rules.iter().flat_map(Self::names).collect() };
-        match *self {
-            Self::Conflicts(option, others)
-            | Self::Excludes(option, others, _)
-            | Self::TakesOneOf(option, others)
-            | Self::Requires(option, others, _) => [&[option], others].concat(),
-            Self::Exclusive(names)
-            | Self::AtMostOne(names, _)
-            | Self::ExactlyOne(names, _)
-            | Self::Required(names, _) => names.to_vec(),
-            Self::When(option, rules) => [vec![option], nested(rules)].concat(),
-            Self::Unless(names, rules) => [names.to_vec(), nested(rules)].concat(),
-            Self::All(rules) => nested(rules),
-            Self::Check(_) => Vec::new(),
-        }
-    }
 }
 
-fn conflict(option: &str, other: &str) -> ToolError {
+fn conflict(option: Name, other: Name) -> ToolError {
     ToolError::Usage(format!("Option \"[{option}]\" can't be used with option \"[{other}]\""))
 }
 

@@ -1,10 +1,11 @@
-//! Suggests the nearest name for a mistyped topic, group, transactional id or action.
+//! Suggests the nearest name for a mistyped topic, group or transactional id.
 
 use streamkeeper_base::config::did_you_mean;
 use streamkeeper_client::admin::ListGroupsOptions;
 
 use super::advice::Missing;
 use super::command::Session;
+use super::common_options::TOPIC;
 use super::error::{Failure, ToolError};
 use super::output::eprint_now;
 use super::style::Style;
@@ -25,7 +26,7 @@ impl<T> Session<T> {
 
     /// Returns those of the `--topic` values that do not exist. Other errors are left to the command.
     pub(super) async fn missing_topics(&mut self) -> Result<Vec<String>, ToolError> {
-        let names: Vec<&str> = self.options.values("topic").iter().map(String::as_str).collect();
+        let names: Vec<&str> = self.options.values(TOPIC).iter().map(String::as_str).collect();
         let mut described = self.admin.describe_topics(&names).await?;
         described.retain(|_, result| result.as_ref().err().and_then(Missing::of).is_some());
         Ok(described.into_keys().collect())
@@ -63,9 +64,4 @@ impl<T> Session<T> {
             }
         }
     }
-}
-
-pub(super) fn unknown_action(word: &str, actions: &[&str]) -> ToolError {
-    let suggestion = did_you_mean(word, actions.iter().copied());
-    ToolError::Usage(format!("'{word}' is not a valid action{suggestion}; use one of {}", actions.join(", ")))
 }

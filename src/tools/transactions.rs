@@ -1,7 +1,5 @@
 //! `streamkeeper transactions`, which finds and aborts open transactions. Kafka's counterpart is `TransactionsCommand`.
 
-use std::process::ExitCode;
-
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use streamkeeper_base::types::ErrorCode;
@@ -10,75 +8,77 @@ use streamkeeper_client::admin::TransactionDescription;
 use super::ToolError;
 use super::admin_command::fitted_table;
 use super::advice::Missing;
-use super::command::{self, Invocation, Runner, no_positional};
+use super::command::{self, Invocation, to_stderr};
+use super::common_options::{CONNECTION, DESCRIBE, LIST};
 use super::error::Failure;
+use super::operands::{no_operands, take_action};
 use super::options::Options;
 use super::output::{Format, Output};
 use super::rules::{Rule, reject_if};
-use super::spec::{CommandSpec, OptionSpec, Section};
-use super::specs::CONNECTION;
-use super::suggestions::unknown_action;
+use super::spec::{CommandSpec, Name, options, page, tool};
 use super::table::Cell;
 
 type Session = command::Session<()>;
 
-const ACTIONS: [&str; 3] = ["list", "describe", "abort"];
-
-pub(super) const SPEC: CommandSpec = CommandSpec {
-    command: "streamkeeper transactions",
+pub(super) const NATIVE: CommandSpec = CommandSpec {
     about: "Find and abort the open transactions of any Kafka cluster.
 
 An open transaction stops read_committed consumers at its first record. abort discards its records and offsets, and \
 fences its producer. ID is the producer's transactional.id.",
-    sections: &[
-        &Section {
-            title: "Selection",
-            options: &[&[
-                OptionSpec::positional("list"),
-                OptionSpec::positional("describe"),
-                OptionSpec::positional("abort"),
-                OptionSpec::flag("all", "Also list the transactional ids that have no open transaction."),
-            ]],
-        },
-        &CONNECTION,
-    ],
-    rules: &[Rule::Requires("all", &["list"], "--all can be used only with list")],
-    shares_code_with: &[],
+    sections: &[("Selection", &[SELECTION]), CONNECTION],
+    rules: &[Rule::Requires(ALL, &[LIST], "--all can be used only with list")],
     examples: &[("List the open transactions, oldest first", "list"), ("Abort one of them", "abort payments-1")],
+    subcommands: SUBCOMMANDS,
+    read_operands: action_and_id,
+    client_id: "streamkeeper-transactions",
+    ..tool("transactions", "List, describe or abort open transactions", run)
 };
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = Runner::new(invocation, "streamkeeper-transactions", take_action);
-    runner.run(|mut options, output| {
-        let id = options.positional.pop();
-        let report = |output: &mut Output, message: String| output.stderr_error("", message);
-        runner.with_admin((), options, output, &report, async |session| {
-            let Some(id) = id else { return list(session).await };
-            let transaction = find(session, &id).await?;
-            if session.options.has("abort") {
-                return abort(session, &transaction).await;
-            }
-            print(session, &[transaction]);
-            Ok(())
-        })
+const SUBCOMMANDS: &[CommandSpec] = &[
+    page("list", "List open transactions, oldest first (default)")
+        .takes("", &[ALL])
+        .examples(&[("Find the transaction that holds back a consumer", "")]),
+    page("describe", "Show the state, producer and partitions of a transactional id")
+        .takes("<ID>", &[])
+        .examples(&[("Describe a transaction", "payments-1")]),
+    page("abort", "Abort the open transaction of a transactional id, and fence its producer")
+        .takes("<ID>", &[])
+        .examples(&[("Let read_committed consumers continue", "payments-1")]),
+];
+const ABORT: Name = Name::new("abort");
+
+options! {
+    SELECTION {
+        /// Also list the transactional ids that have no open transaction.
+        ALL = "all": Flag;
+    }
+}
+
+fn run(mut invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let id = invocation.options.positional.pop();
+    invocation.with_admin((), &to_stderr(""), async |session| {
+        let Some(id) = id else { return list(session).await };
+        let transaction = find(session, &id).await?;
+        if session.options.has(ABORT) {
+            return abort(session, &transaction).await;
+        }
+        print(session, &[transaction]);
+        Ok(())
     })
 }
 
-/// Interprets the action, which is `list` by default. Leaves the transactional id as the only positional argument.
-fn take_action(options: &mut Options) -> Result<(), ToolError> {
-    let word = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
-    let action = ACTIONS.into_iter().find(|action| *action == word).ok_or_else(|| unknown_action(&word, &ACTIONS))?;
-    options.add(action, []);
-    if action == "list" {
-        return no_positional(options);
+/// Interprets the action. Leaves the transactional id as the only positional argument.
+fn action_and_id(options: &mut Options) -> Result<(), ToolError> {
+    let action = take_action(options, &[LIST, DESCRIBE, ABORT], SUBCOMMANDS)?;
+    if action == LIST {
+        return no_operands(options);
     }
     let has_one_id = matches!(&options.positional[..], [id] if !id.is_empty());
     reject_if(!has_one_id, &format!("'{action}' takes one transactional id"))
 }
 
 async fn list(session: &mut Session) -> Result<(), ToolError> {
-    let only_open = !session.options.has("all");
+    let only_open = !session.options.has(ALL);
     let mut transactions = session.admin.list_transactions(only_open).await?;
     transactions.sort_by_key(|transaction| transaction.start_time_ms.unwrap_or(i64::MAX));
     print(session, &transactions);
@@ -120,7 +120,7 @@ async fn abort(session: &mut Session, transaction: &TransactionDescription) -> R
 /// Prints a row or an object for each transaction. The table of `list` has fewer details, to fit a terminal.
 fn print(session: &mut Session, transactions: &[TransactionDescription]) {
     let now_ms = session.clock.wall().0;
-    let is_detailed = session.options.has("describe");
+    let is_detailed = session.options.has(DESCRIBE);
     let details: &[_] = if is_detailed { &["STARTED", "PRODUCER-ID", "EPOCH", "PARTITIONS"] } else { &["TOPICS"] };
     let mut table = fitted_table(&[&["TRANSACTIONAL-ID", "STATE", "AGE", "TIMEOUT"], details].concat());
     for transaction in transactions {

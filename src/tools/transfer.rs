@@ -10,8 +10,10 @@ use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
 
 use super::command::Session;
+use super::common_options::{GROUP, TOPIC};
 use super::csv::{GroupOffsets, Rows, read_offsets, write_offsets};
 use super::group_lookup::{check_inactive, not_found};
+use super::group_options::{DRY_RUN, FILE, FROM, TO};
 use super::internal_topics::is_named_internal;
 use super::output::Format;
 use super::reset::{print, read_file};
@@ -24,9 +26,9 @@ const NEW_GROUPS_LISTED: usize = 10;
 
 /// Copies the offsets of one group to another.
 pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
-    let from = session.options.value("from").expect("the rules require --from").to_owned();
-    let to = session.options.value("to").expect("the rules require --to without a target cluster").to_owned();
-    let topics = parse_topics(session.options.values("topic"))?;
+    let from = session.options.value(FROM).expect("the rules require --from").to_owned();
+    let to = session.options.value(TO).expect("the rules require --to without a target cluster").to_owned();
+    let topics = parse_topics(session.options.values(TOPIC))?;
     let described = session.describe(&[from.clone(), to.clone()]).await?;
     let mut groups = described.into_iter().map(|(_, details)| details);
     let source = groups.next().flatten().ok_or_else(|| not_found(&from))?;
@@ -109,8 +111,8 @@ fn warn_repartition_topics(session: &mut Session, offsets: &Offsets, group_ids: 
 
 /// Prints a group's offsets as CSV, or as JSON if that is requested.
 pub(super) async fn export(session: &mut Session) -> Result<(), ToolError> {
-    let group_id = session.options.value("group").expect("the rules require the group").to_owned();
-    let topics = parse_topics(session.options.values("topic"))?;
+    let group_id = session.options.value(GROUP).expect("the rules require the group").to_owned();
+    let topics = parse_topics(session.options.values(TOPIC))?;
     let details = session.describe_one(&group_id).await?.ok_or_else(|| not_found(&group_id))?;
     let offsets = session.admin.group_offsets(&group_id, GroupTool::for_group(&details) == GroupTool::Share).await?;
     let offsets = select(session, &group_id, offsets, &topics).await?;
@@ -129,8 +131,8 @@ pub(super) async fn export(session: &mut Session) -> Result<(), ToolError> {
 
 /// Imports offsets from a file.
 pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
-    let file = session.options.value("file").expect("the rules require the file").to_owned();
-    let rows: Rows = read_offsets(&file, &read_file(&file)?, session.options.values("group"), session.options.style)?;
+    let file = session.options.value(FILE).expect("the rules require the file").to_owned();
+    let rows: Rows = read_offsets(&file, &read_file(&file)?, session.options.values(GROUP), session.options.style)?;
     if rows.is_empty() {
         return Err(ToolError::failed(format!("{file} contains no offsets")));
     }
@@ -159,7 +161,7 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
         let is_share_group = session.tool == GroupTool::Share;
         planned.push(OffsetChange { group_id, is_share_group, set: offsets, delete: Vec::new() });
     }
-    if session.options.values("group").is_empty() {
+    if session.options.values(GROUP).is_empty() {
         warn_new_groups(session, &new_groups);
     }
     apply(session, &planned).await
@@ -192,7 +194,7 @@ fn check_offsets(
 }
 
 async fn apply(session: &mut Session, changes: &[OffsetChange]) -> Result<(), ToolError> {
-    check_and_write(&mut session.admin, changes, session.options.has("dry-run")).await?;
+    check_and_write(&mut session.admin, changes, session.options.has(DRY_RUN)).await?;
     let rows = changes.iter().map(|OffsetChange { group_id, set, .. }| GroupOffsets {
         group_id: group_id.clone(),
         offsets: set.iter().map(|(partition, committed)| (partition.clone(), committed.offset)).collect_map(),

@@ -10,16 +10,14 @@ use std::fmt::Write;
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgAction, Command, CommandFactory, ValueHint};
-use streamkeeper_tools::{Arity, CommandSpec, OptionSpec, Style, native_tools};
+use streamkeeper_tools::{Arity, CommandSpec, Examples, OptionSpec, Style, visible_options};
 
-use self::pages::{Examples, GROUPS, Page};
+use self::pages::GROUPS;
 use super::Arguments;
 
 const WIDTH_MAX: usize = 100;
 /// A longer example continues after a backslash, so that it can be pasted from a terminal of 80 columns.
 const EXAMPLE_WIDTH: usize = 78;
-/// The options that apply to every action of a tool.
-const COMMON_OPTIONS: [&str; 4] = ["bootstrap-server", "command-config", "timeout", "output"];
 
 /// Builds the tree.
 pub(super) fn tree() -> Command {
@@ -37,7 +35,7 @@ pub(super) fn tree() -> Command {
         for page in *pages {
             let _ = writeln!(list, "  {:<14}{}", page.name, page.summary);
             root = root.subcommand(match parser.find_subcommand(page.name) {
-                Some(command) => describe(command.clone(), page, &format!("streamkeeper {}", page.name), page.examples),
+                Some(command) => describe(command.clone(), page, &format!("streamkeeper {}", page.name)),
                 None => tool(page, None),
             });
         }
@@ -77,13 +75,13 @@ pub(super) fn add_address_tip(error: &mut clap::Error, command: &str) {
 }
 
 /// Adds the summary and the examples to a command, and shortens its options for `-h`.
-fn describe(command: Command, page: &Page, path: &str, all_examples: Examples) -> Command {
+fn describe(command: Command, page: &CommandSpec, path: &str) -> Command {
     let details = command.get_long_about().or(command.get_about()).cloned().unwrap_or(page.summary.into());
     command
         .about(page.summary)
         .long_about(details)
-        .after_help(examples(path, all_examples.get(..2).unwrap_or(all_examples)))
-        .after_long_help(examples(path, all_examples))
+        .after_help(examples(path, page.examples.get(..2).unwrap_or(page.examples)))
+        .after_long_help(examples(path, page.examples))
         .mut_args(|argument| {
             let Some(help) = argument.get_help().map(ToString::to_string) else { return argument };
             let Some((sentence, rest)) = help.split_once(". ") else { return argument };
@@ -93,46 +91,46 @@ fn describe(command: Command, page: &Page, path: &str, all_examples: Examples) -
 }
 
 /// Describes a tool, or an action of the tool `parent`.
-fn tool(page: &Page, parent: Option<(&Page, &'static CommandSpec)>) -> Command {
-    let parent_name = parent.map(|(parent, _)| parent.name);
-    let path = [Some("streamkeeper"), parent_name, Some(page.name)].into_iter().flatten().collect::<Vec<_>>().join(" ");
-    let own = native_tools(parent_name).into_iter().find(|tool| tool.command.name == page.name);
-    let own = own.map(|tool| tool.command.spec);
-    let spec = own.or(parent.map(|(_, spec)| spec)).expect("a page describes a command, a tool or an action");
-    let mut command = Command::new(page.name)
-        .about(own.map_or(page.summary, |spec| spec.about))
-        .override_usage(format!("{path} [OPTIONS] {}", page.operands).trim_end().to_owned())
+fn tool(spec: &CommandSpec, parent: Option<&CommandSpec>) -> Command {
+    let words = ["streamkeeper"].into_iter().chain(parent.map(|parent| parent.name)).chain([spec.name]);
+    let path = words.collect::<Vec<_>>().join(" ");
+    let operands = if spec.subcommands.is_empty() { spec.operands } else { "<COMMAND>" };
+    let mut command = Command::new(spec.name)
+        .about(spec.about)
+        .override_usage(format!("{path} [OPTIONS] {operands}").trim_end().to_owned())
         .disable_help_subcommand(true)
-        .subcommands(page.children.iter().map(|child| tool(child, Some((page, spec)))));
-    if page.children.is_empty() {
+        .subcommands(spec.subcommands.iter().map(|subcommand| tool(subcommand, Some(spec))));
+    if spec.subcommands.is_empty() {
         command = command.arg(Arg::new("arguments").action(ArgAction::Append).hide(true));
     }
 
-    for section in spec.sections {
-        for option in section.visible_options().filter(|option| option.name != "help") {
-            let is_common = COMMON_OPTIONS.contains(&option.name);
-            let is_listed = is_common || page.options.split(' ').any(|name| name == option.name);
-            if own.is_some() || is_listed {
-                let heading = (own.is_some() || is_common).then_some(section.title).filter(|title| *title != "Options");
-                command = command.arg(argument(option).help_heading(heading).hide_short_help(!is_listed));
+    let owner = parent.filter(|_| !spec.is_tool()).unwrap_or(spec);
+    for (title, lists) in owner.sections {
+        for option in visible_options(lists).filter(|option| option.name.long != "help") {
+            let is_common = option.name.is_common();
+            let is_main = is_common || spec.main_options.contains(&option.name);
+            if spec.is_tool() || is_main {
+                let heading = (spec.is_tool() || is_common).then_some(*title).filter(|title| *title != "Options");
+                command = command.arg(argument(option).help_heading(heading).hide_short_help(!is_main));
             }
         }
     }
-    describe(command, page, &path, own.map_or(page.examples, |spec| spec.examples))
+    describe(command, spec, &path)
 }
 
 fn argument(option: &OptionSpec) -> Arg {
-    let argument = Arg::new(option.name)
-        .long(option.name)
-        .short(CommandSpec::short_name(Style::Native, option))
+    let argument = Arg::new(option.name.long)
+        .long(option.name.long)
+        .short(option.name.letter(Style::Native))
         .help(option.native_help.unwrap_or(option.help).trim_end_matches('.'));
     let (argument, value_name) = match option.arity {
-        Arity::Flag | Arity::Unsupported | Arity::Positional => return argument.action(ArgAction::SetTrue),
+        Arity::Flag | Arity::Unsupported(_) => return argument.action(ArgAction::SetTrue),
         Arity::Optional(value_name) => (argument.num_args(0..=1), value_name),
         Arity::OutputFormat => {
             return argument.value_name("FORMAT").value_parser(["text", "json"]).hide_possible_values(true);
         }
         Arity::Millis | Arity::IsoDuration => (argument, "duration"),
+        Arity::DateTime => (argument, "time"),
         Arity::One(value_name) => (argument, value_name),
         Arity::Repeated(value_name) => (argument.action(ArgAction::Append), value_name),
     };
@@ -161,24 +159,22 @@ mod tests {
 
     #[test]
     fn every_command_has_a_page_with_options_that_exist() {
-        fn check(page: &Page, parent: &Command) {
+        fn check(page: &CommandSpec, parent: &Command) {
             let command = parent.find_subcommand(page.name).unwrap();
-            for name in page.options.split_whitespace() {
-                assert!(command.get_arguments().any(|argument| argument.get_id() == name), "{} --{name}", page.name);
+            for name in page.main_options {
+                assert!(
+                    command.get_arguments().any(|argument| argument.get_id() == name.long),
+                    "{} --{name}",
+                    page.name
+                );
             }
-            page.children.iter().for_each(|child| check(child, command));
+            page.subcommands.iter().for_each(|child| check(child, command));
         }
 
         let root = tree();
         GROUPS.iter().flat_map(|(_, pages)| *pages).for_each(|page| check(page, &root));
         for command in Arguments::command().get_subcommands() {
             assert!(root.find_subcommand(command.get_name()).is_some(), "{command}");
-        }
-        for name in native_tools(None).iter().map(|tool| tool.command.name) {
-            let parent = root.find_subcommand(name).expect(name);
-            for child in native_tools(Some(name)) {
-                assert!(parent.find_subcommand(child.command.name).is_some(), "{name} {}", child.command.name);
-            }
         }
     }
 }

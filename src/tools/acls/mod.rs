@@ -1,27 +1,29 @@
 //! `kafka-acls` and `streamkeeper acls`. Kafka's counterpart is `AclCommand`.
 
 mod mistakes;
+pub(super) mod spec;
 mod text;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Read, Write};
-use std::process::ExitCode;
 
 use streamkeeper_base::stdout;
 use streamkeeper_base::types::access::{CLUSTER_NAME, WILDCARD};
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_client::admin::{AclEntry, AclFilter, ResourcePattern};
 
+use self::spec::{ADD, ALLOW_PRINCIPAL, CLUSTER, DENY_PRINCIPAL, FORCE, PRINCIPAL, REMOVE};
 use self::usage::Action;
 use super::ToolError;
 use super::admin_command::prints_table;
-use super::command::{self, Invocation, Runner, no_positional};
+use super::command::{self, Invocation};
+use super::common_options::LIST;
+use super::operands::{no_operands, take_action_word, unknown_action};
 use super::options::Options;
 use super::output::Output;
 use super::rules::reject_if;
 use super::style::Style;
-use super::suggestions::unknown_action;
 
 type Session = command::Session<()>;
 
@@ -31,52 +33,36 @@ type Acls = BTreeMap<ResourcePattern, BTreeSet<AclEntry>>;
 /// The maximum length of a reply to the confirmation prompt.
 const REPLY_BYTES_MAX: u64 = 4096;
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let style = invocation.style;
-    let runner = match style {
-        Style::Kafka => Runner::new(invocation, "kafka-acls", only_cluster_name),
-        Style::Native => Runner::new(invocation, "streamkeeper-acls", short_form),
-    };
-    // Kafka's tool reports a missing address before any other usage error, so `usage::check` applies the spec's rules
-    // after it has found the address.
-    runner.run_without_rules(Box::new(|options, mut output| {
-        let report =
-            |output: &mut Output, message: String| output.error("Error while executing ACL command: ", message);
-        let action = match usage::check(invocation, &options, &mut output) {
-            Ok(action) => action,
-            Err(ToolError::Failed(failure)) => {
-                report(&mut output, failure.text(style));
-                return Ok(output);
-            }
-            Err(usage) => return Err(usage),
-        };
-        runner.with_admin((), options, output, &report, async |session| execute(session, &action).await)
-    }))
+fn run(mut invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let report = |output: &mut Output, message: String| output.error("Error while executing ACL command: ", message);
+    match usage::check(&invocation.options, &mut invocation.output) {
+        Ok(action) => invocation.with_admin((), &report, async |session| execute(session, &action).await),
+        Err(error) => invocation.fail(error, &report),
+    }
 }
 
 /// Rejects positional arguments, except in `--cluster kafka-cluster` and `--cluster '*'`, which many scripts use
 /// although the option takes no value.
 fn only_cluster_name(options: &mut Options) -> Result<(), ToolError> {
-    if options.has("cluster") && (options.positional == [CLUSTER_NAME] || options.positional == [WILDCARD]) {
+    if options.has(CLUSTER) && (options.positional == [CLUSTER_NAME] || options.positional == [WILDCARD]) {
         return Ok(());
     }
-    no_positional(options)
+    no_operands(options)
 }
 
 /// Interprets `list [PRINCIPAL…]`, `allow PRINCIPAL…`, `deny PRINCIPAL…`, `add` and `remove`. The default is `list`.
 fn short_form(options: &mut Options) -> Result<(), ToolError> {
-    if options.has_any(&["list", "add", "remove"]) {
+    if options.has_any(&[LIST, ADD, REMOVE]) {
         return only_cluster_name(options);
     }
-    let word = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
+    let word = take_action_word(options);
     let (action, principal_option) = match word.as_str() {
-        "list" => ("list", Some("principal")),
-        "allow" => ("add", Some("allow-principal")),
-        "deny" => ("add", Some("deny-principal")),
-        "add" => ("add", None),
-        "remove" => ("remove", None),
-        _ => return Err(unknown_action(&word, &["list", "allow", "deny", "remove"])),
+        "list" => (LIST, Some(PRINCIPAL)),
+        "allow" => (ADD, Some(ALLOW_PRINCIPAL)),
+        "deny" => (ADD, Some(DENY_PRINCIPAL)),
+        "add" => (ADD, None),
+        "remove" => (REMOVE, None),
+        _ => return Err(unknown_action(&word, &[], spec::NATIVE.subcommands)),
     };
     options.add(action, []);
     let principals = std::mem::take(&mut options.positional);
@@ -180,8 +166,7 @@ async fn remove(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
     let is_native = session.options.style == Style::Native;
     let mut filters = Vec::new();
     for (resource, entries) in acls {
-        let is_confirmed =
-            session.options.has("force") || confirm(session, &text::removal_question(resource, entries))?;
+        let is_confirmed = session.options.has(FORCE) || confirm(session, &text::removal_question(resource, entries))?;
         if !is_confirmed && is_native {
             return Err(ToolError::failed("The removal was not confirmed with 'y'; nothing was removed."));
         }

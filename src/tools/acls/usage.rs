@@ -9,26 +9,31 @@ use streamkeeper_base::types::access::Operation::{
 use streamkeeper_base::types::access::{CLUSTER_NAME, PatternType, Permission, ResourceType, WILDCARD};
 use streamkeeper_client::admin::{AclEntry, AclFilter, ResourcePattern};
 
+use super::spec::{
+    ADD, ALLOW_HOST, ALLOW_PRINCIPAL, CLUSTER, CONSUMER, DELEGATION_TOKEN, DENY_HOST, DENY_PRINCIPAL, IDEMPOTENT,
+    OPERATION, PRINCIPAL, PRODUCER, RESOURCE_PATTERN_TYPE, RULES, TRANSACTIONAL_ID, USER_PRINCIPAL,
+};
 use super::text::{constant, pattern_type};
 use super::{Acls, mistakes};
 use crate::ToolError;
 use crate::admin_command::require_address;
-use crate::command::Invocation;
+use crate::common_options::{GROUP, LIST, TOPIC};
 use crate::options::Options;
 use crate::output::Output;
 use crate::rules::{self, reject_if};
+use crate::spec::Name;
 use crate::style::Style;
 
-const RESOURCE_OPTIONS: [(&str, ResourceType); 5] = [
-    ("topic", ResourceType::Topic),
-    ("group", ResourceType::Group),
-    ("transactional-id", ResourceType::TransactionalId),
-    ("delegation-token", ResourceType::DelegationToken),
-    ("user-principal", ResourceType::User),
+const RESOURCE_OPTIONS: [(Name, ResourceType); 5] = [
+    (TOPIC, ResourceType::Topic),
+    (GROUP, ResourceType::Group),
+    (TRANSACTIONAL_ID, ResourceType::TransactionalId),
+    (DELEGATION_TOKEN, ResourceType::DelegationToken),
+    (USER_PRINCIPAL, ResourceType::User),
 ];
 const PERMISSION_OPTIONS: [PermissionOptions; 2] = [
-    PermissionOptions { permission: Permission::Allow, principal: "allow-principal", host: "allow-host" },
-    PermissionOptions { permission: Permission::Deny, principal: "deny-principal", host: "deny-host" },
+    PermissionOptions { permission: Permission::Allow, principal: ALLOW_PRINCIPAL, host: ALLOW_HOST },
+    PermissionOptions { permission: Permission::Deny, principal: DENY_PRINCIPAL, host: DENY_HOST },
 ];
 /// The maximum number of ACLs in one command, which is also a broker's limit for one request.
 const ACLS_MAX: usize = 10_000;
@@ -36,8 +41,8 @@ const ACLS_MAX: usize = 10_000;
 /// The options that name the principals and hosts of a permission.
 struct PermissionOptions {
     permission: Permission,
-    principal: &'static str,
-    host: &'static str,
+    principal: Name,
+    host: Name,
 }
 
 /// A validated command.
@@ -53,17 +58,17 @@ pub(super) enum Action {
 }
 
 /// Validates the options, and warns about those that have no effect.
-pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut Output) -> Result<Action, ToolError> {
+pub(super) fn check(options: &Options, output: &mut Output) -> Result<Action, ToolError> {
     require_address(options, "One of --bootstrap-server or --bootstrap-controller must be specified")?;
-    rules::check(invocation.spec.rules, options)?;
+    rules::check(RULES, options)?;
     let pattern = parse_pattern_type(options)?;
     reject_if(
-        options.has("add") && PatternType::from_code(pattern).is_none(),
+        options.has(ADD) && PatternType::from_code(pattern).is_none(),
         &format!("A '--resource-pattern-type' value of '{}' is not valid when adding acls.", pattern_type(pattern)),
     )?;
     let resources = resources(options, pattern);
-    let action = if options.has("list") {
-        Action::List { resources, principals: principals(options, "principal")? }
+    let action = if options.has(LIST) {
+        Action::List { resources, principals: principals(options, PRINCIPAL)? }
     } else {
         reject_if(
             resources.is_empty(),
@@ -73,12 +78,12 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
         let acls = expand(options, resources)?;
         let has_no_principal = acls.values().any(BTreeSet::is_empty);
         reject_if(
-            has_no_principal && options.has("add"),
+            has_no_principal && options.has(ADD),
             "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.",
         )?;
         // Reject options that narrow a removal but come without a principal. Kafka's tool ignores them in that case,
         // and removes every ACL on the resource.
-        let narrowing = ["operation", "allow-host", "deny-host", "producer", "consumer"];
+        let narrowing = [OPERATION, ALLOW_HOST, DENY_HOST, PRODUCER, CONSUMER];
         if let Some(option) = options.given(&narrowing).first()
             && has_no_principal
         {
@@ -86,7 +91,7 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
                 "--{option} needs --allow-principal or --deny-principal. To remove all ACLs on the resource, omit it."
             )));
         }
-        if options.has("add") { Action::Add(acls) } else { Action::Remove(acls) }
+        if options.has(ADD) { Action::Add(acls) } else { Action::Remove(acls) }
     };
 
     for (option, reason) in ignored(options, pattern) {
@@ -104,39 +109,39 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
 }
 
 /// Returns the given options that have no effect, each with the reason.
-fn ignored(options: &Options, pattern: i8) -> Vec<(&'static str, &'static str)> {
-    let has_resource = options.has("cluster") || RESOURCE_OPTIONS.iter().any(|(option, _)| options.has(option));
+fn ignored(options: &Options, pattern: i8) -> Vec<(Name, &'static str)> {
+    let has_resource = options.has(CLUSTER) || RESOURCE_OPTIONS.iter().any(|(option, _)| options.has(*option));
     let mut ignored = Vec::new();
-    if options.has("list") {
-        ignored.push(("operation", "with --list"));
+    if options.has(LIST) {
+        ignored.push((OPERATION, "with --list"));
     }
     if !has_resource {
-        ignored.push(("resource-pattern-type", "without a resource"));
+        ignored.push((RESOURCE_PATTERN_TYPE, "without a resource"));
     }
-    if !options.has("allow-principal") {
-        ignored.push(("allow-host", "without --allow-principal"));
+    if !options.has(ALLOW_PRINCIPAL) {
+        ignored.push((ALLOW_HOST, "without --allow-principal"));
     }
-    if !options.has("deny-principal") {
-        ignored.push(("deny-host", "without --deny-principal"));
+    if !options.has(DENY_PRINCIPAL) {
+        ignored.push((DENY_HOST, "without --deny-principal"));
     }
     if pattern != PatternType::Literal.code() {
-        ignored.push(("cluster", "unless the pattern type is literal"));
+        ignored.push((CLUSTER, "unless the pattern type is literal"));
     }
-    if options.has_any(&["producer", "consumer"]) {
-        for option in ["cluster", "delegation-token", "user-principal"] {
+    if options.has_any(&[PRODUCER, CONSUMER]) {
+        for option in [CLUSTER, DELEGATION_TOKEN, USER_PRINCIPAL] {
             ignored.push((option, "with --producer or --consumer"));
         }
-        if !options.has("consumer") {
-            ignored.push(("group", "with --producer alone"));
+        if !options.has(CONSUMER) {
+            ignored.push((GROUP, "with --producer alone"));
         }
     }
 
-    ignored.retain(|(option, _)| options.has(option));
+    ignored.retain(|(option, _)| options.has(*option));
     ignored
 }
 
 fn parse_pattern_type(options: &Options) -> Result<i8, ToolError> {
-    let name = options.value("resource-pattern-type").unwrap_or("literal");
+    let name = options.value(RESOURCE_PATTERN_TYPE).unwrap_or("literal");
     let codes = [PatternType::Literal.code(), PatternType::Prefixed.code(), AclFilter::ANY, AclFilter::MATCH];
     codes.into_iter().find(|code| pattern_type(*code).eq_ignore_ascii_case(name)).ok_or_else(|| {
         let hint = if options.style == Style::Native { "; use literal, prefixed, any or match" } else { "" };
@@ -158,14 +163,14 @@ fn resources(options: &Options, pattern_type: i8) -> BTreeSet<ResourcePattern> {
         }
     }
     let literal = PatternType::Literal.code();
-    if options.has("idempotent") || (options.has("cluster") && pattern_type == literal) {
+    if options.has(IDEMPOTENT) || (options.has(CLUSTER) && pattern_type == literal) {
         let resource_type = ResourceType::Cluster.code();
         resources.insert(ResourcePattern { resource_type, name: CLUSTER_NAME.to_owned(), pattern_type: literal });
     }
     resources
 }
 
-fn principals(options: &Options, option: &str) -> Result<BTreeSet<String>, ToolError> {
+fn principals(options: &Options, option: Name) -> Result<BTreeSet<String>, ToolError> {
     let parse = |text: &String| match text.trim() {
         principal if principal.contains(':') => Ok(principal.to_owned()),
         name if options.style == Style::Native && !name.is_empty() => Ok(format!("User:{name}")),
@@ -214,10 +219,10 @@ fn expand(options: &Options, resources: BTreeSet<ResourcePattern>) -> Result<Acl
 
 /// Returns the operations that `--producer`, `--consumer` or `--operation` select for a type of resource.
 fn operations(options: &Options, resource_type: ResourceType) -> Result<BTreeSet<Operation>, ToolError> {
-    if options.has_any(&["producer", "consumer"]) {
+    if options.has_any(&[PRODUCER, CONSUMER]) {
         return Ok(role_operations(options, resource_type));
     }
-    if !options.has("operation") {
+    if !options.has(OPERATION) {
         return Ok(BTreeSet::from([All]));
     }
     let supported: &[Operation] = match resource_type {
@@ -232,7 +237,7 @@ fn operations(options: &Options, resource_type: ResourceType) -> Result<BTreeSet
     };
 
     let mut operations = BTreeSet::new();
-    for value in options.values("operation") {
+    for value in options.values(OPERATION) {
         // Native commands also accept a list, and names such as `describe-configs`.
         let names: Vec<String> = match options.style {
             Style::Kafka => vec![value.trim().to_owned()],
@@ -251,16 +256,16 @@ fn role_operations(options: &Options, resource_type: ResourceType) -> BTreeSet<O
     let mut operations = BTreeSet::new();
     match resource_type {
         ResourceType::Topic => {
-            if options.has("producer") {
+            if options.has(PRODUCER) {
                 operations.extend([Write, Describe, Create]);
             }
-            if options.has("consumer") {
+            if options.has(CONSUMER) {
                 operations.extend([Read, Describe]);
             }
         }
-        ResourceType::TransactionalId if options.has("producer") => operations.extend([Write, Describe]),
-        ResourceType::Cluster if options.has("idempotent") => operations.extend([IdempotentWrite]),
-        ResourceType::Group if options.has("consumer") => operations.extend([Read]),
+        ResourceType::TransactionalId if options.has(PRODUCER) => operations.extend([Write, Describe]),
+        ResourceType::Cluster if options.has(IDEMPOTENT) => operations.extend([IdempotentWrite]),
+        ResourceType::Group if options.has(CONSUMER) => operations.extend([Read]),
         _ => {}
     }
     operations

@@ -4,48 +4,35 @@
 //! The group, the topics, the offsets and the permissions are all checked before anything is changed or printed.
 
 mod offsets;
+pub(super) mod spec;
 mod topics;
 mod usage;
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
 
 use serde_json::json;
 
 use self::offsets::OffsetPlan;
+use self::spec::FORCE;
 use self::usage::ResetRequest;
-pub(super) use self::usage::TARGETS;
+use super::group_options::DRY_RUN;
 use streamkeeper_base::clock::Clock;
 use streamkeeper_client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
 
-use super::command::{Invocation, Runner, Session, no_positional, single_positional};
+use super::command::{Invocation, Session, to_stderr};
 use super::error::Failure;
 use super::exceptions::{ILLEGAL_STATE, TOPIC_AUTHORIZATION};
 use super::output::Output;
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let style = invocation.style;
-    let runner = match style {
-        Style::Kafka => Runner::new(invocation, "kafka-streams-application-reset", no_positional),
-        Style::Native => {
-            Runner::new(invocation, "streamkeeper-groups", |options| single_positional(options, "application-id"))
-        }
+fn run(mut invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let report = to_stderr("ERROR: ");
+    let request = match usage::read(&mut invocation.options, &mut invocation.output, Clock::system().wall()) {
+        Ok(request) => request,
+        Err(error) => return invocation.fail(error, &report),
     };
-    runner.run(|mut options, mut output| {
-        let request = match usage::read(&mut options, &mut output, Clock::system().wall()) {
-            Ok(request) => request,
-            Err(ToolError::Failed(failure)) => {
-                output.stderr_error("ERROR: ", failure.text(style));
-                return Ok(output);
-            }
-            Err(error) => return Err(error),
-        };
-        let report = |output: &mut Output, message: String| output.stderr_error("ERROR: ", message);
-        runner.with_admin(GroupTool::Groups, options, output, &report, async |session| reset(session, &request).await)
-    })
+    invocation.with_admin(GroupTool::Groups, &report, async |session| reset(session, &request).await)
 }
 
 async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), ToolError> {
@@ -56,7 +43,7 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     check_permissions(&mut session.admin, request, &internal).await?;
 
     check_effect(session, request, group.is_some(), &internal).await?;
-    let is_dry_run = session.options.has("dry-run");
+    let is_dry_run = session.options.has(DRY_RUN);
     let (removing, deleting) = if is_dry_run && session.options.style == Style::Native {
         ("Would remove", "Would delete")
     } else {
@@ -130,7 +117,7 @@ async fn check_group(session: &mut Session, group_id: &str) -> Result<Option<Gro
         let reason = format!("its protocol type is '{}'", details.protocol);
         return Err(ToolError::failed(format!("Group '{group_id}' is not a Kafka Streams application: {reason}.")));
     }
-    if details.members.is_empty() || session.options.has("force") {
+    if details.members.is_empty() || session.options.has(FORCE) {
         return Ok(Some(details));
     }
 

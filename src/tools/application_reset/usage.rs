@@ -6,17 +6,18 @@ use streamkeeper_base::config::OffsetReset;
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_client::admin::{Isolation, TopicPartition};
 
+use super::spec::{APPLICATION_ID, CONFIG_FILE, INPUT_TOPICS, INTERMEDIATE_TOPICS, INTERNAL_TOPICS, TARGETS};
 use crate::ToolError;
+use crate::common_options::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
 use crate::csv::{Row, read_offsets};
+use crate::group_options::FROM_FILE;
 use crate::options::Options;
 use crate::output::Output;
 use crate::reset::read_file;
 use crate::reset_plan::ResetTarget;
+use crate::spec::Name;
 use crate::style::Style;
 
-/// The mutually exclusive targets, in the order in which conflicts are reported.
-pub(crate) const TARGETS: &[&str] =
-    &["to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"];
 /// Unlike Kafka's other tools, this one has a default address.
 const KAFKA_DEFAULT_BOOTSTRAP: &str = "localhost:9092";
 
@@ -37,30 +38,30 @@ pub(super) struct ResetRequest {
 
 /// Validates the options, and completes the connection options.
 pub(super) fn read(options: &mut Options, output: &mut Output, now: TimestampMs) -> Result<ResetRequest, ToolError> {
-    let application_id = options.value("application-id").expect("the rules require the id").to_owned();
-    let input_topics = topic_list(options, "input-topics")?;
-    let intermediate_topics = topic_list(options, "intermediate-topics")?;
-    let internal_topics = topic_list(options, "internal-topics")?;
+    let application_id = options.value(APPLICATION_ID).expect("the rules require the id").to_owned();
+    let input_topics = topic_list(options, INPUT_TOPICS)?;
+    let intermediate_topics = topic_list(options, INTERMEDIATE_TOPICS)?;
+    let internal_topics = topic_list(options, INTERNAL_TOPICS)?;
     if input_topics.is_empty()
         && let Some(name) = options.given(TARGETS).first()
     {
-        output.unused_option(name, "without --input-topics")?;
+        output.unused_option(*name, "without --input-topics")?;
     }
 
-    if let Some(path) = options.value("config-file").map(str::to_owned) {
+    if let Some(path) = options.value(CONFIG_FILE).map(str::to_owned) {
         output.notice(
             "Option --config-file has been deprecated and will be removed in a future version. Use --command-config \
              instead.",
         );
-        options.add("command-config", [path]);
+        options.add(COMMAND_CONFIG, [path]);
     }
-    let has_address = options.has("bootstrap-server") || options.client()?.text("bootstrap.servers").is_some();
+    let has_address = options.has(BOOTSTRAP_SERVER) || options.client()?.text("bootstrap.servers").is_some();
     if options.style == Style::Kafka && !has_address {
-        options.add("bootstrap-server", [KAFKA_DEFAULT_BOOTSTRAP.to_owned()]);
+        options.add(BOOTSTRAP_SERVER, [KAFKA_DEFAULT_BOOTSTRAP.to_owned()]);
     }
 
     let mut file = None;
-    if let Some(path) = options.value("from-file") {
+    if let Some(path) = options.value(FROM_FILE) {
         let text = read_file(path)?;
         let mut rows = read_offsets(path, &text, std::slice::from_ref(&application_id), options.style)?;
         file = Some((path.to_owned(), rows.remove(&application_id).unwrap_or_default()));
@@ -80,7 +81,7 @@ pub(super) fn read(options: &mut Options, output: &mut Output, now: TimestampMs)
 }
 
 /// Splits the values of a list option. An empty list is rejected: in `--internal-topics`, it would select all topics.
-fn topic_list(options: &Options, name: &str) -> Result<Vec<String>, ToolError> {
+fn topic_list(options: &Options, name: Name) -> Result<Vec<String>, ToolError> {
     let topics = options.values(name).iter().flat_map(|list| list.split(',')).map(str::trim);
     let topics: Vec<String> = topics.filter(|topic| !topic.is_empty()).map(str::to_owned).collect();
     if topics.is_empty() && options.has(name) {

@@ -12,6 +12,7 @@ use streamkeeper_client::Security;
 
 use self::support::Support;
 use super::ToolError;
+use super::spec::Name;
 
 /// The properties from files, followed by those from the command line. The last value of a key wins.
 #[derive(Debug)]
@@ -105,7 +106,7 @@ pub(super) fn from_file(path: &str) -> Result<Vec<Setting>, ToolError> {
 }
 
 /// Parses the `name=value` arguments of an option.
-pub(super) fn from_arguments(option: &str, arguments: &[String]) -> Result<Vec<Setting>, ToolError> {
+pub(super) fn from_arguments(option: Name, arguments: &[String]) -> Result<Vec<Setting>, ToolError> {
     let mut settings = Vec::new();
     for text in arguments {
         let Some((key, value)) = text.split_once('=') else {

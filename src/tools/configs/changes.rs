@@ -7,6 +7,7 @@ use streamkeeper_base::types::{CollectMap, ScramMechanism};
 use streamkeeper_client::admin::{ConfigResourceType, NewCredential};
 
 use super::entity::{IPS, Kind, Target};
+use super::spec::{ADD_CONFIG, ADD_CONFIG_FILE, DELETE_CONFIG};
 use crate::ToolError;
 use crate::options::Options;
 use crate::output::Output;
@@ -67,15 +68,15 @@ impl Changes {
 
 /// Collects the deletions, followed by the configs to set. The last value of a name wins.
 fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
-    let has_option = options.has_any(&["add-config", "add-config-file", "delete-config"]);
+    let has_option = options.has_any(&[ADD_CONFIG, ADD_CONFIG_FILE, DELETE_CONFIG]);
     reject_if(
         !has_option && options.positional.is_empty(),
         "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter",
     )?;
 
-    let file = options.settings_in_file("add-config-file")?;
+    let file = options.settings_in_file(ADD_CONFIG_FILE)?;
     let mut pairs: BTreeMap<&str, &str> = file.iter().map(|setting| (&*setting.key, &*setting.value)).collect_map();
-    if let Some(list) = options.value("add-config") {
+    if let Some(list) = options.value(ADD_CONFIG) {
         pairs.extend(parse_list(list)?);
     }
     for (pair, number) in options.positional.iter().zip(1..) {
@@ -93,8 +94,7 @@ fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
         return Err(ToolError::Usage(format!("Invalid character found for config key: {shown}")));
     }
 
-    let deleted =
-        options.values("delete-config").iter().flat_map(|list| list.split(',')).filter(|name| !name.is_empty());
+    let deleted = options.values(DELETE_CONFIG).iter().flat_map(|list| list.split(',')).filter(|name| !name.is_empty());
     let set = pairs.into_iter().map(|(name, value)| (name.to_owned(), Some(options.config_value(name, value))));
     Ok(deleted.map(|name| (name.trim().to_owned(), None)).chain(set).collect())
 }

@@ -6,9 +6,15 @@ use streamkeeper_base::types::access::EntityName;
 use streamkeeper_base::types::topic_names;
 use streamkeeper_client::admin::ConfigResourceType;
 
+use super::spec::{
+    ADD_CONFIG, ADD_CONFIG_FILE, BROKER, BROKER_DEFAULTS, BROKER_LOGGER, CLIENT, CLIENT_DEFAULTS, CLIENT_METRICS,
+    ENTITY_DEFAULT, ENTITY_NAME, ENTITY_TYPE, IP, IP_DEFAULTS, USER, USER_DEFAULTS,
+};
 use crate::ToolError;
+use crate::common_options::{ALTER, GROUP, TOPIC};
 use crate::options::Options;
 use crate::rules::reject_if;
+use crate::spec::Name;
 use crate::style::Style;
 
 /// The API that holds the configs of an entity type.
@@ -25,41 +31,36 @@ pub(super) struct EntityType {
     pub(super) plural: &'static str,
     pub(super) kind: Kind,
     /// The option that names an entity of this type.
-    option: &'static str,
+    option: Name,
     /// The option that selects the defaults, if this type has any.
-    defaults_option: Option<&'static str>,
+    defaults_option: Option<Name>,
 }
 
 pub(super) const CLIENTS: EntityType =
-    EntityType::new("clients", Kind::Quota("client-id"), "client", Some("client-defaults"));
-pub(super) const USERS: EntityType = EntityType::new("users", Kind::Quota("user"), "user", Some("user-defaults"));
-pub(super) const IPS: EntityType = EntityType::new("ips", Kind::Quota("ip"), "ip", Some("ip-defaults"));
+    EntityType::new("clients", Kind::Quota("client-id"), CLIENT, Some(CLIENT_DEFAULTS));
+pub(super) const USERS: EntityType = EntityType::new("users", Kind::Quota("user"), USER, Some(USER_DEFAULTS));
+pub(super) const IPS: EntityType = EntityType::new("ips", Kind::Quota("ip"), IP, Some(IP_DEFAULTS));
 /// All types, in the order that Kafka lists them.
 const TYPES: [EntityType; 8] = [
-    EntityType::new("broker-loggers", Kind::Resource(ConfigResourceType::BrokerLogger), "broker-logger", None),
-    EntityType::new("topics", Kind::Resource(ConfigResourceType::Topic), "topic", None),
+    EntityType::new("broker-loggers", Kind::Resource(ConfigResourceType::BrokerLogger), BROKER_LOGGER, None),
+    EntityType::new("topics", Kind::Resource(ConfigResourceType::Topic), TOPIC, None),
     CLIENTS,
     USERS,
-    EntityType::new("brokers", Kind::Resource(ConfigResourceType::Broker), "broker", Some("broker-defaults")),
+    EntityType::new("brokers", Kind::Resource(ConfigResourceType::Broker), BROKER, Some(BROKER_DEFAULTS)),
     IPS,
-    EntityType::new("client-metrics", Kind::Resource(ConfigResourceType::ClientMetrics), "client-metrics", None),
-    EntityType::new("groups", Kind::Resource(ConfigResourceType::Group), "group", None),
+    EntityType::new("client-metrics", Kind::Resource(ConfigResourceType::ClientMetrics), CLIENT_METRICS, None),
+    EntityType::new("groups", Kind::Resource(ConfigResourceType::Group), GROUP, None),
 ];
-const LONG_FORM: [&str; 3] = ["entity-type", "entity-name", "entity-default"];
+const LONG_FORM: [Name; 3] = [ENTITY_TYPE, ENTITY_NAME, ENTITY_DEFAULT];
 
 impl EntityType {
-    const fn new(
-        plural: &'static str,
-        kind: Kind,
-        option: &'static str,
-        defaults_option: Option<&'static str>,
-    ) -> Self {
+    const fn new(plural: &'static str, kind: Kind, option: Name, defaults_option: Option<Name>) -> Self {
         Self { plural, kind, option, defaults_option }
     }
 
     /// Finds a type by its singular or plural name.
     pub(super) fn from_word(word: &str) -> Option<Self> {
-        TYPES.into_iter().find(|entity_type| [entity_type.plural, entity_type.option].contains(&word))
+        TYPES.into_iter().find(|entity_type| [entity_type.plural, entity_type.option.long].contains(&word))
     }
 
     /// The name in Kafka's messages.
@@ -110,12 +111,12 @@ fn short_form(options: &Options) -> Vec<(EntityType, Option<&str>)> {
 
 /// The values of `--entity-name`, with `None` for each `--entity-default`, in command-line order.
 fn long_form_names(options: &Options) -> Vec<Option<&str>> {
-    let mut values = options.values("entity-name").iter();
+    let mut values = options.values(ENTITY_NAME).iter();
     let mut names = Vec::new();
     for option in &options.order {
         match *option {
-            "entity-name" => names.push(values.next().map(String::as_str)),
-            "entity-default" => names.push(None),
+            ENTITY_NAME => names.push(values.next().map(String::as_str)),
+            ENTITY_DEFAULT => names.push(None),
             _ => {}
         }
     }
@@ -133,7 +134,7 @@ impl Target {
     pub(super) fn parse(options: &Options) -> Result<Self, ToolError> {
         let short = short_form(options);
         let mut types = Vec::new();
-        for plural in options.values("entity-type") {
+        for plural in options.values(ENTITY_TYPE) {
             types.push(EntityType::parse(plural)?);
         }
         types.extend(short.iter().map(|(entity_type, _)| *entity_type));
@@ -159,7 +160,7 @@ impl Target {
         // commands reject it.
         reject_if(options.style == Style::Native && names.contains(&Some("")), "The entity name is empty")?;
         // A user with such a name can still be described, and its configs removed.
-        let sets_configs = options.has_any(&["add-config", "add-config-file"]) || !options.positional.is_empty();
+        let sets_configs = options.has_any(&[ADD_CONFIG, ADD_CONFIG_FILE]) || !options.positional.is_empty();
         let user = types.iter().zip(&names).find(|(given, _)| **given == USERS).and_then(|(_, name)| *name);
         if let Some(name) = user.and_then(|name| name.strip_prefix("User:"))
             && sets_configs
@@ -170,9 +171,9 @@ impl Target {
         let name_at = |index: usize| names.get(index).copied().map(entity_name);
         let second = types.get(1).map(|second| (*second, name_at(1)));
         let entity = Self { entity_type, name: name_at(0), second };
-        entity.check_name(options.has("alter"))?;
+        entity.check_name(options.has(ALTER))?;
         reject_if(
-            options.has("alter") && names.len() != types.len(),
+            options.has(ALTER) && names.len() != types.len(),
             "An entity name must be specified for every entity type",
         )?;
         reject_if(names.len() > types.len(), "More entity names specified than entity types")?;

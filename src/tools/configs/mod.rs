@@ -4,16 +4,17 @@ mod changes;
 mod entity;
 mod quotas;
 mod resources;
-
-use std::process::ExitCode;
+pub(super) mod spec;
 
 use streamkeeper_base::types::access::EntityName;
 
 use self::changes::Changes;
 use self::entity::{EntityType, Kind, Target};
+use self::spec::{ADD_CONFIG, ADD_CONFIG_FILE, ALL, DELETE_CONFIG, ENTITY_NAME, ENTITY_TYPE};
 use super::ToolError;
 use super::admin_command::require_address;
-use super::command::{self, Invocation, Runner};
+use super::command::{self, Invocation};
+use super::common_options::{ALTER, DESCRIBE};
 use super::options::Options;
 use super::output::Output;
 use super::rules::reject_if;
@@ -21,30 +22,23 @@ use super::style::Style;
 
 type Session = command::Session<()>;
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let style = invocation.style;
-    let runner = match style {
-        Style::Kafka => Runner::new(invocation, "kafka-configs", reject_positional),
-        Style::Native => Runner::new(invocation, "streamkeeper-configs", short_form),
+fn run(mut invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let options = &invocation.options;
+    let style = options.style;
+    let entity = Target::parse(options)?;
+    let changes = parse_changes(options, &entity, &mut invocation.output)?;
+    let may_be_secret = changes.as_ref().is_some_and(Changes::may_be_secret);
+    let secret = if may_be_secret { options.value(ADD_CONFIG) } else { None };
+    let command_line = command_line(invocation.arguments, secret);
+    let report = |output: &mut Output, message: String| {
+        if style == Style::Kafka {
+            output.stderr_error("", format_args!("Error while executing config command with args '{command_line}'"));
+        }
+        output.stderr_error("", message);
     };
-    runner.run(|options, mut output| {
-        let entity = Target::parse(&options)?;
-        let changes = parse_changes(&options, &entity, &mut output)?;
-        let may_be_secret = changes.as_ref().is_some_and(Changes::may_be_secret);
-        let secret = if may_be_secret { options.value("add-config") } else { None };
-        let command_line = command_line(invocation.arguments, secret);
-        let report = |output: &mut Output, message: String| {
-            if style == Style::Kafka {
-                output
-                    .stderr_error("", format_args!("Error while executing config command with args '{command_line}'"));
-            }
-            output.stderr_error("", message);
-        };
-        runner.with_admin((), options, output, &report, async |session| match &changes {
-            Some(changes) => alter(session, &entity, changes).await,
-            None => describe(session, &entity).await,
-        })
+    invocation.with_admin((), &report, async |session| match &changes {
+        Some(changes) => alter(session, &entity, changes).await,
+        None => describe(session, &entity).await,
     })
 }
 
@@ -65,7 +59,7 @@ fn reject_positional(options: &mut Options) -> Result<(), ToolError> {
 /// Interprets `describe TYPE [NAME]`, `set TYPE NAME KEY=VALUE…` and `unset TYPE NAME KEY…`. The pairs of `set` remain
 /// as the positional arguments.
 fn short_form(options: &mut Options) -> Result<(), ToolError> {
-    if options.has("describe") || options.has("alter") {
+    if options.has(DESCRIBE) || options.has(ALTER) {
         return reject_positional(options);
     }
     let mut words = std::mem::take(&mut options.positional).into_iter();
@@ -80,27 +74,27 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
             let types = "topic, group, broker, broker-logger, client-metrics, user, client or ip";
             ToolError::Usage(format!("'{action}' must be followed by an entity type: {types}"))
         })?;
-        options.add("entity-type", [entity_type.plural.to_owned()]);
+        options.add(ENTITY_TYPE, [entity_type.plural.to_owned()]);
         if let Some(name) = words.next() {
             reject_if(
                 action == "set" && name.contains('=') && words.len() == 0,
                 "'set' needs a name before KEY=VALUE, or an option such as --broker-defaults in place of the type",
             )?;
-            options.add("entity-name", [name]);
-            options.order.push("entity-name");
+            options.add(ENTITY_NAME, [name]);
+            options.order.push(ENTITY_NAME);
         }
     }
 
-    let flag = if action == "describe" { "describe" } else { "alter" };
+    let flag = if action == "describe" { DESCRIBE } else { ALTER };
     options.add(flag, []);
     options.positional = words.collect();
     let has_configs = !options.positional.is_empty();
     match action.as_str() {
-        "set" => reject_if(!has_configs && !options.has("add-config-file"), "'set' needs at least one KEY=VALUE"),
+        "set" => reject_if(!has_configs && !options.has(ADD_CONFIG_FILE), "'set' needs at least one KEY=VALUE"),
         "unset" => {
             let keys = std::mem::take(&mut options.positional);
             reject_if(keys.iter().any(|key| key.contains('=')), "'unset' takes config names without values")?;
-            options.add("delete-config", keys);
+            options.add(DELETE_CONFIG, keys);
             reject_if(!has_configs, "'unset' needs the entity's name and at least one config name")
         }
         _ => reject_positional(options),
@@ -108,7 +102,7 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
 }
 
 /// Checks that the options give an address and select a valid entity.
-pub(super) fn check_entity(options: &Options) -> Result<(), ToolError> {
+fn check_entity(options: &Options) -> Result<(), ToolError> {
     require_address(options, "Either --bootstrap-server or --bootstrap-controller must be specified.")?;
     Target::parse(options)?;
     Ok(())
@@ -116,10 +110,10 @@ pub(super) fn check_entity(options: &Options) -> Result<(), ToolError> {
 
 /// Returns the changes of `--alter`, or `None` for `--describe`.
 fn parse_changes(options: &Options, entity: &Target, output: &mut Output) -> Result<Option<Changes>, ToolError> {
-    if !options.has("alter") {
+    if !options.has(ALTER) {
         return Ok(None);
     }
-    if options.has("all") {
+    if options.has(ALL) {
         reject_if(options.style == Style::Native, "--all can only be used with 'describe'")?;
         output.warning("WARN --all has no effect with --alter");
     }

@@ -10,6 +10,7 @@ use streamkeeper_protocol::messages::describe_configs_response::{
 
 use super::Session;
 use super::entity::{EntityType, Target};
+use super::spec::ALL;
 use crate::ToolError;
 use crate::admin_command::{fitted_table, prints_table};
 use crate::advice::Missing;
@@ -57,7 +58,7 @@ pub(super) async fn describe(
     entity: &Target,
     resource_type: ConfigResourceType,
 ) -> Result<(), ToolError> {
-    let shows_all = session.options.has("all");
+    let shows_all = session.options.has(ALL);
     let singular = entity.entity_type.singular();
     let names = if let Some(entity_name) = &entity.name {
         let name = entity_name.text().unwrap_or_default();

@@ -5,19 +5,20 @@ mod format;
 mod group;
 mod last;
 mod print;
+pub(super) mod spec;
 mod start;
 mod text;
 mod transactions;
 mod usage;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use self::group::GroupConsumer;
 use self::print::{Printer, StopReason};
-pub(super) use self::usage::console_group;
+use self::spec::TIMEOUT_MS;
+use super::common_options::{TIMEOUT, TOPIC};
 use streamkeeper_base::clock::Clock;
 use streamkeeper_base::signals::Signals;
 use streamkeeper_base::types::{Rng, TopicId, random_seed};
@@ -28,7 +29,7 @@ use self::usage::{ConsumePlan, StartPosition};
 use super::ToolError;
 use super::advice::Missing;
 use super::client_properties::ClientKind;
-use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
+use super::command::{Invocation, Session, to_stderr};
 use super::error::Failure;
 use super::options::Options;
 use super::output::Output;
@@ -40,21 +41,14 @@ const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// other brokers respond.
 const MULTI_BROKER_FETCH_WAIT: Duration = Duration::from_millis(100);
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = match invocation.style {
-        Style::Kafka => Runner::new(invocation, "console-consumer", no_positional),
-        Style::Native => Runner::new(invocation, "streamkeeper-consume", positional_topics),
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let options = &invocation.options;
+    let now = Clock::system().wall();
+    let plan = match options.style {
+        Style::Kafka => usage::console(options, now)?,
+        Style::Native => usage::native(options, now)?,
     };
-    runner.run(|options, output| {
-        let now = Clock::system().wall();
-        let plan = match invocation.style {
-            Style::Kafka => usage::console(&options, now)?,
-            Style::Native => usage::native(&options, now)?,
-        };
-        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
-        runner.with_client(ClientKind::Consumer, plan, options, output, &report, consume)
-    })
+    invocation.with_client(ClientKind::Consumer, plan, &to_stderr("Error: "), consume)
 }
 
 /// The state that outlives the read loop, so that it can be flushed and committed after a signal.
@@ -115,8 +109,8 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
 async fn check_topics(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     if !session.tool.follows {
         let missing = session.missing_topics().await?;
-        let waits = session.options.has_any(&["timeout", "timeout-ms"])
-            && missing.len() == session.options.values("topic").len();
+        let waits =
+            session.options.has_any(&[TIMEOUT, TIMEOUT_MS]) && missing.len() == session.options.values(TOPIC).len();
         if let Some(name) = missing.first().filter(|_| !waits) {
             return Err(Failure::new(name).lacking(Missing::Topic(name.clone())).into());
         }

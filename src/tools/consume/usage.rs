@@ -9,14 +9,20 @@ use streamkeeper_client::admin::Isolation;
 use streamkeeper_client::records::Subscription;
 
 use super::decode::{DecodePlan, Decoding};
+use super::spec::{
+    FOLLOW, FORMATTER, FORMATTER_CONFIG, FORMATTER_PROPERTY, FROM, FROM_BEGINNING, INCLUDE, ISOLATION_LEVEL, KEY_AS,
+    KEY_DESERIALIZER, LAST, MAX_MESSAGES, OFFSET, SKIP_MESSAGE_ON_ERROR, TIMEOUT_MS, VALUE_AS, VALUE_DESERIALIZER,
+};
 use super::text::{Deserializer, TextFormatter};
 use crate::client_properties::ClientProperties;
+use crate::common_options::{GROUP, JSON, KEY_SEPARATOR, PARTITION, PROPERTY, TIMEOUT, TOPIC};
 use crate::error::usage_error;
 use crate::options::Options;
 use crate::output::Omissions;
 use crate::registry::{self, Part, Parts};
 use crate::rules::reject_if;
 use crate::schema_registry::RegistryConfig;
+use crate::spec::Name;
 use crate::time::{parse_datetime, parse_duration};
 use crate::{ToolError, output};
 
@@ -109,41 +115,41 @@ pub(super) enum RecordFormat {
 /// Builds the plan for `streamkeeper consume`.
 pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
     let client = options.client()?;
-    let reset = if options.has("group") {
+    let reset = if options.has(GROUP) {
         offset_reset(client, now)?
     } else {
         // Another client's properties may have a value that is invalid here.
         offset_reset(client, now).unwrap_or_default()
     };
-    let start = match (options.value("from"), options.number("last")?) {
+    let start = match (options.value(FROM), options.number(LAST)?) {
         (_, Some(count)) if count > LAST_MAX => {
             return Err(usage_error(&format!("--last is limited to {LAST_MAX} records; use --from to read more")));
         }
         (_, Some(count)) => StartPosition::Last(count),
         (Some(from), None) => parse_start(from, now).map_err(|error| usage_error(&error))?,
-        (None, None) if options.has("from-beginning") || !options.has("group") => StartPosition::Beginning,
+        (None, None) if options.has(FROM_BEGINNING) || !options.has(GROUP) => StartPosition::Beginning,
         (None, None) => reset.unwrap_or(StartPosition::Beginning),
     };
     let (format, decoding) = native_format(options)?;
     check_unused(options, client, decoding.is_some())?;
 
-    let group = options.value("group").map(str::to_owned);
-    let follows = options.has("follow");
-    let timeout_option = if options.has("timeout-ms") { "timeout-ms" } else { "timeout" };
+    let group = options.value(GROUP).map(str::to_owned);
+    let follows = options.has(FOLLOW);
+    let timeout_option = if options.has(TIMEOUT_MS) { TIMEOUT_MS } else { TIMEOUT };
     let default_timeout = (group.is_some() && !follows).then_some(GROUP_IDLE_TIMEOUT);
     Ok(ConsumePlan {
-        subscription: Subscription::Topics(options.values("topic").to_vec()),
-        partition: options.number("partition")?,
+        subscription: Subscription::Topics(options.values(TOPIC).to_vec()),
+        partition: options.number(PARTITION)?,
         start,
         reset,
         follows,
-        max_records: limit(options, "max-messages")?,
+        max_records: limit(options, MAX_MESSAGES)?,
         idle_timeout: limit(options, timeout_option)?.map(Duration::from_millis).or(default_timeout),
         isolation: isolation(options)?.unwrap_or(Isolation::ReadCommitted),
         group,
         format,
         decoding,
-        skips_errors: options.has("skip-message-on-error"),
+        skips_errors: options.has(SKIP_MESSAGE_ON_ERROR),
         is_console: false,
         omissions: Omissions::default(),
         consumer: ConsumerConfig::read(client)?,
@@ -151,12 +157,12 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
 }
 
 fn native_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>), ToolError> {
-    let separator = options.value("key-separator").map(|text| text.replace("\\t", "\t"));
+    let separator = options.value(KEY_SEPARATOR).map(|text| text.replace("\\t", "\t"));
     let text = TextFormatter {
         key: separator.is_some(),
         separator: separator.unwrap_or_default(),
-        key_type: deserializer(options.value("key-as"))?,
-        value_type: deserializer(options.value("value-as"))?,
+        key_type: deserializer(options.value(KEY_AS))?,
+        value_type: deserializer(options.value(VALUE_AS))?,
         ..TextFormatter::default()
     };
     let needed_by = match (text.key_type, text.value_type) {
@@ -164,11 +170,11 @@ fn native_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>)
         (_, Deserializer::Schema) => Some("--value-as schema"),
         _ => None,
     };
-    let is_json = options.has("json");
+    let is_json = options.has(JSON);
     let prints_key = text.key || is_json;
     let parts = Parts {
-        key: if prints_key { decoding(text.key_type, options.has("key-as")) } else { Decoding::Never },
-        value: decoding(text.value_type, options.has("value-as")),
+        key: if prints_key { decoding(text.key_type, options.has(KEY_AS)) } else { Decoding::Never },
+        value: decoding(text.value_type, options.has(VALUE_AS)),
     };
     let decode_plan = registry::native_config(options, needed_by)?.map(|registry| DecodePlan { registry, parts });
     let format = if is_json { RecordFormat::Json } else { RecordFormat::Text(text) };
@@ -189,15 +195,15 @@ fn decoding(kind: Deserializer, is_chosen: bool) -> Decoding {
 fn check_unused(options: &Options, client: &ClientProperties, has_registry: bool) -> Result<(), ToolError> {
     let warn = |name: &str, problem: &str| output::eprint_now(format_args!("WARN {name} {problem}"));
 
-    let is_json = options.has("json");
-    let uses_key_type = options.has("key-separator") || (is_json && has_registry);
-    reject_if(options.has("key-as") && !uses_key_type, "--key-as has no effect without --key-separator")?;
-    reject_if(options.has("value-as") && is_json && !has_registry, "--value-as has no effect with --json")?;
+    let is_json = options.has(JSON);
+    let uses_key_type = options.has(KEY_SEPARATOR) || (is_json && has_registry);
+    reject_if(options.has(KEY_AS) && !uses_key_type, "--key-as has no effect without --key-separator")?;
+    reject_if(options.has(VALUE_AS) && is_json && !has_registry, "--value-as has no effect with --json")?;
     if client.text(RegistryConfig::URL).is_some() && !has_registry {
         warn(RegistryConfig::URL, "has no effect here; decode values with --value-as schema");
     }
 
-    if options.has("group") {
+    if options.has(GROUP) {
         return Ok(());
     }
     // Inspecting a topic with an application's properties file must not commit offsets for that application's group.
@@ -205,14 +211,14 @@ fn check_unused(options: &Options, client: &ClientProperties, has_registry: bool
         warn("group.id", "has no effect here; join a group with --group");
     }
     let has_reset = client.text("auto.offset.reset").is_some_and(|reset| reset != "earliest");
-    if has_reset && !options.has_any(&["from", "from-beginning", "last"]) {
+    if has_reset && !options.has_any(&[FROM, FROM_BEGINNING, LAST]) {
         warn("auto.offset.reset", "does not select the start without --group; use --from");
     }
     Ok(())
 }
 
 /// Parses a numeric option for which -1 means no limit.
-fn limit(options: &Options, name: &str) -> Result<Option<u64>, ToolError> {
+fn limit(options: &Options, name: Name) -> Result<Option<u64>, ToolError> {
     if options.value(name) == Some("-1") { Ok(None) } else { options.number(name) }
 }
 
@@ -256,17 +262,17 @@ fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
 /// Builds the plan for `kafka-console-consumer`.
 pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
     let client = options.client()?;
-    let subscription = match options.value("include") {
+    let subscription = match options.value(INCLUDE) {
         Some(pattern) => Subscription::Pattern(pattern.to_owned()),
-        None => Subscription::Topics(options.values("topic").to_vec()),
+        None => Subscription::Topics(options.values(TOPIC).to_vec()),
     };
-    let partition: Option<i32> = options.number("partition")?;
+    let partition: Option<i32> = options.number(PARTITION)?;
     let group = console_group(options)?;
 
     let reset = offset_reset(client, now)?;
-    let start = if let Some(offset) = options.value("offset") {
+    let start = if let Some(offset) = options.value(OFFSET) {
         console_offset(offset)?
-    } else if options.has("from-beginning") {
+    } else if options.has(FROM_BEGINNING) {
         if !matches!(reset, None | Some(StartPosition::Beginning)) {
             return Err(usage_error("--from-beginning contradicts auto.offset.reset; remove one of them."));
         }
@@ -282,15 +288,15 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
         subscription,
         partition,
         start,
-        reset: Some(if options.has("from-beginning") { start } else { reset.unwrap_or(StartPosition::End) }),
+        reset: Some(if options.has(FROM_BEGINNING) { start } else { reset.unwrap_or(StartPosition::End) }),
         follows: true,
-        max_records: limit(options, "max-messages")?,
-        idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis),
+        max_records: limit(options, MAX_MESSAGES)?,
+        idle_timeout: limit(options, TIMEOUT_MS)?.map(Duration::from_millis),
         isolation: isolation(options)?.unwrap_or(Isolation::ReadUncommitted),
         group: group.map(str::to_owned),
         format,
         decoding,
-        skips_errors: options.has("skip-message-on-error"),
+        skips_errors: options.has(SKIP_MESSAGE_ON_ERROR),
         is_console: true,
         omissions: Omissions::default(),
         consumer: ConsumerConfig::read(client)?,
@@ -298,9 +304,9 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
 }
 
 /// Returns the console consumer's group id. Fails if `--group` and the `group.id` properties disagree.
-pub(crate) fn console_group(options: &Options) -> Result<Option<&str>, ToolError> {
+pub(super) fn console_group(options: &Options) -> Result<Option<&str>, ToolError> {
     let properties = options.client()?.all("group.id").filter(|id| !id.is_empty());
-    let mut groups = options.value("group").into_iter().chain(properties);
+    let mut groups = options.value(GROUP).into_iter().chain(properties);
     let Some(group) = groups.next() else { return Ok(None) };
     match groups.find(|other| *other != group) {
         Some(other) => {
@@ -325,7 +331,7 @@ fn console_offset(offset: &str) -> Result<StartPosition, ToolError> {
 }
 
 fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>), ToolError> {
-    let class = options.value("formatter").unwrap_or("DefaultMessageFormatter");
+    let class = options.value(FORMATTER).unwrap_or("DefaultMessageFormatter");
     let mut text = TextFormatter::default();
     match class.rsplit(['.', '$']).next() {
         Some("DefaultMessageFormatter" | "LoggingMessageFormatter") => {}
@@ -348,7 +354,7 @@ fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>
         }
     }
 
-    let mut properties = options.properties("formatter-config", &["property", "formatter-property"])?;
+    let mut properties = options.properties(FORMATTER_CONFIG, &[PROPERTY, FORMATTER_PROPERTY])?;
     let key_type = console_deserializer(options, &mut properties, Part::Key)?;
     let value_type = console_deserializer(options, &mut properties, Part::Value)?;
     text.key_type = key_type.unwrap_or(text.key_type);
@@ -374,7 +380,8 @@ fn console_deserializer(
     part: Part,
 ) -> Result<Option<Deserializer>, ToolError> {
     let property = properties.remove(&format!("{part}.deserializer"));
-    let Some(name) = options.value(&format!("{part}-deserializer")).or(property.as_deref()) else { return Ok(None) };
+    let option = if part == Part::Key { KEY_DESERIALIZER } else { VALUE_DESERIALIZER };
+    let Some(name) = options.value(option).or(property.as_deref()) else { return Ok(None) };
     deserializer(Some(name)).map(Some)
 }
 
@@ -413,7 +420,7 @@ fn deserializer(name: Option<&str>) -> Result<Deserializer, ToolError> {
 }
 
 fn isolation(options: &Options) -> Result<Option<Isolation>, ToolError> {
-    match options.value("isolation-level").or(options.client()?.text("isolation.level")) {
+    match options.value(ISOLATION_LEVEL).or(options.client()?.text("isolation.level")) {
         None => Ok(None),
         Some("read_uncommitted") => Ok(Some(Isolation::ReadUncommitted)),
         Some("read_committed") => Ok(Some(Isolation::ReadCommitted)),

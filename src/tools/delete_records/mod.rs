@@ -5,7 +5,6 @@
 mod file;
 
 use std::collections::BTreeMap;
-use std::process::ExitCode;
 
 use serde_json::json;
 use streamkeeper_base::types::printable::printable;
@@ -13,42 +12,62 @@ use streamkeeper_base::types::{CollectMap, ErrorCode};
 use streamkeeper_client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
 
 use super::ToolError;
-use super::command::{Invocation, Runner, Session, no_positional, single_positional};
+use super::command::{Invocation, Session, to_stderr};
+use super::common_options::CONNECTION;
+use super::operands::single_operand;
 use super::output::Output;
+use super::rules::Rule::Required;
+use super::spec::{CommandSpec, options, script, tool};
 use super::style::Style;
 
-const FILE_OPTION: &str = "offset-json-file";
 /// The offset that deletes all records of a partition.
 const HIGH_WATERMARK: i64 = -1;
 
 /// The first offset to keep in each partition.
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = match invocation.style {
-        Style::Kafka => Runner::new(invocation, "kafka-delete-records", no_positional),
-        Style::Native => {
-            Runner::new(invocation, "streamkeeper-topics", |options| single_positional(options, FILE_OPTION))
+pub(super) const KAFKA: CommandSpec = CommandSpec {
+    about: "Delete the records before the offsets in a JSON file. If any entry is invalid, nothing is deleted.",
+    sections: &[("Options", &[OPTIONS]), CONNECTION],
+    rules: &[Required(&[OFFSET_JSON_FILE], "Missing required argument \"[offset-json-file]\"")],
+    examples: &[("Delete the records that a file selects", "--offset-json-file offsets.json")],
+    ..script("kafka-delete-records", run)
+};
+
+pub(super) const NATIVE: CommandSpec = CommandSpec {
+    about: KAFKA.about,
+    sections: KAFKA.sections,
+    rules: &[Required(&[OFFSET_JSON_FILE], "Missing required FILE")],
+    examples: &[("Delete the records that a file selects", "offsets.json")],
+    read_operands: |options| single_operand(options, OFFSET_JSON_FILE),
+    client_id: "streamkeeper-topics",
+    operands: "<FILE>",
+    ..tool("delete-records", "Delete the oldest records of partitions", run)
+};
+
+options! {
+    OPTIONS {
+        /// The file with the first offset to keep in each partition. The offset -1 deletes all records. Example:
+        /// {"partitions": [{"topic": "orders", "partition": 0, "offset": 100}]}
+        OFFSET_JSON_FILE = "offset-json-file": One("file");
+    }
+}
+
+fn run(mut invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let path = invocation.options.value(OFFSET_JSON_FILE).expect("the rules require the file");
+    let offsets = match file::read(path) {
+        Ok(offsets) => offsets,
+        Err(lines) => {
+            for line in &lines {
+                invocation.output.stderr_error("", line);
+            }
+            return Ok(invocation.output);
         }
     };
-    runner.run(|options, mut output| {
-        let path = options.value(FILE_OPTION).expect("the rules require the file");
-        let offsets = match file::read(path) {
-            Ok(offsets) => offsets,
-            Err(lines) => {
-                for line in &lines {
-                    output.stderr_error("", line);
-                }
-                return Ok(output);
-            }
-        };
-        if offsets.is_empty() {
-            output.deviate(None, format_args!("{path} lists no partitions"))?;
-        }
-        let report = |output: &mut Output, message: String| output.stderr_error("", message);
-        runner.with_admin((), options, output, &report, async |session| delete(session, &offsets).await)
-    })
+    if offsets.is_empty() {
+        invocation.output.deviate(None, format_args!("{path} lists no partitions"))?;
+    }
+    invocation.with_admin((), &to_stderr(""), async |session| delete(session, &offsets).await)
 }
 
 async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), ToolError> {

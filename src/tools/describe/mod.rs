@@ -14,6 +14,7 @@ use streamkeeper_client::admin::{
 
 use super::command::Session;
 use super::group_lookup::not_found;
+use super::group_options::{MEMBERS, STATE, TOPOLOGY, VERBOSE};
 use super::style::Style;
 use super::table::Cell;
 use super::{GroupTool, ToolError, advice};
@@ -44,9 +45,9 @@ struct Offsets {
 /// Describes the selected groups, sorted by type and id. Each type has its own columns.
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let options = &session.options;
-    let views = [("members", View::Members), ("state", View::State), ("topology", View::Topology)];
-    let view = views.into_iter().find(|(name, _)| options.has(name)).map_or(View::Offsets, |(_, view)| view);
-    let verbose = options.has("verbose");
+    let views = [(MEMBERS, View::Members), (STATE, View::State), (TOPOLOGY, View::Topology)];
+    let view = views.into_iter().find(|(name, _)| options.has(*name)).map_or(View::Offsets, |(_, view)| view);
+    let verbose = options.has(VERBOSE);
 
     let mut group_ids = session.group_ids().await?;
     group_ids.sort_unstable();

@@ -23,7 +23,9 @@ use self::align::Translation;
 use self::partitions::{OPEN_TRANSACTION, Pair};
 use self::search::Side;
 use super::command::Session;
+use super::common_options::TOPIC;
 use super::group_lookup::{check_inactive, not_found};
+use super::group_options::{DRY_RUN, FROM, TARGET_TOPIC_PREFIX, TO};
 use super::internal_topics::{Application, Ownership, is_named_internal};
 use super::output::{Format, Output};
 use super::scope::{TopicArgument, parse_topics};
@@ -52,7 +54,7 @@ struct Row {
 
 /// Copies the offsets of a group to the target cluster.
 pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
-    let topics = parse_topics(session.options.values("topic"))?;
+    let topics = parse_topics(session.options.values(TOPIC))?;
     let mut clusters = Clusters::connect(session).await?;
     let group = clusters.check_groups().await?;
     let all_offsets = committed_offsets(clusters.source, &clusters.from).await?;
@@ -89,7 +91,8 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
 impl<'a> Clusters<'a> {
     async fn connect(source: &'a mut Session) -> Result<Self, ToolError> {
         let options = options::of_target(&source.options)?;
-        let mut admin = connection::connect(GroupTool::Groups.name(), &options).await.map_err(on(Side::Target))?;
+        let mut admin =
+            connection::connect(crate::group_spec::KAFKA_GROUPS.client_id, &options).await.map_err(on(Side::Target))?;
         let target_id = admin.cluster_id().await.map_err(ToolError::from).map_err(on(Side::Target))?;
         // A restored broker keeps its id, so this is not an error.
         if target_id.is_some() && target_id == source.admin.cluster_id().await? {
@@ -98,9 +101,9 @@ impl<'a> Clusters<'a> {
         let output = Output::new(Format::Text, Style::Native);
         let target = Session { tool: GroupTool::Groups, options, admin, output, clock: source.clock.clone() };
 
-        let from = source.options.value("from").unwrap_or_default().to_owned();
-        let to = source.options.value("to").unwrap_or(&from).to_owned();
-        let prefix = source.options.value("target-topic-prefix").unwrap_or_default().to_owned();
+        let from = source.options.value(FROM).unwrap_or_default().to_owned();
+        let to = source.options.value(TO).unwrap_or(&from).to_owned();
+        let prefix = source.options.value(TARGET_TOPIC_PREFIX).unwrap_or_default().to_owned();
         let scan_limit = options::scan_limit(&source.options)?;
         Ok(Self { source, target, from, to, prefix, scan_limit })
     }
@@ -172,7 +175,7 @@ impl<'a> Clusters<'a> {
                 .insert(pair.target.clone(), CommittedOffset { metadata, ..CommittedOffset::new(translation.offset) });
         }
         let change = OffsetChange { group_id: self.to.clone(), set: offsets, ..OffsetChange::default() };
-        check_and_write(&mut self.target.admin, &[change], self.source.options.has("dry-run")).await
+        check_and_write(&mut self.target.admin, &[change], self.source.options.has(DRY_RUN)).await
     }
 }
 

@@ -6,17 +6,16 @@ mod format;
 mod input;
 mod lines;
 mod schema_options;
+pub(super) mod spec;
 mod targets;
 mod usage;
 mod writer;
 
 use std::io::{IsTerminal, stdin};
-use std::process::ExitCode;
 
 use tokio::time::Instant;
 
 use self::encode::Encoder;
-pub(super) use self::schema_options::check_key_schema;
 use streamkeeper_base::signals::Signals;
 use streamkeeper_client::records::Producer;
 
@@ -24,25 +23,18 @@ use self::targets::Targets;
 use self::usage::ProducePlan;
 use self::writer::{Progress, Writer, describe};
 use super::client_properties::ClientKind;
-use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
+use super::command::{Invocation, Session, to_stderr};
 use super::output::Output;
 use super::style::Style;
 use super::{ToolError, output};
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = match invocation.style {
-        Style::Kafka => Runner::new(invocation, "console-producer", no_positional),
-        Style::Native => Runner::new(invocation, "streamkeeper-produce", positional_topics),
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let options = &invocation.options;
+    let plan = match options.style {
+        Style::Kafka => usage::console(options)?,
+        Style::Native => usage::native(options)?,
     };
-    runner.run(|options, output| {
-        let plan = match invocation.style {
-            Style::Kafka => usage::console(&options)?,
-            Style::Native => usage::native(&options)?,
-        };
-        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
-        runner.with_client(ClientKind::Producer, plan, options, output, &report, produce)
-    })
+    invocation.with_client(ClientKind::Producer, plan, &to_stderr("Error: "), produce)
 }
 
 async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {

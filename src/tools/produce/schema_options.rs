@@ -6,22 +6,29 @@ use streamkeeper_base::config::{read_bounded, unicode_text};
 use streamkeeper_protocol::schema::{SCHEMA_BYTES_MAX, SchemaType};
 
 use super::encode::{EncodePlan, PartPlan, SchemaChoice};
+use super::spec::{
+    KEY_MESSAGE, KEY_SCHEMA_ID, KEY_SUBJECT, KEY_VERSION, LINE_READER, PLAIN_KEY, PLAIN_VALUE, VALUE_MESSAGE,
+    VALUE_SCHEMA_ID, VALUE_SUBJECT, VALUE_VERSION,
+};
 use crate::options::Options;
 use crate::registry::{self, Part, Parts};
 use crate::schema_registry::{RegistryConfig, Version};
+use crate::spec::Name;
 use crate::{ToolError, output};
 
 /// The options of `streamkeeper produce` that select the schema of a key or a value.
-fn option_names(part: Part) -> [String; 5] {
-    let name = |suffix: &str| format!("{part}-{suffix}");
-    [format!("plain-{part}"), name("schema-id"), name("subject"), name("version"), name("message")]
+fn option_names(part: Part) -> [Name; 5] {
+    match part {
+        Part::Key => [PLAIN_KEY, KEY_SCHEMA_ID, KEY_SUBJECT, KEY_VERSION, KEY_MESSAGE],
+        Part::Value => [PLAIN_VALUE, VALUE_SCHEMA_ID, VALUE_SUBJECT, VALUE_VERSION, VALUE_MESSAGE],
+    }
 }
 
 /// Reads the options of `streamkeeper produce`.
 pub(super) fn native(options: &Options) -> Result<Option<EncodePlan>, ToolError> {
     let parts = Parts::try_from_fn(|part| native_part(options, part))?;
     let mut names = [Part::Key, Part::Value].into_iter().flat_map(option_names);
-    let needed_by = names.find(|name| options.has(name)).map(|name| format!("--{name}"));
+    let needed_by = names.find(|name| options.has(*name)).map(|name| format!("--{name}"));
     let config = registry::native_config(options, needed_by.as_deref())?;
     if config.is_none() && options.client()?.text(RegistryConfig::URL).is_some() {
         output::eprint_now("WARN schema.registry.url has no effect here; encode values with --value-version latest");
@@ -30,13 +37,13 @@ pub(super) fn native(options: &Options) -> Result<Option<EncodePlan>, ToolError>
 }
 
 /// Validates the values of the options that select the schema of keys.
-pub(crate) fn check_key_schema(options: &Options) -> Result<(), ToolError> {
+pub(super) fn check_key_schema(options: &Options) -> Result<(), ToolError> {
     native_part(options, Part::Key)?;
     Ok(())
 }
 
 fn native_part(options: &Options, part: Part) -> Result<PartPlan, ToolError> {
-    let [plain, id, subject, version, message] = &option_names(part);
+    let [plain, id, subject, version, message] = option_names(part);
     let schema = if options.has(plain) {
         SchemaChoice::Plain
     } else if let Some(id) = options.number(id)? {
@@ -56,7 +63,7 @@ pub(super) fn console(
     options: &Options,
     properties: &mut BTreeMap<String, String>,
 ) -> Result<Option<EncodePlan>, ToolError> {
-    let language = options.value("line-reader").map(reader_language).transpose()?;
+    let language = options.value(LINE_READER).map(reader_language).transpose()?;
     let Some(registry) = registry::console_config(options, properties, language.is_some())? else {
         let needs_registry = |key: &&String| key.starts_with("key.schema") || key.starts_with("value.schema");
         return match properties.keys().find(needs_registry) {

@@ -9,6 +9,11 @@ use streamkeeper_protocol::batch::Compression;
 use super::encode::{EncodePlan, SchemaChoice};
 use super::format::{LineFormat, TextFormat};
 use super::schema_options;
+use super::spec::{
+    BY_KEY, CODEC, COMPRESSION_CODEC, HEADER, IGNORE_RETENTION, KEEP_PARTITIONS, KEY, MESSAGE_SEND_MAX_RETRIES,
+    METADATA_EXPIRY_MS, READER_CONFIG, READER_PROPERTY, REQUEST_REQUIRED_ACKS, TOMBSTONE,
+};
+use crate::common_options::{JSON, KEY_SEPARATOR, PARTITION, PROPERTY, TOPIC};
 use crate::error::usage_error;
 use crate::options::Options;
 use crate::{ToolError, output};
@@ -51,30 +56,30 @@ pub(super) struct ProducePlan {
 
 /// Builds the plan for `streamkeeper produce`.
 pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
-    let separator = options.value("key-separator").map(|text| text.replace("\\t", "\t"));
+    let separator = options.value(KEY_SEPARATOR).map(|text| text.replace("\\t", "\t"));
     let encoding = schema_options::native(options)?;
     let text = TextFormat {
         has_key: separator.is_some(),
-        skips_blank: separator.is_some() || (encodes_values(encoding.as_ref()) && !options.has("tombstone")),
+        skips_blank: separator.is_some() || (encodes_values(encoding.as_ref()) && !options.has(TOMBSTONE)),
         key_separator: separator.unwrap_or_default(),
         ..TextFormat::default()
     };
-    let format = if options.has("json") { LineFormat::Json } else { LineFormat::Text(check_separators(text)?) };
-    let partition = options.number("partition")?;
+    let format = if options.has(JSON) { LineFormat::Json } else { LineFormat::Text(check_separators(text)?) };
+    let partition = options.number(PARTITION)?;
     let mut headers = Vec::new();
-    for argument in options.values("header") {
+    for argument in options.values(HEADER) {
         headers.push(header(argument)?);
     }
-    let codec_override = options.value("codec").map(|name| codec("codec", name)).transpose()?;
+    let codec_override = options.value(CODEC).map(|name| codec("codec", name)).transpose()?;
     let base = base_plan(options, codec_override, format)?;
     Ok(ProducePlan {
         partition,
-        keeps_partitions: !options.has("by-key"),
-        checks_partitions: !options.has_any(&["by-key", "keep-partitions", "partition"]),
-        key: options.value("key").map(bytes),
+        keeps_partitions: !options.has(BY_KEY),
+        checks_partitions: !options.has_any(&[BY_KEY, KEEP_PARTITIONS, PARTITION]),
+        key: options.value(KEY).map(bytes),
         headers,
-        empty_is_null: options.has("tombstone"),
-        checks_retention: options.has("json") && !options.has("ignore-retention"),
+        empty_is_null: options.has(TOMBSTONE),
+        checks_retention: options.has(JSON) && !options.has(IGNORE_RETENTION),
         encoding,
         ..base
     })
@@ -87,9 +92,9 @@ fn base_plan(
     format: LineFormat,
 ) -> Result<ProducePlan, ToolError> {
     let client = options.client()?;
-    let metadata_max_age = options.number("metadata-expiry-ms")?.map(Duration::from_millis);
+    let metadata_max_age = options.number(METADATA_EXPIRY_MS)?.map(Duration::from_millis);
     Ok(ProducePlan {
-        topic: options.value("topic").map(str::to_owned),
+        topic: options.value(TOPIC).map(str::to_owned),
         partition: None,
         keeps_partitions: false,
         checks_partitions: false,
@@ -97,7 +102,7 @@ fn base_plan(
         headers: Vec::new(),
         empty_is_null: false,
         checks_retention: false,
-        ignores_keys: client.boolean("partitioner.ignore.keys")?.unwrap_or(false) && !options.has("by-key"),
+        ignores_keys: client.boolean("partitioner.ignore.keys")?.unwrap_or(false) && !options.has(BY_KEY),
         record_bytes_max: client.parse("max.request.size", "a number of bytes", |value| value.parse().ok())?,
         metadata_max_age: metadata_max_age.or(client.millis("metadata.max.age.ms")?).unwrap_or(METADATA_MAX_AGE),
         codec: match codec_override {
@@ -131,10 +136,10 @@ fn header(text: &str) -> Result<(Bytes, Option<Bytes>), ToolError> {
 
 /// Builds the plan for `kafka-console-producer`.
 pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
-    if options.has("message-send-max-retries") {
+    if options.has(MESSAGE_SEND_MAX_RETRIES) {
         output::eprint_now("WARN --message-send-max-retries has no effect: a batch is retried until the timeout");
     }
-    let acks = options.value("request-required-acks").or(options.client()?.text("acks")).unwrap_or("all");
+    let acks = options.value(REQUEST_REQUIRED_ACKS).or(options.client()?.text("acks")).unwrap_or("all");
     match acks {
         "all" | "-1" | "1" => {}
         "0" => return Err(usage_error("acks=0 is not supported: delivery could not be confirmed")),
@@ -144,12 +149,12 @@ pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
         }
     }
 
-    let codec = match options.value("compression-codec") {
+    let codec = match options.value(COMPRESSION_CODEC) {
         Some(name) => Some(codec("compression.type", name)?),
-        None if options.has("compression-codec") => Some(Compression::Gzip),
+        None if options.has(COMPRESSION_CODEC) => Some(Compression::Gzip),
         None => None,
     };
-    let mut properties = options.properties("reader-config", &["property", "reader-property"])?;
+    let mut properties = options.properties(READER_CONFIG, &[PROPERTY, READER_PROPERTY])?;
     let encoding = schema_options::console(options, &mut properties)?;
     let mut text = text_format(&properties)?;
     let blank_is_null = text.null_marker.as_deref() == Some("");

@@ -7,24 +7,28 @@ use streamkeeper_base::types::TopicId;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_client::admin::{ConfigEntry, PartitionDescription, TopicDescription, all};
 
+use super::spec::{
+    AT_MIN_ISR, EXCLUDE_INTERNAL, IF_EXISTS, OVERRIDES, TOPIC_ID, UNAVAILABLE, UNDER_MIN_ISR, UNDER_REPLICATED,
+};
 use super::{Session, selected_topics};
 use crate::ToolError;
 use crate::options::Options;
 use crate::output::Format;
+use crate::spec::Name;
 
 /// Describes the selected topics.
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut topics = selected_topics(session).await?;
     let options = &session.options;
-    if let Some(id) = options.value("topic-id") {
+    if let Some(id) = options.value(TOPIC_ID) {
         topics.retain(|topic| Some(topic.topic_id) == TopicId::parse(id));
-        if topics.is_empty() && !options.has("if-exists") {
+        if topics.is_empty() && !options.has(IF_EXISTS) {
             let kafka = format!("TopicId '{id}' does not exist as expected");
             let native = format!("no topic has the id '{id}'");
             return Err(ToolError::failed(session.options.style.pick(kafka, native)));
         }
     }
-    topics.retain(|topic| !(topic.is_internal && options.has("exclude-internal")));
+    topics.retain(|topic| !(topic.is_internal && options.has(EXCLUDE_INTERNAL)));
 
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     let mut configs_by_topic = all(session.admin.topic_configs(&names).await?)?;
@@ -40,7 +44,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
             .filter(|(_, partition)| matches_filters(&session.options, partition, min_isr))
             .collect();
         let has_partition_filter = session.options.has_any(&PARTITION_FILTERS);
-        let lacks_overrides = session.options.has("topics-with-overrides") && overrides.is_empty();
+        let lacks_overrides = session.options.has(OVERRIDES) && overrides.is_empty();
         let lacks_partitions = has_partition_filter && partitions.is_empty();
         if lacks_overrides || lacks_partitions {
             continue;
@@ -52,7 +56,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         if !has_partition_filter {
             session.output.data(&topic_line(topic, &overrides));
         }
-        if !session.options.has("topics-with-overrides") {
+        if !session.options.has(OVERRIDES) {
             for (index, partition) in partitions {
                 session.output.data(&partition_line(&topic.name, *index, partition));
             }
@@ -62,19 +66,18 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
 }
 
 /// The options that filter partitions and suppress the topic summary line.
-const PARTITION_FILTERS: [&str; 4] =
-    ["unavailable-partitions", "under-replicated-partitions", "under-min-isr-partitions", "at-min-isr-partitions"];
+const PARTITION_FILTERS: [Name; 4] = [UNAVAILABLE, UNDER_REPLICATED, UNDER_MIN_ISR, AT_MIN_ISR];
 
 fn matches_filters(options: &Options, partition: &PartitionDescription, min_isr: usize) -> bool {
     let in_sync = partition.in_sync_replicas.len();
     // The filters are mutually exclusive.
-    if options.has("unavailable-partitions") {
+    if options.has(UNAVAILABLE) {
         partition.leader.is_none()
-    } else if options.has("under-replicated-partitions") {
+    } else if options.has(UNDER_REPLICATED) {
         in_sync < partition.replicas.len()
-    } else if options.has("under-min-isr-partitions") {
+    } else if options.has(UNDER_MIN_ISR) {
         in_sync < min_isr
-    } else if options.has("at-min-isr-partitions") {
+    } else if options.has(AT_MIN_ISR) {
         in_sync == min_isr
     } else {
         true

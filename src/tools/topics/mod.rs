@@ -1,23 +1,23 @@
 //! `kafka-topics` and `streamkeeper topics`. The latter also accepts the action and topics as positional arguments.
 
 mod describe;
+pub(super) mod spec;
 mod usage;
 
 use std::collections::BTreeMap;
-use std::process::ExitCode;
 
 use streamkeeper_base::types::{CollectMap, ErrorCode, topic_names};
 use streamkeeper_client::admin::{ByTopic, ConfigResourceType, TopicDescription};
 
+use self::spec::{ACTIONS, CONFIG, DELETE_CONFIG, EXCLUDE_INTERNAL, IF_EXISTS, IF_NOT_EXISTS};
 use super::advice::Missing;
-use super::command::{self, Invocation, Runner, no_positional};
+use super::command::{self, Invocation};
+use super::common_options::{ALTER, CREATE, DELETE, TOPIC};
 use super::config_names::check_name;
 use super::error::{Failure, without_class};
 use super::options::Options;
 use super::output::Output;
 use super::scope::{reject_glob, whole_name_regex};
-use super::style::Style;
-use super::suggestions::unknown_action;
 use super::table::{Table, Width};
 use super::{ToolError, operands};
 
@@ -32,45 +32,26 @@ enum Action {
 
 type Session = command::Session<()>;
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = match invocation.style {
-        Style::Kafka => Runner::new(invocation, "kafka-topics", no_positional),
-        Style::Native => Runner::new(invocation, "streamkeeper-topics", action_and_topics),
-    };
-    runner.run(|options, output| {
-        let action = usage::check(&options)?;
-        let print_error =
-            |output: &mut Output, message: String| output.error("Error while executing topic command : ", message);
-        runner.with_admin((), options, output, &print_error, async |session| execute(session, action).await)
-    })
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let action = usage::check(&invocation.options)?;
+    let report = |output: &mut Output, message: String| output.error("Error while executing topic command : ", message);
+    invocation.with_admin((), &report, async |session| execute(session, action).await)
 }
 
-/// The options that select the action.
-pub(super) const ACTIONS: [&str; 5] = ["list", "describe", "create", "alter", "delete"];
-
-/// Interprets positional arguments such as `delete a b`: an action followed by topics. The default action is `list`.
+/// Interprets positional arguments such as `delete a b`: an action followed by topics.
 fn action_and_topics(options: &mut Options) -> Result<(), ToolError> {
-    if let Some(flag) = options.given(&ACTIONS).first() {
+    if let Some(flag) = options.given(ACTIONS).first() {
         // Without this check, `alter orders --delete retention.ms` would treat all three arguments as topics to delete.
-        if let Some(word) = options.positional.first().filter(|word| ACTIONS.contains(&word.as_str())) {
+        if let Some(word) = options.positional.first().filter(|word| ACTIONS.iter().any(|action| action.long == *word))
+        {
             let text = format!("'{word}' and --{flag} are both actions; use --topic for a topic named {word}");
             return Err(ToolError::Usage(text));
         }
     } else {
-        take_action(options)?;
+        operands::take_action(options, ACTIONS, spec::NATIVE.subcommands)?;
     }
-    operands::check_topics(options, options.has("create"))?;
-    command::positional_topics(options)
-}
-
-fn take_action(options: &mut Options) -> Result<(), ToolError> {
-    let first = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
-    let Some(action) = ACTIONS.into_iter().find(|action| *action == first) else {
-        return Err(unknown_action(&first, &[&ACTIONS[..], &["offsets", "delete-records"]].concat()));
-    };
-    options.add(action, []);
-    Ok(())
+    operands::check_topics(options, options.has(CREATE))?;
+    operands::topic_operands(options)
 }
 
 async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError> {
@@ -94,7 +75,7 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
     let all_topics = session.admin.list_topics().await?;
     let matched = match_topics(all_topics, &session.options)?;
     for topic in matched.into_values().flatten() {
-        if !(topic.is_internal && session.options.has("exclude-internal")) {
+        if !(topic.is_internal && session.options.has(EXCLUDE_INTERNAL)) {
             table.row([topic.name.into()]);
         }
     }
@@ -105,7 +86,7 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
 async fn create(session: &mut Session) -> Result<(), ToolError> {
     let topics = usage::new_topics(&session.options)?;
     let mut created = session.admin.create_topics(&topics).await?;
-    if session.options.has("if-not-exists") {
+    if session.options.has(IF_NOT_EXISTS) {
         let already_exists = |result: &Result<(), streamkeeper_client::AdminError>| {
             result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::TopicAlreadyExists))
         };
@@ -120,7 +101,7 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
     let partition_count = usage::partitions(&session.options)?;
     // The two changes are separate requests. A topic gets neither if one of them is invalid.
     if let Some(count) = partition_count
-        && session.options.has_any(&["config", "delete-config"])
+        && session.options.has_any(&[CONFIG, DELETE_CONFIG])
     {
         let counts = topics.iter().map(|topic| (topic.name.as_str(), count)).collect_map();
         let validated = session.admin.validate_partitions(&counts).await?;
@@ -129,14 +110,14 @@ async fn alter(session: &mut Session) -> Result<(), ToolError> {
     }
 
     if let Some(topic) = topics.first() {
-        for name in session.options.values("delete-config").to_vec() {
+        for name in session.options.values(DELETE_CONFIG).to_vec() {
             check_name(session, ConfigResourceType::Topic, &topic.name, name.trim()).await?;
         }
     }
     let options = &session.options;
     let values = usage::configs(options)?;
     let set = values.iter().map(|(name, value)| (*name, Some(value.as_str())));
-    let unset = options.values("delete-config").iter().map(|name| (name.trim(), None));
+    let unset = options.values(DELETE_CONFIG).iter().map(|name| (name.trim(), None));
     let configs: BTreeMap<&str, Option<&str>> = unset.chain(set).collect_map();
     if !configs.is_empty() {
         let mut altered = ByTopic::new();
@@ -175,7 +156,7 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
     let mut topics = BTreeMap::new();
     for (argument, matched) in match_topics(all_topics, &session.options)? {
         // The empty argument stands for all topics. A cluster without topics is not an error.
-        let must_match = !argument.is_empty() && !session.options.has("if-exists");
+        let must_match = !argument.is_empty() && !session.options.has(IF_EXISTS);
         if must_match && matched.is_empty() {
             let failure = Failure::new(format!("Topic '{argument}' does not exist as expected"));
             return Err(failure.lacking(Missing::Topic(argument)).into());
@@ -199,7 +180,7 @@ fn match_topics(
     all_topics: BTreeMap<String, TopicDescription>,
     options: &Options,
 ) -> Result<BTreeMap<String, Vec<TopicDescription>>, ToolError> {
-    let arguments = options.values("topic");
+    let arguments = options.values(TOPIC);
     if arguments.is_empty() {
         return Ok(BTreeMap::from([(String::new(), all_topics.into_values().collect())]));
     }
@@ -223,6 +204,6 @@ fn match_topics(
 /// A native command that changes topics never treats a valid name as a regex, because `a.b` would select `a-b`.
 /// Kafka's form, such as `--delete --topic a.b`, does.
 fn is_literal_name(argument: &str, options: &Options) -> bool {
-    let is_kafka_form = options.order.contains(&"topic") && options.order.iter().any(|name| ACTIONS.contains(name));
-    !is_kafka_form && options.has_any(&["alter", "delete"]) && topic_names::validation_error(argument).is_none()
+    let is_kafka_form = options.order.contains(&TOPIC) && options.order.iter().any(|name| ACTIONS.contains(name));
+    !is_kafka_form && options.has_any(&[ALTER, DELETE]) && topic_names::validation_error(argument).is_none()
 }

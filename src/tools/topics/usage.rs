@@ -6,30 +6,33 @@ use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::topic_names;
 
 use super::Action;
+use super::spec::{CONFIG, IF_EXISTS, REPLICATION_FACTOR};
 use crate::ToolError;
+use crate::common_options::{ALTER, CREATE, DELETE, DESCRIBE, LIST, PARTITIONS, TOPIC};
 use crate::error::usage_error;
 use crate::options::Options;
 use crate::rules::reject_if;
+use crate::spec::Name;
 use crate::style::Style;
 
 /// The option of each action.
-const ACTIONS: [(&str, Action); 5] = [
-    ("list", Action::List),
-    ("describe", Action::Describe),
-    ("create", Action::Create),
-    ("alter", Action::Alter),
-    ("delete", Action::Delete),
+const ACTIONS: [(Name, Action); 5] = [
+    (LIST, Action::List),
+    (DESCRIBE, Action::Describe),
+    (CREATE, Action::Create),
+    (ALTER, Action::Alter),
+    (DELETE, Action::Delete),
 ];
 
 /// Validates the values of the options, and returns the action they select.
 pub(super) fn check(options: &Options) -> Result<Action, ToolError> {
-    let (_, action) = ACTIONS.into_iter().find(|(name, _)| options.has(name)).expect("the rules require an action");
+    let (_, action) = ACTIONS.into_iter().find(|(name, _)| options.has(*name)).expect("the rules require an action");
     partitions(options)?;
     configs(options)?;
-    let must_match = matches!(action, Action::Describe | Action::Alter | Action::Delete) && !options.has("if-exists");
+    let must_match = matches!(action, Action::Describe | Action::Alter | Action::Delete) && !options.has(IF_EXISTS);
     // Kafka's tool accepts an empty name.
-    if must_match && options.style == Style::Native && options.has("topic") {
-        let mut names = options.values("topic").iter().flat_map(|list| list.split(','));
+    if must_match && options.style == Style::Native && options.has(TOPIC) {
+        let mut names = options.values(TOPIC).iter().flat_map(|list| list.split(','));
         reject_if(names.all(|name| name.trim().is_empty()), "The topic name is empty")?;
     }
     if action == Action::Create {
@@ -41,11 +44,11 @@ pub(super) fn check(options: &Options) -> Result<Action, ToolError> {
 /// Returns the topics to create.
 pub(super) fn new_topics(options: &Options) -> Result<Vec<NewTopic>, ToolError> {
     let partitions = partitions(options)?;
-    let factor = options.number::<i16>("replication-factor")?;
+    let factor = options.number::<i16>(REPLICATION_FACTOR)?;
     let configs = configs(options)?;
 
     let mut topics = Vec::new();
-    for name in options.values("topic") {
+    for name in options.values(TOPIC) {
         let mut topic = match options.style {
             Style::Kafka => NewTopic::new(name),
             Style::Native => native_topic(name, partitions)?,
@@ -76,7 +79,7 @@ fn native_topic(text: &str, partitions: Option<i32>) -> Result<NewTopic, ToolErr
 
 /// Parses `--partitions`.
 pub(super) fn partitions(options: &Options) -> Result<Option<i32>, ToolError> {
-    let count = options.number::<i32>("partitions")?;
+    let count = options.number::<i32>(PARTITIONS)?;
     reject_if(count.is_some_and(|count| count < 1), "The partitions must be greater than 0")?;
     Ok(count)
 }
@@ -84,7 +87,7 @@ pub(super) fn partitions(options: &Options) -> Result<Option<i32>, ToolError> {
 /// Parses the `name=value` arguments of `--config`.
 pub(super) fn configs(options: &Options) -> Result<BTreeMap<&str, String>, ToolError> {
     let mut configs = BTreeMap::new();
-    for config in options.values("config") {
+    for config in options.values(CONFIG) {
         let Some((name, value)) = config.split_once('=') else {
             let text = "Invalid topic config: all configs to be added must be in the format \"key=val\".";
             return Err(usage_error(text));

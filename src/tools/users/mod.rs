@@ -3,23 +3,25 @@
 //! A positional argument may be a password that was typed by mistake. So errors quote only a valid user name.
 
 mod password;
+pub(super) mod spec;
 
 use std::collections::BTreeMap;
-use std::process::ExitCode;
 
 use streamkeeper_base::types::{ErrorCode, ScramMechanism};
 use streamkeeper_client::admin::NewCredential;
 
+use self::spec::{IF_EXISTS, IF_NOT_EXISTS, ITERATIONS, MECHANISM, PASSWORD_FILE, USER};
 use super::ToolError;
 use super::admin_command::fitted_table;
-use super::command::{self, Invocation, Runner};
+use super::command::{self, Invocation, to_stderr};
+use super::common_options::{ALTER, CREATE, DELETE, LIST};
+use super::error::usage_error;
+use super::operands::take_action;
 use super::options::Options;
 use super::output::Output;
 use super::rules::reject_if;
 
 type Session = command::Session<()>;
-
-pub(super) const ACTIONS: [&str; 4] = ["list", "create", "alter", "delete"];
 
 /// The user and credentials that the options select.
 struct Selection {
@@ -28,54 +30,46 @@ struct Selection {
     iterations: Option<i32>,
 }
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = Runner::new(invocation, "streamkeeper-users", action_and_user);
-    runner.run(|options, output| {
-        let selection = check(&options)?;
-        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
-        runner.with_admin((), options, output, &report, async |session| {
-            if session.options.has("list") {
-                list(session).await
-            } else if session.options.has("delete") {
-                delete(session, &selection).await
-            } else {
-                set_password(session, &selection).await
-            }
-        })
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let selection = check(&invocation.options)?;
+    invocation.with_admin((), &to_stderr("Error: "), async |session| {
+        if session.options.has(LIST) {
+            list(session).await
+        } else if session.options.has(DELETE) {
+            delete(session, &selection).await
+        } else {
+            set_password(session, &selection).await
+        }
     })
 }
 
-/// Interprets an action followed by a user name. The default action is `list`.
+/// Interprets an action followed by a user name.
 fn action_and_user(options: &mut Options) -> Result<(), ToolError> {
+    let action = take_action(options, &[LIST, CREATE, ALTER, DELETE], &[])
+        .map_err(|_| usage_error("The action must be list, create, alter or delete"))?;
     let mut words = std::mem::take(&mut options.positional).into_iter();
-    let word = words.next().unwrap_or_else(|| "list".to_owned());
-    let Some(action) = ACTIONS.into_iter().find(|action| *action == word) else {
-        return Err(ToolError::Usage("The action must be list, create, alter or delete".to_owned()));
-    };
-    options.add(action, []);
     if let Some(name) = words.next() {
         let hint = "The password is read from a prompt, stdin or --password-file.";
-        reject_if(words.len() > 0 || options.has("user"), &format!("'{action}' takes one user name. {hint}"))?;
+        reject_if(words.len() > 0 || options.has(USER), &format!("'{action}' takes one user name. {hint}"))?;
         reject_if(name.contains(':'), &format!("Use --user for a name that contains a colon. {hint}"))?;
-        options.add("user", [name]);
+        options.add(USER, [name]);
     }
     Ok(())
 }
 
 fn check(options: &Options) -> Result<Selection, ToolError> {
-    let user = options.value("user").unwrap_or_default().to_owned();
-    let needs_user = options.has("user") || !options.has("list");
+    let user = options.value(USER).unwrap_or_default().to_owned();
+    let needs_user = options.has(USER) || !options.has(LIST);
     reject_if(needs_user && user.is_empty(), "The user name is missing")?;
 
-    let iterations = options.number("iterations")?;
+    let iterations = options.number(ITERATIONS)?;
     let range = NewCredential::ITERATIONS;
     reject_if(
         iterations.is_some_and(|count| !range.contains(&count)),
         &format!("--iterations must be from {} to {}", range.start(), range.end()),
     )?;
 
-    let mechanism = options.value("mechanism").map(parse_mechanism).transpose()?;
+    let mechanism = options.value(MECHANISM).map(parse_mechanism).transpose()?;
     Ok(Selection { user, mechanism, iterations })
 }
 
@@ -89,7 +83,7 @@ fn not_found(user: &str) -> ToolError {
 }
 
 async fn list(session: &mut Session) -> Result<(), ToolError> {
-    let name = session.options.value("user");
+    let name = session.options.value(USER);
     let users = session.admin.describe_credentials(name).await?;
     if let Some(name) = name
         && users.is_empty()
@@ -109,12 +103,12 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
 /// Runs `create` or `alter`.
 async fn set_password(session: &mut Session, selection: &Selection) -> Result<(), ToolError> {
     let user = selection.user.as_str();
-    let is_create = session.options.has("create");
+    let is_create = session.options.has(CREATE);
     let mut by_user = session.admin.describe_credentials(Some(user)).await?;
     let current: BTreeMap<_, _> = by_user.remove(user).unwrap_or_default();
     let exists = !current.is_empty();
     if is_create && exists {
-        if session.options.has("if-not-exists") {
+        if session.options.has(IF_NOT_EXISTS) {
             return Ok(());
         }
         let message = format!("User '{user}' already exists. Use 'users alter' to change the password.");
@@ -123,7 +117,7 @@ async fn set_password(session: &mut Session, selection: &Selection) -> Result<()
     if !is_create && !exists {
         return Err(not_found(user));
     }
-    let password = password::read(session.options.value("password-file"), user)?;
+    let password = password::read(session.options.value(PASSWORD_FILE), user)?;
     let mut changed = Vec::new();
     for mechanism in ScramMechanism::ALL {
         let is_selected = selection.mechanism.map_or(is_create, |only| only == mechanism);
@@ -165,7 +159,7 @@ async fn delete(session: &mut Session, selection: &Selection) -> Result<(), Tool
     }
     if !deleted.is_empty() {
         session.output.notice(format_args!("Deleted the credentials of user {user} ({}).", deleted.join(", ")));
-    } else if !session.options.has("if-exists") {
+    } else if !session.options.has(IF_EXISTS) {
         return Err(match selection.mechanism {
             Some(only) => ToolError::failed(format!("User '{user}' has no {} credential.", only.name())),
             None => not_found(user),

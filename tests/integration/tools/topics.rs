@@ -106,7 +106,7 @@ async fn topics_accepts_a_positional_action_and_topics() {
         ),
         (
             "streamkeeper topics orders",
-            "err| 'orders' is not a valid action; use one of list, describe, create, alter, delete, offsets, \
+            "err| 'orders' is not a valid action; use one of list, create, describe, alter, delete, offsets, \
              delete-records\nexit code 1",
         ),
     ]);
