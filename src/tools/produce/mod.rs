@@ -1,21 +1,21 @@
 //! `streamkeeper produce` and `kafka-console-producer`: write each line of stdin as a record.
 
+mod created;
 mod encode;
 mod format;
 mod input;
 mod lines;
 mod schema_options;
+pub(super) mod spec;
 mod targets;
 mod usage;
 mod writer;
 
 use std::io::{IsTerminal, stdin};
-use std::process::ExitCode;
 
 use tokio::time::Instant;
 
 use self::encode::Encoder;
-pub(super) use self::schema_options::check_key_schema;
 use streamkeeper_base::signals::Signals;
 use streamkeeper_client::records::Producer;
 
@@ -23,25 +23,18 @@ use self::targets::Targets;
 use self::usage::ProducePlan;
 use self::writer::{Progress, Writer, describe};
 use super::client_properties::ClientKind;
-use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
+use super::command::{Invocation, Session, to_stderr};
 use super::output::Output;
 use super::style::Style;
 use super::{ToolError, output};
 
-/// Runs the command.
-pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
-    let runner = match invocation.style {
-        Style::Kafka => Runner::new(invocation, "console-producer", no_positional),
-        Style::Native => Runner::new(invocation, "streamkeeper-produce", positional_topics),
+fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
+    let options = &invocation.options;
+    let plan = match options.style {
+        Style::Kafka => usage::console(options)?,
+        Style::Native => usage::native(options)?,
     };
-    runner.run(|options, output| {
-        let plan = match invocation.style {
-            Style::Kafka => usage::console(&options)?,
-            Style::Native => usage::native(&options)?,
-        };
-        let report = |output: &mut Output, message: String| output.stderr_error("Error: ", message);
-        runner.with_client(ClientKind::Producer, plan, options, output, &report, produce)
-    })
+    invocation.with_client(ClientKind::Producer, plan, &to_stderr("Error: "), produce)
 }
 
 async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
@@ -51,13 +44,17 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
         output::eprint_now("Enter one record per line. Press Ctrl-D to finish.");
     }
     let mut progress = Progress::default();
+    let mut targets = Targets::new(session.clock.clone());
     let outcome = tokio::select! {
-        result = write_all(session, &mut progress) => result,
+        result = write_all(session, &mut targets, &mut progress) => result,
         exit_code = signals.received() => {
             session.output.set_signal(exit_code);
             if progress.pending > 0 { Err(ToolError::failed("interrupted")) } else { Ok(()) }
         }
     };
+    if let Err(message) = targets.restore_limits(&mut session.admin).await {
+        session.output.stderr_error("Error: ", message);
+    }
     let Progress { acknowledged, pending } = progress;
     let message = format!(
         "{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written, and any further input was not sent"
@@ -68,12 +65,15 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     }
 }
 
-async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) -> Result<(), ToolError> {
+async fn write_all(
+    session: &mut Session<ProducePlan>,
+    targets: &mut Targets,
+    progress: &mut Progress,
+) -> Result<(), ToolError> {
     session.warn_if_mistyped().await?;
     let style = session.options.style;
     let Session { tool: plan, admin, clock, .. } = session;
     let Some(format) = plan.format.take() else { return Ok(()) };
-    let targets = Targets::new(clock.wall());
     let mut chunks =
         input::spawn_reader(format, clock.clone()).map_err(|error| ToolError::failed(error.to_string()))?;
     let seed = usize::try_from(clock.wall().0).unwrap_or(0);
