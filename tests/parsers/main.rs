@@ -190,7 +190,7 @@ fn http_routes_queries_credentials_and_bodies() {
         "/api/groups?q=%C3%A4&skip=0&limit=10&sort=state",
         "/api/topics?q=o&skip=1&limit=10",
         "/api/topic?name=orders&skip=1&limit=1",
-        "/api/records?topic=orders&partition=1&before=10",
+        "/api/browse?topic=orders&partition=1&cursor=10",
         "/api/server",
         "/topics/ord%65rs/wait?records=0&timeout_ms=9000",
         "/test/v1/faults",

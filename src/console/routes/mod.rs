@@ -159,7 +159,7 @@ fn not_found_handler(access: Access) -> Handler {
         Access::Backup => |_| Err(HttpError::not_found("no such backup route; use `streamkeeper backup`")),
         Access::WebUi(_) => |_| {
             let message = "not found; the routes under /api/ are groups, group, topics, topic, browse, record, \
-                records, subjects, subject, schema, topic-subjects, server, settings, acls, users and features";
+                subjects, subject, schema, topic-subjects, server, settings, acls, users and features";
             Err(HttpError::not_found(message))
         },
         Access::TestControl(_) => |call| {

@@ -188,11 +188,6 @@ pub static ROUTES: &[Route] = &[
         &records::KEY_LAYOUT,
         &records::VALUE_LAYOUT,
     ]),
-    Route::get("/api/records", UI_RECORDS, Async(|call| records::newest(call).boxed())).parameters(&[
-        &records::NEWEST_TOPIC,
-        &records::NEWEST_PARTITION,
-        &records::BEFORE,
-    ]),
     Route::get("/api/subjects", UI_BROKER, Async(|call| cached(call, async { subjects::list(call) }).boxed()))
         .parameters(&[&listing::SEARCH, &listing::SKIP, &listing::LIMIT]),
     Route::get("/api/subject", UI_BROKER, Async(|call| cached(call, async { subjects::view(call) }).boxed()))

@@ -66,12 +66,7 @@ fn token_shows_no_records_despite_acls_unless_a_setting_says_so() {
     let secured = format!("{AUTHORIZER} super.users=User:ANONYMOUS http.token={TOKEN} test.control.enable=true");
     for (setting, is_hidden) in [("", true), ("http.records.enable=true", false)] {
         let broker = launcher(&dir, &format!("{secured} {setting}")).start();
-        for path in [
-            "/api/browse?topic=t",
-            "/api/record?topic=t&partition=0&offset=0",
-            "/api/records?topic=t&partition=0",
-            "/test/v1/topics/t/records",
-        ] {
+        for path in ["/api/browse?topic=t", "/api/record?topic=t&partition=0&offset=0", "/test/v1/topics/t/records"] {
             let (status, body) =
                 http::send(broker.http(), "GET", path, &[("Authorization", &bearer)], "").expect("a response");
             assert_eq!(status == 403 && body.contains("ACLs do not apply"), is_hidden, "{path}: {status} {body}");

@@ -398,6 +398,7 @@ async fn web_ui_shows_current_records() {
     commit_offsets(&mut client, "billing", "orders", &[1]).await;
     let address = server.http_address().expect("an HTTP listener").to_string();
     let page =
-        http::get_until(&address, &format!("/api/records?topic={TOPIC}&partition={BILLING}"), "\"offset\":0").await;
+        http::get_until(&address, &format!("/api/browse?topic={TOPIC}&partition={BILLING}&key=hex"), "\"offset\":0")
+            .await;
     assert!(page.replace(' ', "").contains("62696c6c696e67"), "the key has the group id in hex: {page}");
 }

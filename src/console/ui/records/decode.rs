@@ -43,8 +43,6 @@ pub(super) struct FieldFormat {
 }
 
 impl FieldFormat {
-    pub(super) const TEXT: Self = Self { format: Format::Text, layout: LayoutRule::PLAIN };
-
     pub(super) fn new(format: Format, layout: LayoutRule) -> Self {
         match (format, layout) {
             // Hex shows the exact bytes, so nothing is split off unless the user chooses a layout.
@@ -58,8 +56,6 @@ impl FieldFormat {
 pub(super) struct Formats {
     pub(super) key: FieldFormat,
     pub(super) value: FieldFormat,
-    /// Whether header values of 4 or 8 bytes are shown as numbers.
-    pub(super) has_numeric_headers: bool,
     /// `None` if the schema registry is off.
     pub(super) registry: Option<TopicSchemas>,
 }
@@ -89,10 +85,6 @@ impl<'a> Decoder<'a> {
     /// The work done so far, in the unit of [`Reader::work`](super::reader::Reader::work).
     pub(super) fn work(&self) -> usize {
         self.schemas.as_ref().map_or(0, SchemaDecoder::work)
-    }
-
-    pub(super) fn header_value<'c>(&self, raw: RawField<'c>) -> Decoded<'c> {
-        if self.formats.has_numeric_headers { Decoded::text_or_number(raw) } else { Decoded::text_or_binary(raw) }
     }
 
     /// Decodes the key or the value. Returns `None` if it is null.

@@ -2,7 +2,6 @@
 //!
 //! - `/api/browse`: a page of a topic's records, merged by timestamp and optionally filtered by a search.
 //! - `/api/record`: one record in full.
-//! - `/api/records`: the newest records of one partition, as text or hex.
 //!
 //! Each request does a bounded amount of work and returns a cursor, so a long search is a series of requests that the
 //! client can stop at any time. The requests of all clients take turns on one blocking thread, within the memory
@@ -24,7 +23,6 @@ mod windowed;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::Serialize;
 use streamkeeper_base::types::TopicPartition;
 use streamkeeper_http::responses::{HttpError, HttpResult, with_content_type};
 use streamkeeper_runtime::Handle;
@@ -35,25 +33,21 @@ use super::to_json;
 use crate::call::Call;
 use crate::offsets_topic;
 use crate::parameters::{Parameter, ParameterValue, TOPIC, parse_choice};
-use cursor::{Cursor, Position};
+use cursor::Cursor;
 use decode::{Decoder, FieldFormat, Format, Formats, LayoutRule};
 use limits::Limits;
 use merge::Direction;
 use page::{PageRequest, Start};
 use reader::Reader;
-use rows::{Detail, RecordRow};
+use rows::Detail;
 use schemas::TopicSchemas;
 use search::{Scope, Search};
 use windowed::Layout;
 
 /// The default and maximum number of records in a response of `/api/browse`.
 const PAGE_RECORDS_MAX: usize = 50;
-/// The number of records in a response of `/api/records`.
-const NEWEST_RECORDS: usize = 20;
 /// Maximum number of partitions that are merged. The cursor of more partitions might not fit into a URL.
 const PARTITIONS_MAX: i32 = 1000;
-
-const NEWEST_MISSING: &str = "the parameters 'topic' and 'partition' are required";
 
 pub(crate) const ONLY_PARTITION: Parameter<Option<i32>> = Parameter::new("partition");
 pub(crate) const DIRECTION: Parameter<Direction> = Parameter::new("direction").default("older");
@@ -69,9 +63,6 @@ pub(crate) const KEY_LAYOUT: Parameter<KeyLayout> = Parameter::new("key_layout")
 pub(crate) const VALUE_LAYOUT: Parameter<ValueLayout> = Parameter::new("value_layout").default("auto");
 pub(crate) const PARTITION: Parameter<i32> = Parameter::new("partition");
 pub(crate) const OFFSET: Parameter<u64> = Parameter::new("offset");
-pub(crate) const NEWEST_TOPIC: Parameter<String> = TOPIC.if_missing(NEWEST_MISSING);
-pub(crate) const NEWEST_PARTITION: Parameter<i32> = PARTITION.if_missing(NEWEST_MISSING);
-pub(crate) const BEFORE: Parameter<Option<i64>> = Parameter::new("before");
 
 const DIRECTIONS: [(&str, Direction); 2] = [("older", Direction::Older), ("newer", Direction::Newer)];
 const SCOPES: [(&str, Scope); 4] =
@@ -197,40 +188,6 @@ pub(crate) async fn one(call: &Call<'_>) -> HttpResult {
     .await
 }
 
-#[derive(Serialize)]
-struct NewestRecords {
-    /// The `before` value for the next page.
-    older: Option<i64>,
-    records: Vec<RecordRow>,
-}
-
-pub(crate) async fn newest(call: &Call<'_>) -> HttpResult {
-    let handle = &call.running()?.handle;
-    let topic = call.get(&NEWEST_TOPIC)?;
-    let partition = call.get(&NEWEST_PARTITION)?;
-    let before = call.get(&BEFORE)?.unwrap_or(i64::MAX);
-    let request = PageRequest {
-        logs: find_logs(handle, &topic, Some(partition)).await?,
-        direction: Direction::Older,
-        start: Start::Cursor(Cursor(vec![Position::at(before)])),
-        since: Cursor::default(),
-        limit: NEWEST_RECORDS,
-        search: Search::EVERYTHING,
-        formats: Formats {
-            key: FieldFormat::TEXT,
-            value: FieldFormat::TEXT,
-            has_numeric_headers: false,
-            registry: None,
-        },
-    };
-    on_reader_thread(call, handle, move |limits| {
-        let page = request.read(limits)?;
-        let older = if page.remaining > 0 { Some(page.next.get(0).offset) } else { None };
-        to_json(&NewestRecords { older, records: page.records })
-    })
-    .await
-}
-
 /// Returns the log of one partition, or the logs of all partitions. A partition that was never written to has `None`.
 async fn find_logs(
     handle: &Handle,
@@ -271,7 +228,6 @@ fn requested_formats(call: &Call<'_>, handle: &Handle, topic: &str) -> Result<Fo
     Ok(Formats {
         key: FieldFormat::new(key_format, key_layout),
         value: FieldFormat::new(value_format, value_layout),
-        has_numeric_headers: true,
         registry: TopicSchemas::of(call.context, handle, topic),
     })
 }

@@ -40,11 +40,11 @@ pub(super) struct PageRequest {
 #[derive(Default, Serialize)]
 pub(super) struct Page {
     /// Ordered in the direction of the request. A short page is not the last one if `remaining` is above 0.
-    pub(super) records: Vec<RecordRow>,
+    records: Vec<RecordRow>,
     /// Where the page starts, for reading in the opposite direction.
     start: Cursor,
     /// Where the next page starts.
-    pub(super) next: Cursor,
+    next: Cursor,
     /// The last stable offsets. Passed as `since`, they select the records that are new or may have changed state.
     stable: Cursor,
     /// The sum of the partitions' end offsets. A higher sum in `/api/topic` means that the page is out of date.
@@ -54,7 +54,7 @@ pub(super) struct Page {
     /// The number of offsets that the page covers.
     scanned: i64,
     /// The number of offsets after the page.
-    pub(super) remaining: i64,
+    remaining: i64,
     /// Whether a record was too large to be searched in full.
     has_skipped_bytes: bool,
 }

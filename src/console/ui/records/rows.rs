@@ -154,7 +154,7 @@ impl RecordRow {
         });
         let headers = content.headers().take(detail.headers_max).map(|(name, value)| {
             let name = to_field(name, Decoded::text_or_binary(name), detail.header_bytes_max);
-            let value = value.map(|value| to_field(value, decoder.header_value(value), detail.header_bytes_max));
+            let value = value.map(|value| to_field(value, Decoded::text_or_number(value), detail.header_bytes_max));
             (name, value)
         });
         Self {

@@ -5,6 +5,7 @@ use streamkeeper_http::responses::HttpError;
 use streamkeeper_protocol::batch::FieldKind;
 
 use super::decode::Decoder;
+use super::decoded::Decoded;
 use super::json_fields;
 use super::reader::Content;
 
@@ -42,8 +43,6 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) const EVERYTHING: Self = Self { terms: Vec::new(), scope: Scope::All };
-
     pub(super) fn new(text: &str, scope: Scope) -> Result<Self, HttpError> {
         let words = split_words(text);
         if text.len() > TEXT_BYTES_MAX || words.len() > TERMS_MAX {
@@ -213,7 +212,7 @@ impl<'a> Matcher<'a> {
             self.header.extend_from_slice(name.bytes);
             self.header.push(b':');
             if let Some(value) = value {
-                self.header.extend_from_slice(self.decoder.header_value(value).searchable());
+                self.header.extend_from_slice(Decoded::text_or_number(value).searchable());
             }
             self.work += missing.search(&self.header);
             if missing.is_empty() {

@@ -61,7 +61,7 @@ fn formats_are_detected_and_can_be_chosen() {
     broker.append([json!({ "value": base64(ORDER), "headers": [header] })]);
     let value = &broker.get("browse?topic=t")["records"][0]["value"];
     assert_eq!(json!([value["text"], value["schema"]]), json!([ORDER_JSON, 1]));
-    let plain = &broker.get("records?topic=t&partition=0&before=2")["records"][0]["key"];
+    let plain = &broker.get("browse?topic=t&partition=0&cursor=2&key=text&key_layout=plain")["records"][0]["key"];
     assert_eq!(
         json!([plain["text"], plain["is_hex"], plain["is_cut"], plain["bytes"]]),
         json!(["00000007", true, false, 4])

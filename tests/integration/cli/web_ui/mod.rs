@@ -17,7 +17,7 @@ use serde_json::json;
 use crate::support::kafka::{TxnProducer, commit_offsets, connect, create_topic, produce};
 use crate::support::{Launcher, http};
 
-const RECORDS_PATH: &str = "/api/records?topic=orders&partition=0";
+const RECORDS_PATH: &str = "/api/browse?topic=orders&partition=0";
 
 #[test]
 fn web_ui_sends_security_headers_and_closes_the_connection() {
@@ -79,20 +79,20 @@ async fn paging_returns_each_record_once_and_marks_aborted_and_unstable_ones() {
     let server = Launcher::on(dir.path()).start();
 
     let mut offsets_and_marks = Vec::new();
-    let mut before = json!(i64::MAX);
-    for count in [20, 20, 8] {
-        let (_, page) = http::json(server.http(), "GET", &format!("{RECORDS_PATH}&before={before}"), "");
+    let mut cursor = i64::MAX.to_string();
+    for (count, is_last) in [(20, false), (20, false), (8, true)] {
+        let (_, page) = http::json(server.http(), "GET", &format!("{RECORDS_PATH}&limit=20&cursor={cursor}"), "");
         let records = page["records"].as_array().expect("there are records");
         assert_eq!(records.len(), count);
         offsets_and_marks.extend(records.iter().map(|record| json!([record["offset"], record["withheld"]])));
-        before = page["older"].clone();
+        assert_eq!(page["remaining"] == 0, is_last);
+        page["next"].as_str().expect("a cursor").clone_into(&mut cursor);
     }
     let newest = [json!([49, "unstable"]), json!([47, null]), json!([45, "aborted"])];
     assert_eq!(
         offsets_and_marks,
         newest.into_iter().chain((0..45).rev().map(|offset| json!([offset, null]))).collect::<Vec<_>>()
     );
-    assert!(before.is_null());
 }
 
 #[tokio::test]
