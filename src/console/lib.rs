@@ -17,6 +17,7 @@ mod backup;
 pub mod call;
 pub mod explain;
 pub mod history;
+pub mod lag;
 pub mod members;
 pub mod offsets_topic;
 pub mod parameters;

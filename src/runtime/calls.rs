@@ -8,9 +8,9 @@ use std::sync::Arc;
 use streamkeeper_base::types::{ErrorCode, GroupId, Offset, TimestampMs, TopicPartition};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use streamkeeper_state::coordinator::GroupExplanation;
+use streamkeeper_state::coordinator::GroupDescription;
 use streamkeeper_state::coordinator::remote::{GatewayQuery, GatewayReply};
-use streamkeeper_state::coordinator::stats::{StatsPage, StatsQuery};
+use streamkeeper_state::coordinator::stats::StatsPage;
 use streamkeeper_state::coordinator::streams::TopicOffsets;
 use streamkeeper_state::metadata::TopicSpec;
 use streamkeeper_state::partitions::{self, Append, ProducerDescription, TxnMarker};
@@ -174,7 +174,7 @@ impl Call<registry::Reply> {
     }
 }
 
-impl Call<GroupExplanation> {
+impl Call<Option<GroupDescription>> {
     /// Explains a group's current state.
     pub fn explain(to: ReplyTo, group: GroupId) -> Self {
         call!(Input::Explain { to, group }, Reply::Explanation(explanation) => *explanation)
@@ -183,8 +183,8 @@ impl Call<GroupExplanation> {
 
 impl Call<StatsPage> {
     /// Collects statistics about groups.
-    pub fn group_stats(to: ReplyTo, query: StatsQuery) -> Self {
-        call!(Input::GroupStats { to, query }, Reply::GroupStats(page) => *page)
+    pub fn group_stats(to: ReplyTo, after: Option<GroupId>) -> Self {
+        call!(Input::GroupStats { to, after }, Reply::GroupStats(page) => *page)
     }
 }
 

@@ -8,17 +8,16 @@ use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_broker::ConnectionRegistry;
 use streamkeeper_broker::recent_fetches::PartitionFetch;
 use streamkeeper_http::requests::submit;
-use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use streamkeeper_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest};
 use streamkeeper_protocol::{Response, message, shortened};
 use streamkeeper_runtime::{Handle, Input, Unavailable};
-use streamkeeper_state::coordinator::GroupExplanation;
+use streamkeeper_state::coordinator::GroupDescription;
+use streamkeeper_state::coordinator::members::explain::Member;
 use streamkeeper_state::transactions;
 
-use super::{format_span, to_explanation};
-use crate::members::{GroupMember, PartitionKey, members_of};
-use crate::waits::committed::{Committed, committed_offsets};
-use crate::waits::groups::{Lagging, describe_rebalance, may_lag};
+use super::format_span;
+use crate::lag::InputPartition;
+use crate::waits::groups::{describe_rebalance, partitions_to_read};
 
 /// The number of partitions that are examined.
 const PARTITIONS_MAX: usize = 20;
@@ -61,7 +60,7 @@ enum Kind {
 
 /// A cause, with the partition in which it causes the most lag.
 pub(crate) struct LagCause {
-    pub(crate) partition: Lagging,
+    pub(crate) partition: InputPartition,
     pub(crate) text: String,
     /// Whether further partitions lag for the same reason.
     pub(crate) has_others: bool,
@@ -80,16 +79,13 @@ impl LagCause {
 pub(crate) async fn causes(
     handle: &Handle,
     connections: &ConnectionRegistry,
-    group: &str,
-    explained: &GroupExplanation,
-    is_examined: impl Fn(&Lagging) -> bool,
+    group: &GroupDescription,
+    is_examined: impl Fn(&InputPartition) -> bool,
 ) -> Result<Vec<LagCause>, Unavailable> {
-    if matches!(explained, GroupExplanation::Share(_)) || super::is_gateway(handle) {
+    if group.is_share_group() || super::is_gateway(handle) {
         return Ok(Vec::new());
     }
-    let members = members_of(explained, &handle.image());
-    let offsets = committed_offsets(handle, group, explained).await?;
-    let mut partitions = may_lag(handle, group, explained, &offsets, BTreeSet::new());
+    let mut partitions = partitions_to_read(handle, group, &BTreeSet::new());
     partitions.retain(is_examined);
     partitions.sort_by_cached_key(|partition| Reverse(partition.distance()));
 
@@ -97,16 +93,12 @@ pub(crate) async fn causes(
     let overtaken: Vec<_> = overtaken.map(|partition| (partition.clone(), Kind::Deleted, None, None)).collect();
     let mut findings = Vec::new();
     for partition in partitions.into_iter().take(PARTITIONS_MAX) {
-        if !partition.has_lag().await {
+        if !partition.is_behind().await {
             continue;
         }
-        let owner = members.iter().find(|member| member.partitions.binary_search(&partition.key).is_ok());
+        let owner = group.members.iter().find(|member| member.owns(&partition.topic, partition.id.partition));
         let fetch = owner.and_then(|owner| last_fetch(connections, owner, &partition));
-        let kind = if members.is_empty() {
-            kind_without_members(&partition)
-        } else {
-            kind_of(explained, &partition, owner, fetch)
-        };
+        let kind = kind_of(group, &partition, owner, fetch);
         findings.push((partition, kind, owner, fetch));
     }
 
@@ -120,9 +112,9 @@ pub(crate) async fn causes(
             Kind::BeyondEnd => BEYOND_END.to_owned(),
             Kind::NoMembers => NO_MEMBERS.to_owned(),
             Kind::PendingCommit => PENDING_COMMIT.to_owned(),
-            Kind::Unassigned => rebalance(handle, group, explained).unwrap_or_else(|| UNASSIGNED.to_owned()),
+            Kind::Unassigned => describe_rebalance(handle, group).unwrap_or_else(|| UNASSIGNED.to_owned()),
             Kind::OwnerLeft => OWNER_LEFT.to_owned(),
-            Kind::OpenTransaction => open_transaction(handle, &partition.key).await?,
+            Kind::OpenTransaction => open_transaction(handle, &partition).await?,
             Kind::NotFetched => not_fetched(&partition, fetch, handle.now()),
             Kind::Deleted => format!(
                 "The log starts {} after the committed offset, so those records were deleted before the group committed \
@@ -130,9 +122,9 @@ pub(crate) async fn causes(
                 pluralize(partition.deleted_count(), "offset")
             ),
             Kind::NotCommitted => {
-                let is_streams = owner.is_some_and(|owner| is_kafka_streams(explained, owner));
+                let is_streams = owner.is_some_and(|owner| is_kafka_streams(group, owner));
                 let cause = if is_streams { STREAMS_COMMIT } else { NOT_COMMITTED };
-                if partition.committed == Committed::Nothing { format!("{cause} {LATEST}") } else { cause.to_owned() }
+                if partition.position.offset.is_none() { format!("{cause} {LATEST}") } else { cause.to_owned() }
             }
         };
         causes.push(LagCause { partition, text, has_others: false, kind });
@@ -140,30 +132,22 @@ pub(crate) async fn causes(
     Ok(causes)
 }
 
-/// Describes the group's rebalance, if it has not finished.
-pub(crate) fn rebalance(handle: &Handle, group: &str, explained: &GroupExplanation) -> Option<String> {
-    describe_rebalance(explained, &to_explanation(handle, group, explained)?, None)
-}
-
-fn kind_without_members(partition: &Lagging) -> Kind {
-    if partition.is_beyond_end() { Kind::BeyondEnd } else { Kind::NoMembers }
-}
-
 fn kind_of(
-    explained: &GroupExplanation,
-    partition: &Lagging,
-    owner: Option<&GroupMember>,
+    group: &GroupDescription,
+    partition: &InputPartition,
+    owner: Option<&Member>,
     fetch: Option<PartitionFetch>,
 ) -> Kind {
-    let bounds = partition.log.bounds();
+    let bounds = partition.bounds;
     // A consumer that has not reached the transaction, or that reads beyond it, is not waiting for it.
     let position = fetch.map_or_else(|| partition.start(), |fetch| fetch.offset);
     let is_held_back = bounds.last_stable_offset < bounds.high_watermark && position == bounds.last_stable_offset;
     match owner {
-        _ if partition.committed == Committed::Pending => Kind::PendingCommit,
+        _ if partition.position.is_pending && !group.members.is_empty() => Kind::PendingCommit,
         _ if partition.is_beyond_end() => Kind::BeyondEnd,
+        None if group.members.is_empty() => Kind::NoMembers,
         None => Kind::Unassigned,
-        Some(owner) if has_left(explained, &owner.id) => Kind::OwnerLeft,
+        Some(owner) if owner.has_left() => Kind::OwnerLeft,
         Some(_) if is_held_back => Kind::OpenTransaction,
         Some(_) if position < bounds.high_watermark => Kind::NotFetched,
         Some(_) => Kind::NotCommitted,
@@ -171,17 +155,17 @@ fn kind_of(
 }
 
 /// The furthest fetch of the connections that have the owner's client id and host.
-fn last_fetch(connections: &ConnectionRegistry, owner: &GroupMember, partition: &Lagging) -> Option<PartitionFetch> {
-    let fetches = connections.fetches.of(partition.log.partition()).into_iter();
+fn last_fetch(connections: &ConnectionRegistry, owner: &Member, partition: &InputPartition) -> Option<PartitionFetch> {
+    let fetches = connections.fetches.of(partition.id).into_iter();
     let own = fetches.filter(|(client, _)| owner.is_client(&client.id, &client.host));
     own.map(|(_, fetch)| fetch).max_by_key(|fetch| fetch.offset)
 }
 
-fn not_fetched(partition: &Lagging, fetch: Option<PartitionFetch>, now: TimestampMs) -> String {
+fn not_fetched(partition: &InputPartition, fetch: Option<PartitionFetch>, now: TimestampMs) -> String {
     let Some(PartitionFetch { offset: Offset(offset), arrival }) = fetch else {
         return "The consumer has not fetched past these records on an open connection.".to_owned();
     };
-    let remaining = pluralize(partition.log.bounds().high_watermark.0 - offset, "record");
+    let remaining = pluralize(partition.bounds.high_watermark.0 - offset, "record");
     format!(
         "The consumer has not fetched past these records. It last fetched {} ago, {remaining} before the end.",
         format_span(arrival.at, now)
@@ -189,7 +173,10 @@ fn not_fetched(partition: &Lagging, fetch: Option<PartitionFetch>, now: Timestam
 }
 
 /// Names the oldest open transaction that includes the partition.
-async fn open_transaction(handle: &Handle, (topic, partition): &PartitionKey) -> Result<String, Unavailable> {
+async fn open_transaction(
+    handle: &Handle,
+    InputPartition { topic, id, .. }: &InputPartition,
+) -> Result<String, Unavailable> {
     let request = message!(ListTransactionsRequest {
         state_filters: vec![transactions::State::Ongoing.name().into()],
         duration_filter: -1
@@ -206,7 +193,7 @@ async fn open_transaction(handle: &Handle, (topic, partition): &PartitionKey) ->
     };
     let mut by_start = BTreeMap::new();
     for state in &described.transaction_states {
-        if state.topics.iter().any(|data| *data.topic == **topic && data.partitions.contains(partition)) {
+        if state.topics.iter().any(|data| *data.topic == **topic && data.partitions.contains(&id.partition)) {
             by_start.insert(TimestampMs(state.transaction_start_time_ms), &state.transactional_id);
         }
     }
@@ -218,16 +205,6 @@ async fn open_transaction(handle: &Handle, (topic, partition): &PartitionKey) ->
     ))
 }
 
-/// Whether a static member has left temporarily. The classic protocol does not report that.
-fn has_left(explained: &GroupExplanation, member_id: &str) -> bool {
-    let is_match = |id: &str, epoch: i32| id == member_id && epoch == LEAVE_STATIC_EPOCH;
-    match explained {
-        GroupExplanation::Consumer(group) => group.members.iter().any(|it| is_match(&it.member_id, it.epoch)),
-        GroupExplanation::Streams(group) => group.members.iter().any(|it| is_match(&it.member_id, it.epoch)),
-        _ => false,
-    }
-}
-
-fn is_kafka_streams(explained: &GroupExplanation, member: &GroupMember) -> bool {
-    matches!(explained, GroupExplanation::Streams(_)) || member.client_id.contains("-StreamThread-")
+fn is_kafka_streams(group: &GroupDescription, member: &Member) -> bool {
+    group.streams().is_some() || member.client_id.contains("-StreamThread-")
 }

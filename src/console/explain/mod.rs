@@ -23,13 +23,12 @@ use streamkeeper_protocol::messages::ListGroupsRequest;
 use streamkeeper_protocol::{Response, StrBytes, message};
 use streamkeeper_runtime as runtime;
 use streamkeeper_runtime::{Handle, Input, Unavailable};
-use streamkeeper_state::coordinator::stats::{GroupDetails, GroupStats, StatsQuery};
-use streamkeeper_state::coordinator::{self, GroupExplanation, GroupType};
+use streamkeeper_state::coordinator::{self, GroupDescription, GroupType};
 
 use self::commands::Commands;
 use self::diagnoses::Diagnosis;
-use super::sampler::query_stats;
 pub use messages::format_span;
+pub(crate) use messages::{state_reason, wait_texts};
 
 /// The first `ListGroups` version that filters by state.
 const LIST_GROUPS_VERSION: i16 = 4;
@@ -96,12 +95,6 @@ pub struct Member {
 }
 
 impl Member {
-    /// Creates a member, stripping the leading slash that Java's address format puts in `client_host`.
-    fn new(id: &str, client_id: &str, client_host: &str, epoch: i32) -> Self {
-        let host = client_host.trim_start_matches('/').to_owned();
-        Self { id: id.to_owned(), client_id: client_id.to_owned(), host, epoch }
-    }
-
     /// Formats the member as one line. `epoch_label` is "epoch" or "generation".
     fn line(&self, epoch_label: &str) -> String {
         format!("{} at {epoch_label} {}, client {} on {}", self.id, self.epoch, self.client_id, self.host)
@@ -166,8 +159,8 @@ pub(crate) struct Decision {
     pub(crate) text: String,
 }
 
-/// Queries the coordinator for the state of a group.
-pub async fn query_group(handle: &Handle, group: &str) -> Result<GroupExplanation, Unavailable> {
+/// Queries the coordinator for the description of a group. Returns `None` if the group does not exist.
+pub async fn query_group(handle: &Handle, group: &str) -> Result<Option<GroupDescription>, Unavailable> {
     let group = GroupId::from(group);
     handle.call(|to| runtime::Call::explain(to, group)).await
 }
@@ -186,19 +179,13 @@ pub(super) fn unknown_group(handle: &Handle, group: &str) -> String {
     }
 }
 
-/// Queries a group's statistics and details, and suggests a similar id if the group does not exist.
-pub async fn find_group(handle: &Handle, group: &str) -> Result<(GroupStats, GroupDetails), HttpError> {
-    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
-    if let (Some(stats), Some(details)) = (page.groups.pop(), page.details) {
-        return Ok((stats, details));
+/// Queries a group's description, and suggests a similar id if the group does not exist.
+pub async fn find_group(handle: &Handle, group: &str) -> Result<GroupDescription, HttpError> {
+    if let Some(description) = query_group(handle, group).await? {
+        return Ok(description);
     }
     let nearest = nearest_group(handle, group).await?;
     Err(HttpError::not_found(with_suggestion(unknown_group(handle, group), nearest.as_deref())))
-}
-
-/// Builds the explanation, without warnings and diagnoses. Returns `None` if the group does not exist.
-pub fn to_explanation(handle: &Handle, group: &str, explained: &GroupExplanation) -> Option<Explanation> {
-    messages::explanation(group, explained, handle.now(), handle.wall())
 }
 
 /// Appends a "did you mean" suggestion to a message about an unknown name.

@@ -3,17 +3,15 @@
 use streamkeeper_broker::{ConnectionRegistry, Running, lookups};
 use streamkeeper_runtime::history::Query;
 use streamkeeper_runtime::{Handle, Unavailable};
-use streamkeeper_state::coordinator::stats::{GroupDetails, GroupStats, StatsQuery};
+use streamkeeper_state::coordinator::GroupDescription;
 
 use super::{
-    Commands, Explanation, diagnoses, lag, nearest_group, to_explanation, unknown_group, warnings, with_suggestion,
+    Commands, Explanation, diagnoses, lag, messages, nearest_group, query_group, unknown_group, warnings,
+    with_suggestion,
 };
 use crate::call::Call;
 use crate::history;
-use crate::members::members_of;
-use crate::sampler::query_stats;
-use crate::waits::committed::Committed;
-use crate::waits::groups::Lagging;
+use crate::lag::InputPartition;
 
 /// The number of administrative changes in an explanation.
 const CHANGES_MAX: usize = 5;
@@ -33,14 +31,13 @@ pub enum ExplainError {
 pub async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<Explanation, ExplainError> {
     let handle = &running.handle;
     let connections = &call.context.ui.connections;
-    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
-    let (Some(mut stats), Some(details)) = (page.groups.pop(), page.details) else {
+    let Some(mut description) = query_group(handle, group).await? else {
         let similar_group = nearest_group(handle, group).await?;
         let message = with_suggestion(unknown_group(handle, group), similar_group.as_deref());
         let hints = absence_hints(handle, connections, group).join(" ");
         return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
     };
-    let mut explanation = of(call, running, &mut stats, &details).await?;
+    let mut explanation = of(call, running, &mut description).await?;
     add_changes(handle, &mut explanation).await;
     if explanation.members.is_empty() {
         explanation.warnings.extend(warnings::absent_consumer_hints(&connections.lookups.all(), &handle.image()));
@@ -52,32 +49,28 @@ pub async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<
 pub(crate) async fn of(
     call: &Call<'_>,
     running: &Running,
-    stats: &mut GroupStats,
-    GroupDetails { explained, streams }: &GroupDetails,
+    group: &mut GroupDescription,
 ) -> Result<Explanation, Unavailable> {
     let (handle, ui) = (&running.handle, &call.context.ui);
-    let image = handle.image();
-    lookups::attribute_missing_topics(&mut stats.findings, &ui.connections.lookups.all(), &image);
-    let group = &*stats.id;
-    let mut explanation = to_explanation(handle, group, explained).ok_or(Unavailable::Panicked)?;
+    lookups::attribute_missing_topics(&mut group.stats.findings, &ui.connections.lookups.all(), &handle.image());
+    let mut explanation = messages::explanation(group, handle.now(), handle.wall());
 
-    let rise = ui.sampler.history().lag_rise(group);
-    let members = members_of(explained, &image);
-    explanation.warnings = warnings::obstacles(handle, &ui.connections, stats, streams.as_ref(), &members);
-    explanation.warnings.extend(warnings::symptoms(stats, streams.as_ref(), rise));
-    explanation.diagnoses = diagnoses::of(explained, &Commands::new(call, running, group), handle.now());
+    let rise = ui.sampler.history().lag_rise(group.id());
+    explanation.warnings = warnings::obstacles(handle, &ui.connections, group);
+    explanation.warnings.extend(warnings::symptoms(group, rise));
+    explanation.diagnoses = diagnoses::of(group, &Commands::new(call, running, group.id()), handle.now());
     // The records before a consumer's first fetch are no lag, as in the metrics.
     let sample = ui.sampler.latest();
-    let sampled = sample.as_ref().and_then(|sample| sample.group(&stats.id));
-    let has_unskipped_records = |Lagging { log, committed, .. }: &Lagging| {
-        let start = sampled.filter(|_| *committed == Committed::Nothing).and_then(|it| it.start_in(log.partition()));
-        start.is_none_or(|start| start < log.bounds().high_watermark.0)
+    let sampled = sample.as_ref().and_then(|sample| sample.group(group.id()));
+    let has_unskipped_records = |InputPartition { id, position, bounds, .. }: &InputPartition| {
+        let first_read = sampled.filter(|_| position.offset.is_none()).and_then(|sampled| sampled.first_read(*id));
+        first_read.is_none_or(|offset| offset < bounds.high_watermark.0)
     };
-    let lag_causes = lag::causes(handle, &ui.connections, group, explained, has_unskipped_records).await?;
+    let lag_causes = lag::causes(handle, &ui.connections, group, has_unskipped_records).await?;
     explanation.lag = lag_causes.iter().map(lag::LagCause::line).collect();
 
     let waits = explanation.waits.iter().map(|wait| format!("Waiting for {wait}"));
-    let rejected_join = explanation.refused_join.clone().filter(|_| stats.health.has_rejected_join);
+    let rejected_join = explanation.refused_join.clone().filter(|_| group.stats.health.has_rejected_join);
     let lag_texts = lag_causes.into_iter().map(|cause| cause.text);
     let mut causes = explanation.warnings.iter().cloned().chain(waits).chain(rejected_join).chain(lag_texts);
     explanation.headline = causes.next().map(|cause| first_sentence(&cause).to_owned());

@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_state::coordinator::members::findings::NameSample;
-use streamkeeper_state::coordinator::streams::stats::{StreamsDetails, StreamsMemberDetails};
+use streamkeeper_state::coordinator::streams::explain::{StreamsDetails, StreamsMember};
 
 /// Returns the warnings for all configured tags.
 pub(super) fn warnings(group: &StreamsDetails) -> Vec<String> {
     let mut warnings = Vec::new();
-    for tag in &group.rack_aware_tags {
+    for tag in &group.config.streams_rack_aware_assignment_tags {
         warnings.extend(missing_tag(&group.members, tag));
         warnings.extend(shared_values(&group.members, tag));
     }
     warnings
 }
 
-fn missing_tag(members: &[StreamsMemberDetails], tag: &str) -> Option<String> {
+fn missing_tag(members: &[StreamsMember], tag: &str) -> Option<String> {
     let untagged = members.iter().filter(|member| !member.metadata.client_tags.contains_key(tag));
     let names: NameSample = untagged.map(|member| member.id.as_str()).collect();
     let subject = match names.count {
@@ -32,7 +32,7 @@ fn missing_tag(members: &[StreamsMemberDetails], tag: &str) -> Option<String> {
 
 /// Looks at the target assignment, because replicas may briefly share a value while tasks move. For the same reason it
 /// skips a task that has a warm-up, which may occupy the only other zone.
-fn shared_values(members: &[StreamsMemberDetails], tag: &str) -> Option<String> {
+fn shared_values(members: &[StreamsMember], tag: &str) -> Option<String> {
     let mut values = BTreeSet::new();
     let mut replica_counts = BTreeMap::<_, usize>::new();
     for member in members {

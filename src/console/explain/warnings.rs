@@ -11,26 +11,22 @@ use streamkeeper_broker::ConnectionRegistry;
 use streamkeeper_broker::hindrances::{Hindrance, Reason};
 use streamkeeper_broker::lookups::Lookup;
 use streamkeeper_runtime::Handle;
-use streamkeeper_state::coordinator::GroupType;
+use streamkeeper_state::coordinator::GroupDescription;
+use streamkeeper_state::coordinator::members::explain::Member;
 use streamkeeper_state::coordinator::stats::GroupStats;
-use streamkeeper_state::coordinator::streams::stats::StreamsDetails;
+use streamkeeper_state::coordinator::streams::explain::StreamsDetails;
 use streamkeeper_state::coordinator::streams::tasks::Role;
 
+use super::messages::assignment_unit;
 use super::{format_span, nearest_topic, tags, with_suggestion};
-use crate::members::GroupMember;
 use crate::sampler::LagRise;
 
 /// Maximum number of clients named in the warnings of one kind.
 const CLIENTS_MAX: usize = 3;
 
 /// Returns what keeps a group from consuming, the gravest first.
-pub(crate) fn obstacles(
-    handle: &Handle,
-    connections: &ConnectionRegistry,
-    stats: &GroupStats,
-    streams: Option<&StreamsDetails>,
-    members: &[GroupMember],
-) -> Vec<String> {
+pub(crate) fn obstacles(handle: &Handle, connections: &ConnectionRegistry, group: &GroupDescription) -> Vec<String> {
+    let stats = &group.stats;
     let image = handle.image();
     let mut warnings = Vec::from_iter(about_disk(handle));
     warnings.extend(about_topics(stats, &image));
@@ -44,20 +40,21 @@ pub(crate) fn obstacles(
         let (members, unit) = (pluralize(count, "member"), assignment_unit(stats));
         warnings.push(format!("{members} missed heartbeats. A silent member keeps its {unit}s until it is removed."));
     }
-    warnings.extend(about_hindrances(handle, connections, &stats.id, members));
+    warnings.extend(about_hindrances(handle, connections, &stats.id, &group.members));
     warnings.extend(about_restores(stats));
-    warnings.extend(streams.and_then(|streams| about_uneven_sources(streams, &image)));
+    warnings.extend(group.streams().and_then(|streams| about_uneven_sources(streams, &image)));
     warnings
 }
 
 /// Returns the remaining warnings, which follow the [`obstacles`].
-pub(super) fn symptoms(stats: &GroupStats, streams: Option<&StreamsDetails>, rise: Option<LagRise>) -> Vec<String> {
+pub(super) fn symptoms(group: &GroupDescription, rise: Option<LagRise>) -> Vec<String> {
+    let stats = &group.stats;
     let mut warnings = Vec::new();
     if let count @ 1.. = stats.health.stale_member_count {
         warnings.push(format!("The group has {} with a different topology.", pluralize(count, "member")));
     }
     warnings.extend(idle_members(stats));
-    warnings.extend(streams.into_iter().flat_map(tags::warnings));
+    warnings.extend(group.streams().into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
         let seconds = over.as_secs();
         let no_members_note = if stats.membership.member_count == 0 { ", and the group has no members" } else { "" };
@@ -78,7 +75,7 @@ pub(super) fn about_hindrances(
     handle: &Handle,
     connections: &ConnectionRegistry,
     group: &str,
-    members: &[GroupMember],
+    members: &[Member],
 ) -> Vec<String> {
     let concerns_group = |(hindrance, _): &(Hindrance, _)| match &hindrance.reason {
         Reason::Denied { resource: ResourceType::Group, operation, name } => {
@@ -103,10 +100,10 @@ pub(super) fn about_hindrances(
 }
 
 /// The client ids of a Kafka Streams thread's consumer and producer differ only in their last word.
-fn is_client_of(member: &GroupMember, Hindrance { client_id, host, .. }: &Hindrance) -> bool {
+fn is_client_of(member: &Member, Hindrance { client_id, host, .. }: &Hindrance) -> bool {
     let thread = member.client_id.strip_suffix("-consumer").filter(|thread| thread.contains("-StreamThread-"));
     let is_producer = thread.is_some() && client_id.strip_suffix("-producer") == thread;
-    member.host == *host && (member.client_id == *client_id || is_producer)
+    member.host() == host && (member.client_id == *client_id || is_producer)
 }
 
 fn about_restores(stats: &GroupStats) -> Option<String> {
@@ -207,9 +204,4 @@ fn idle_members(stats: &GroupStats) -> Option<String> {
 fn display_name(topic: &str) -> String {
     let is_plain = !topic.is_empty() && topic.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char));
     if is_plain { topic.to_owned() } else { format!("{topic:?}") }
-}
-
-/// The unit of assignment: "task" or "partition".
-fn assignment_unit(stats: &GroupStats) -> &'static str {
-    if stats.label.group_type() == GroupType::Streams { "task" } else { "partition" }
 }

@@ -64,7 +64,7 @@ impl Unread {
             for position in topic_lag.partitions.iter().filter(|position| position.lag > 0) {
                 let Some(log) = topic.log(position.partition) else { continue };
                 let partition = TopicPartition { topic_id: topic.id, partition: position.partition };
-                let key = (partition, Offset(position.offset.max(log.start)));
+                let key = (partition, Offset(position.start));
                 lagging.push((position.lag, Self { key, end: Offset(log.end), last_stable: Offset(log.last_stable) }));
             }
         }

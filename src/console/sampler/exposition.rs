@@ -110,9 +110,7 @@ fn add_partition_lag_metrics(out: &mut Exposition, sample: &Sample) {
         }
     }
     out.add_table(sampled::PARTITION_LAG, &partitions, |partition| Some(partition.lag));
-    out.add_table(sampled::PARTITION_OFFSET, &partitions, |partition| {
-        partition.is_committed.then_some(partition.offset)
-    });
+    out.add_table(sampled::PARTITION_OFFSET, &partitions, |partition| partition.committed);
 }
 
 fn add_log_metrics(out: &mut Exposition, sample: &Sample) {

@@ -16,10 +16,12 @@ use std::time::Duration;
 
 pub(super) use history::{LagRise, STEP, SampleHistory};
 use parking_lot::{Mutex, MutexGuard};
-pub(super) use sample::{GroupSample, Sample, TopicSample, query_stats};
+pub(super) use sample::{GroupSample, Sample, TopicSample};
 use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::{GroupId, TopicName};
 use streamkeeper_broker::{ConnectionRegistry, Running, ServerState};
+use streamkeeper_runtime::Handle;
+use streamkeeper_state::coordinator::stats::GroupStats;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -74,12 +76,19 @@ impl Sampler {
         latest.clone()
     }
 
-    /// Adds to a group's current lag what only the samples know: its age, and the partitions without a commit.
-    pub(super) fn complete(&self, group: &mut GroupSample, topics: &BTreeMap<TopicName, TopicSample>) {
-        let Some(sample) = self.latest() else { return };
-        let Some(sampled) = sample.group(&group.stats.id) else { return };
-        group.add_uncommitted(&sampled.starts, topics);
-        group.lag_ms = if group.lag() == Some(0) { Some(0) } else { sampled.lag_ms };
+    /// Computes a group's current lag. Its age, and where the group starts without a commit, come from the newest sample.
+    pub(super) fn current(
+        &self,
+        stats: GroupStats,
+        topics: &BTreeMap<TopicName, TopicSample>,
+        handle: &Handle,
+    ) -> GroupSample {
+        let sample = self.latest();
+        let sampled = sample.as_ref().and_then(|sample| sample.group(&stats.id));
+        let known_starts = sampled.map(|sampled| sampled.starts.clone()).unwrap_or_default();
+        let mut group = GroupSample::of(stats, known_starts, topics, handle.logs(), handle.now());
+        group.lag_ms = sampled.and_then(|sampled| if group.lag() == Some(0) { Some(0) } else { sampled.lag_ms });
+        group
     }
 
     /// Locks and returns the recent history.

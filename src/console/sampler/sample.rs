@@ -1,6 +1,6 @@
 //! A single sample: the end offsets of all logs and the lag of each group.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use streamkeeper_base::memory::in_place;
@@ -9,12 +9,13 @@ use streamkeeper_base::types::{
 };
 use streamkeeper_broker::{ConnectionRegistry, lookups};
 use streamkeeper_runtime::{Call, Handle, Unavailable};
-use streamkeeper_state::coordinator::stats::{GroupStats, Position, StatsPage, StatsQuery};
+use streamkeeper_state::coordinator::stats::{GroupStats, InputTopic, Position};
 use streamkeeper_storage::log::{Logs, Traffic};
 use tokio::time::Instant;
 
 use super::ages::{self, Ages, Unread};
-use super::starts::{FirstFetches, KeptStarts, Start, Starts};
+use super::starts::{FirstFetches, KeptStarts, Starts};
+use crate::lag::PartitionLag;
 
 /// The cost of sampling one log, relative to sampling one committed offset.
 const PARTITION_WEIGHT: usize = 5;
@@ -44,8 +45,9 @@ pub(crate) struct Sample {
 /// A group and its lag.
 #[derive(Debug)]
 pub(crate) struct GroupSample {
-    /// The coordinator's data on the group. The committed offsets have been moved to `topics`.
+    /// The coordinator's data on the group. A [`Sample`] keeps the input topics, but not their positions.
     pub(crate) stats: GroupStats,
+    /// The topics in which the lag of some partition is known.
     pub(crate) topics: Vec<TopicLag>,
     /// The age of the oldest unread record, or 0 if there is none. `None` if it is unknown.
     pub(crate) lag_ms: Option<i64>,
@@ -74,17 +76,6 @@ pub(crate) struct TopicLag {
     pub(super) offset_sum: i64,
 }
 
-/// The lag of a group in a partition.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct PartitionLag {
-    pub(crate) partition: i32,
-    /// The offset from which the lag counts.
-    pub(crate) offset: i64,
-    /// Whether `offset` is committed. If not, it is where the partition's owner started.
-    pub(crate) is_committed: bool,
-    pub(crate) lag: i64,
-}
-
 /// The logs of a topic.
 #[derive(Debug)]
 pub(crate) struct TopicSample {
@@ -102,11 +93,6 @@ pub(crate) struct LogSample {
     pub(crate) end: i64,
     pub(super) last_stable: i64,
     pub(super) bytes: u64,
-}
-
-/// Sends a query about groups to the coordinator.
-pub(crate) async fn query_stats(handle: &Handle, query: StatsQuery) -> Result<StatsPage, Unavailable> {
-    handle.call(|to| Call::group_stats(to, query)).await
 }
 
 impl Sample {
@@ -146,19 +132,18 @@ impl Sample {
         let mut series_left = usize::try_from(handle.config().metrics_max_series).unwrap_or(0);
         loop {
             let after = sample.groups.last().map(|group| group.stats.id.clone());
-            let page = query_stats(handle, StatsQuery::After(after)).await?;
+            let page = handle.call(|to| Call::group_stats(to, after)).await?;
             if let Some(started) = page.oldest_transaction_start {
                 sample.open_transaction_count = page.open_transaction_count;
                 sample.oldest_transaction_ms = handle.wall().0.saturating_sub(started.0);
             }
             for mut stats in page.groups {
                 lookups::attribute_missing_topics(&mut stats.findings, &lookups, image);
-                sample.weight += stats.weight();
-                let mut group = GroupSample::of(stats, &sample.topics, handle.logs(), sample.now);
-                let previous = previous_sample.and_then(|previous| previous.group(&group.stats.id));
-                let starts = first_fetches.starts_of(&group.stats, previous.map(|it| &it.starts), image, sample.now);
-                group.add_uncommitted(&starts, &sample.topics);
-                group.starts = starts;
+                sample.weight += stats.weight;
+                let previous = previous_sample.and_then(|previous| previous.group(&stats.id));
+                let known_starts = first_fetches.starts_of(&stats, previous.map(|it| &it.starts), image, sample.now);
+                let mut group = GroupSample::of(stats, known_starts, &sample.topics, handle.logs(), sample.now);
+                group.stats.inputs.iter_mut().for_each(|input| input.positions = Vec::new());
 
                 let positions = Unread::of(&group, &sample.topics, 1 + positions_left);
                 positions_left -= positions.len().saturating_sub(1);
@@ -204,63 +189,70 @@ impl Sample {
 }
 
 impl GroupSample {
-    /// Computes a group's lag from its committed offsets and the end offsets in `topics`.
-    /// [`Sampler::complete`](super::Sampler::complete) adds the rest.
-    pub(crate) fn of(
-        mut stats: GroupStats,
+    /// Computes a group's lag from its positions and the offsets in `topics`.
+    pub(super) fn of(
+        stats: GroupStats,
+        known_starts: Starts,
         topics: &BTreeMap<TopicName, TopicSample>,
         logs: &Logs,
         now: TimestampMs,
     ) -> Self {
-        let positions = std::mem::take(&mut stats.positions);
-        let mut topic_lags = Vec::new();
-        for (topic, topic_positions) in &positions {
-            if let Some(topic_sample) = topics.get(&topic.name) {
-                topic_lags.push(TopicLag::of(topic, topic_positions, topic_sample, logs));
-            }
-        }
-        Self {
+        let mut group = Self {
             stats,
-            topics: topic_lags,
+            topics: Vec::new(),
             lag_ms: None,
-            starts: Starts::new(),
+            starts: known_starts,
             not_ready_since: now,
             has_partition_series: false,
-        }
+        };
+        let inputs = group.stats.inputs.iter();
+        group.topics =
+            inputs.filter_map(|input| group.topic_lag(input, topics.get(&input.topic.name)?, logs)).collect();
+        group
     }
 
-    /// Adds the lag of the partitions without a committed offset whose start is known.
-    pub(super) fn add_uncommitted(&mut self, starts: &Starts, topics: &BTreeMap<TopicName, TopicSample>) {
-        let uncommitted = std::mem::take(&mut self.stats.uncommitted);
-        // The leader of a classic group can assign a partition twice.
-        let partitions: BTreeSet<TopicPartition> = uncommitted.into_iter().flat_map(|owned| owned.partitions).collect();
-        let mut by_topic = BTreeMap::<&TopicName, Vec<PartitionLag>>::new();
-        for key in partitions {
-            let Some(Start { topic, offset: Some(offset), .. }) = starts.get(&key) else { continue };
-            let Some(log) = topics.get(topic).and_then(|topic| topic.log(key.partition)) else { continue };
-            let offset = log.start.max(*offset);
-            let lag =
-                PartitionLag { partition: key.partition, offset, is_committed: false, lag: (log.end - offset).max(0) };
-            by_topic.entry(topic).or_default().push(lag);
-        }
-        if by_topic.is_empty() {
-            return;
-        }
+    /// Returns `None` if the lag is known in no partition of the topic.
+    fn topic_lag(
+        &self,
+        InputTopic { topic, positions }: &InputTopic,
+        sampled: &TopicSample,
+        logs: &Logs,
+    ) -> Option<TopicLag> {
+        let mut partitions = Vec::with_capacity(positions.len());
+        partitions.extend(positions.iter().filter_map(|position| self.partition_lag(sampled, position)));
+        let committed = || partitions.iter().filter_map(|lag| Some((lag.partition, lag.committed?)));
+        // The logs may have been sampled before the commit, so only the current log end is proof.
+        let current_end = |partition| {
+            let log = logs.get(TopicPartition { topic_id: topic.id, partition });
+            log.map_or(0, |log| log.bounds().high_watermark.0)
+        };
+        let is_beyond_end = |&(partition, offset): &(i32, i64)| {
+            sampled.log(partition).is_some_and(|log| offset > log.end) && offset > current_end(partition)
+        };
+        Some(TopicLag {
+            topic: topic.name.clone(),
+            lag: partitions.iter().map(|partition| partition.lag).fold(0, i64::saturating_add),
+            beyond_end_count: committed().filter(is_beyond_end).count(),
+            // `max_by_key` returns the last maximum, so search in reverse to get the first.
+            most_lagging: *partitions.iter().rev().max_by_key(|partition| partition.lag)?,
+            partition_count: partitions.len(),
+            committed_count: committed().count(),
+            offset_sum: committed().map(|(_, offset)| offset).fold(0, i64::saturating_add),
+            partitions,
+        })
+    }
 
-        for topic in &mut self.topics {
-            if let Some(mut partitions) = by_topic.remove(&topic.topic) {
-                partitions.append(&mut topic.partitions);
-                partitions.sort_by_key(|lag| lag.partition);
-                *topic = TopicLag::sum(topic.topic.clone(), partitions, topic.beyond_end_count);
-            }
-        }
-        self.topics.extend(by_topic.into_iter().map(|(topic, partitions)| TopicLag::sum(topic.clone(), partitions, 0)));
-        self.topics.sort_by(|first, second| first.topic.cmp(&second.topic));
+    /// The lag at a position, or `None` if it has no committed offset and its start is unknown.
+    pub(crate) fn partition_lag(&self, topic: &TopicSample, position: &Position) -> Option<PartitionLag> {
+        let log = topic.log(position.partition)?;
+        let id = TopicPartition { topic_id: topic.id, partition: position.partition };
+        let first_read = position.offset.or_else(|| self.first_read(id))?;
+        Some(PartitionLag::new(position, first_read, log.start..log.end))
     }
 
     /// The offset from which the lag counts in a partition without a committed offset, if it is known.
-    pub(crate) fn start_in(&self, partition: TopicPartition) -> Option<i64> {
-        self.starts.get(&partition)?.offset
+    pub(crate) fn first_read(&self, partition: TopicPartition) -> Option<i64> {
+        if self.stats.starts_at_earliest { Some(0) } else { self.starts.get(&partition)?.offset }
     }
 
     /// The total lag over all partitions, or `None` if it is known in none.
@@ -272,44 +264,6 @@ impl GroupSample {
     pub(crate) fn most_lagging_topic(&self) -> Option<&TopicLag> {
         // `max_by_key` returns the last maximum, so search in reverse to get the first.
         self.topics.iter().rev().max_by_key(|topic| topic.most_lagging.lag)
-    }
-}
-
-impl TopicLag {
-    fn of(topic: &TopicImage, positions: &[Position], sampled: &TopicSample, logs: &Logs) -> Self {
-        // The logs may have been sampled before the commit, so only the current log end is proof.
-        let current_end = |partition| {
-            let log = logs.get(TopicPartition { topic_id: topic.id, partition });
-            log.map_or(0, |log| log.bounds().high_watermark.0)
-        };
-        let is_beyond_end = |&&Position { partition, offset, .. }: &&Position| {
-            sampled.end(partition).is_some_and(|end| offset > end) && offset > current_end(partition)
-        };
-        let lag = |&Position { partition, offset, completed_count }: &Position| {
-            let distance = sampled.log(partition).map_or(0, |log| log.end.saturating_sub(offset.max(log.start)));
-            PartitionLag { partition, offset, is_committed: true, lag: distance.saturating_sub(completed_count).max(0) }
-        };
-        Self::sum(
-            topic.name.clone(),
-            positions.iter().map(lag).collect(),
-            positions.iter().filter(is_beyond_end).count(),
-        )
-    }
-
-    fn sum(topic: TopicName, partitions: Vec<PartitionLag>, beyond_end_count: usize) -> Self {
-        let committed = || partitions.iter().filter(|partition_lag| partition_lag.is_committed);
-        // `max_by_key` returns the last maximum, so search in reverse to get the first.
-        let most_lagging = partitions.iter().rev().max_by_key(|partition_lag| partition_lag.lag).copied();
-        Self {
-            topic,
-            lag: partitions.iter().map(|partition_lag| partition_lag.lag).fold(0, i64::saturating_add),
-            beyond_end_count,
-            most_lagging: most_lagging.unwrap_or_default(),
-            partition_count: partitions.len(),
-            committed_count: committed().count(),
-            offset_sum: committed().map(|partition_lag| partition_lag.offset).fold(0, i64::saturating_add),
-            partitions,
-        }
     }
 }
 
@@ -331,13 +285,8 @@ impl TopicSample {
         Self { partitions: partitions.collect(), id: topic.id, traffic }
     }
 
-    pub(super) fn log(&self, partition: i32) -> Option<&LogSample> {
+    pub(crate) fn log(&self, partition: i32) -> Option<&LogSample> {
         self.partitions.get(usize::try_from(partition).ok()?)
-    }
-
-    /// The high watermark of a partition, or `None` if the partition does not exist.
-    pub(crate) fn end(&self, partition: i32) -> Option<i64> {
-        self.log(partition).map(|log| log.end)
     }
 
     /// The total size of the topic's logs.

@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use streamkeeper_base::memory::{Share, in_place};
-use streamkeeper_base::types::{CollectMap, GroupId, MemberId, MetadataImage, TimestampMs, TopicName, TopicPartition};
+use streamkeeper_base::types::{CollectMap, GroupId, MemberId, MetadataImage, TimestampMs, TopicPartition};
 use streamkeeper_broker::recent_fetches::{FetchClient, PartitionFetch, RecentFetches};
 use streamkeeper_runtime::Handle;
 use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_state::coordinator::stats::{GroupStats, Owner, Uncommitted};
+use streamkeeper_state::coordinator::stats::{GroupStats, Owner};
 
 use super::sample::Sample;
 use crate::waits::changelogs::is_changelog_name;
@@ -31,10 +31,9 @@ pub(super) type Starts = BTreeMap<TopicPartition, Start>;
 /// outlasts a connection.
 #[derive(Clone, Debug)]
 pub(super) struct Start {
-    pub(super) topic: TopicName,
     /// `None` while it is unknown. May be below the log start offset.
     pub(super) offset: Option<i64>,
-    owner: Option<Arc<Owner>>,
+    owner: Arc<Owner>,
     /// When a sample first saw the assignment.
     seen_at: TimestampMs,
     /// The fetches up to this sequence number preceded the assignment. `None` once the first fetch is known.
@@ -57,7 +56,7 @@ impl KeptStarts {
         let starts = sample.groups.iter().flat_map(|group| {
             let fetched = group.starts.iter().filter(|(_, start)| start.awaits_fetch_after.is_none());
             fetched.filter_map(|(partition, start)| {
-                Some(((group.stats.id.clone(), start.owner.as_ref()?.member_id.clone(), *partition), start.offset?))
+                Some(((group.stats.id.clone(), start.owner.member_id.clone(), *partition), start.offset?))
             })
         });
         let starts = in_place(sample.is_large(), || starts.collect_map());
@@ -112,25 +111,23 @@ impl<'a> FirstFetches<'a> {
         now: TimestampMs,
     ) -> Starts {
         let mut starts = Starts::new();
-        for Uncommitted { owner, partitions } in &group.uncommitted {
-            for partition in partitions.iter().take(self.starts_left) {
-                let Some(topic) = image.topic_name(partition.topic_id) else { continue };
-                // Faust and Quix Streams assign their changelogs to themselves, but only write to them.
-                if is_changelog_name(&group.id, topic) {
-                    continue;
-                }
-                let known = previous.and_then(|starts| starts.get(partition)).filter(|start| start.owner == *owner);
-                let mut start = known.cloned().unwrap_or_else(|| {
-                    let kept =
-                        |owner: &Owner| self.kept.0.get(&(group.id.clone(), owner.member_id.clone(), *partition));
-                    let offset = owner.as_deref().map_or(Some(0), |owner| kept(owner).copied());
-                    let awaits_fetch_after = offset.is_none().then_some(self.previous_sequence);
-                    Start { topic: topic.clone(), offset, owner: owner.clone(), seen_at: now, awaits_fetch_after }
-                });
-                start.update(self.by_partition.get(partition).map_or(&[], Vec::as_slice), now);
-                starts.insert(*partition, start);
-                self.starts_left -= 1;
+        for (topic, position) in group.positions() {
+            let Some(owner) = &position.owner else { continue };
+            // Faust and Quix Streams assign their changelogs to themselves, but only write to them.
+            let is_read = image.topic_by_id(topic.id).is_some() && !is_changelog_name(&group.id, &topic.name);
+            if !is_read || self.starts_left == 0 {
+                continue;
             }
+            let partition = TopicPartition { topic_id: topic.id, partition: position.partition };
+            let known = previous.and_then(|starts| starts.get(&partition)).filter(|start| start.owner == *owner);
+            let mut start = known.cloned().unwrap_or_else(|| {
+                let offset = self.kept.0.get(&(group.id.clone(), owner.member_id.clone(), partition)).copied();
+                let awaits_fetch_after = offset.is_none().then_some(self.previous_sequence);
+                Start { offset, owner: Arc::clone(owner), seen_at: now, awaits_fetch_after }
+            });
+            start.update(self.by_partition.get(&partition).map_or(&[], Vec::as_slice), now);
+            starts.insert(partition, start);
+            self.starts_left -= 1;
         }
         starts
     }
@@ -138,7 +135,8 @@ impl<'a> FirstFetches<'a> {
 
 impl Start {
     fn update(&mut self, fetches: &[(FetchClient, PartitionFetch)], now: TimestampMs) {
-        let (Some(owner), Some(after)) = (&self.owner, self.awaits_fetch_after) else { return };
+        let Some(after) = self.awaits_fetch_after else { return };
+        let owner = &self.owner;
         let is_owner = |client: &FetchClient| *client.id == owner.client_id && *client.host == owner.client_host;
         let own = || fetches.iter().filter(|(client, _)| is_owner(client)).map(|(_, fetch)| fetch);
 

@@ -1,7 +1,7 @@
 //! `/api/group`: the current state of one group.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,8 @@ pub use super::streams::StreamsView;
 use streamkeeper_base::types::{CollectMap, TopicName};
 use streamkeeper_http::responses::HttpError;
 use streamkeeper_runtime::history::Query;
-use streamkeeper_state::coordinator::GroupExplanation;
-use streamkeeper_state::coordinator::stats::GroupDetails;
+use streamkeeper_state::coordinator::members::explain::Member;
+use streamkeeper_state::coordinator::{Details, GroupDescription};
 
 use super::to_json;
 use crate::call::Call;
@@ -75,9 +75,6 @@ pub struct PartitionRow {
     pub trail: Vec<f64>,
 }
 
-/// Member indexes by topic and partition.
-type PartitionOwners = BTreeMap<(TopicName, i32), Vec<usize>>;
-
 pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let id = call.get(&ID)?;
     let list_query = ListQuery::of(call)?;
@@ -86,23 +83,23 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let running = call.running()?;
     let handle = &running.handle;
-    let (mut stats, details) = find_group(handle, &id).await?;
-    ui.sampler.mark_viewed(&stats.id);
-    let mut explanation = report::of(call, &running, &mut stats, &details).await?;
+    let mut description = find_group(handle, &id).await?;
+    ui.sampler.mark_viewed(description.id());
+    let mut explanation = report::of(call, &running, &mut description).await?;
     report::add_changes(handle, &mut explanation).await;
-    let GroupDetails { explained, streams } = details;
-    let owners = partition_owners(&explained, &explanation);
     explanation.tasks.clear();
 
-    let image = handle.image();
-    let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
-    let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
-    let existing = names.into_iter().filter_map(|name| image.topic(name));
-    let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect_map();
-    let mut group = GroupSample::of(stats, &topics, handle.logs(), handle.now());
-    ui.sampler.complete(&mut group, &topics);
+    let GroupDescription { stats, members, details, .. } = description;
+    let topics =
+        stats.inputs.iter().map(|input| (input.topic.name.clone(), TopicSample::of(handle.logs(), &input.topic)));
+    let topics = topics.collect_map();
+    let group = ui.sampler.current(stats, &topics, handle);
+    let streams = match details {
+        Details::Streams(streams) => Some(StreamsView::of(*streams, &group.stats.health, handle)),
+        _ => None,
+    };
 
-    let mut rows = partition_rows(&group, owners, &topics, !is_gateway(handle));
+    let mut rows = partition_rows(&group, &members, &topics, !is_gateway(handle));
     let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();
     rows.retain(|row| list_query.matches(&format!("{}-{}", row.topic, row.partition)));
     if order == PartitionOrder::Lag {
@@ -120,7 +117,7 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     to_json(&GroupView {
         summary,
         explanation,
-        streams: streams.map(|details| StreamsView::of(details, &group.stats.health, handle)),
+        streams,
         lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect_map(),
         uncommitted_partitions,
         partitions,
@@ -129,59 +126,37 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
 }
 
 fn is_missing_from_lag(row: &PartitionRow, topics: &BTreeMap<TopicName, TopicSample>) -> bool {
-    let Some(topic) = topics.get(&row.topic) else { return false };
-    let Ok(index) = usize::try_from(row.partition) else { return false };
-    let has_records = topic.partitions.get(index).is_some_and(|log| log.start < log.end);
-    has_records && row.lag.is_none()
-}
-
-fn partition_owners(explained: &GroupExplanation, explanation: &Explanation) -> PartitionOwners {
-    let mut owners = PartitionOwners::new();
-    if let GroupExplanation::Streams(group) = explained {
-        for (index, member) in group.members.iter().enumerate() {
-            for (subtopology, partition, _) in member.tasks.active.iter() {
-                for topic in group.sources.get(subtopology).into_iter().flatten() {
-                    owners.entry((topic.clone(), partition)).or_default().push(index);
-                }
-            }
-        }
-    }
-    let indexes: BTreeMap<&String, usize> = explanation.members.iter().map(|member| &member.id).zip(0..).collect_map();
-    for assigned in &explanation.partitions {
-        let topic = TopicName::from(assigned.topic.as_str());
-        for partition in &assigned.partitions {
-            owners.entry((topic.clone(), *partition)).or_default().extend(indexes.get(&assigned.member));
-        }
-    }
-    owners
+    let log = topics.get(&row.topic).and_then(|topic| topic.log(row.partition));
+    row.lag.is_none() && log.is_some_and(|log| log.start < log.end)
 }
 
 /// Builds the rows, sorted by topic and partition.
 fn partition_rows(
     group: &GroupSample,
-    mut owners: PartitionOwners,
+    members: &[Member],
     topics: &BTreeMap<TopicName, TopicSample>,
     has_logs: bool,
 ) -> Vec<PartitionRow> {
-    let mut positions = BTreeMap::new();
-    for topic in &group.topics {
-        for position in &topic.partitions {
-            let key = (topic.topic.clone(), position.partition);
-            // A partition with a committed offset gets a row even if it has no owner.
-            owners.entry(key.clone()).or_default();
-            positions.insert(key, position);
+    let mut owners = BTreeMap::<(&str, i32), Vec<usize>>::new();
+    for (index, member) in members.iter().enumerate() {
+        for (topic, partition, _) in member.partitions.iter() {
+            owners.entry((topic, partition)).or_default().push(index);
         }
     }
 
     let mut rows = Vec::new();
-    for (key, members) in owners {
-        let position = positions.get(&key);
-        let (topic, partition) = key;
-        let Some(end) = topics.get(&topic).and_then(|logs| logs.end(partition)) else { continue };
-        let end = has_logs.then_some(end);
-        let offset = position.filter(|position| position.is_committed).map(|position| position.offset);
-        let lag = position.map(|position| position.lag);
-        rows.push(PartitionRow { topic, partition, offset, end, lag, members, trail: Vec::new() });
+    for (topic, position) in group.stats.positions() {
+        let logs = topics.get(&topic.name).expect("every input topic has been sampled");
+        let partition = position.partition;
+        rows.push(PartitionRow {
+            topic: topic.name.clone(),
+            partition,
+            offset: position.offset,
+            end: logs.log(partition).filter(|_| has_logs).map(|log| log.end),
+            lag: group.partition_lag(logs, position).map(|partition| partition.lag),
+            members: owners.remove(&(topic.name.as_str(), partition)).unwrap_or_default(),
+            trail: Vec::new(),
+        });
     }
     rows
 }

@@ -11,15 +11,14 @@ use streamkeeper_broker::Running;
 use streamkeeper_http::responses::HttpError;
 use streamkeeper_runtime::{Handle, Unavailable};
 use streamkeeper_state::coordinator::GroupType;
-use streamkeeper_state::coordinator::stats::StatsQuery;
 use streamkeeper_state::coordinator::streams::tasks::Role;
 
 use super::listing::{ListQuery, Listing};
 use super::to_json;
 use crate::call::Call;
-use crate::explain::{Explanation, report};
+use crate::explain::{Explanation, query_group, report};
 use crate::parameters::{Parameter, ParameterValue, invalid};
-use crate::sampler::{GroupSample, STEP, Sample, SampleHistory, query_stats};
+use crate::sampler::{GroupSample, STEP, Sample, SampleHistory};
 
 /// How long the list waits for explanations before it is returned without them.
 const EXPLAIN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -176,9 +175,8 @@ fn with_totals(groups: Listing<GroupRow>, sample: &Sample, history: &SampleHisto
 /// Replaces the `why` of each group that has a problem or lag with its first cause.
 async fn add_causes(rows: &mut [GroupRow], call: &Call<'_>, running: &Running) -> Result<(), Unavailable> {
     for row in rows.iter_mut().filter(|row| row.is_troubled || row.beyond_end > 0 || row.lag > Some(0)) {
-        let mut page = query_stats(&running.handle, StatsQuery::Group(row.id.clone())).await?;
-        if let (Some(mut stats), Some(details)) = (page.groups.pop(), page.details) {
-            row.take_headline(&mut report::of(call, running, &mut stats, &details).await?);
+        if let Some(mut group) = query_group(&running.handle, &row.id).await? {
+            row.take_headline(&mut report::of(call, running, &mut group).await?);
         }
     }
     Ok(())

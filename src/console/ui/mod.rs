@@ -7,7 +7,6 @@ pub(super) mod files;
 pub mod group;
 pub mod groups;
 pub mod listing;
-mod readers;
 pub(super) mod records;
 pub(super) mod server;
 mod streams;
@@ -27,7 +26,6 @@ use super::call::{Call, Handler};
 use super::sampler::{Sample, Sampler};
 use super::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY};
 use cache::ViewCache;
-use readers::Readers;
 
 /// How long a view may wait for the runtime and for other views being built.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,18 +52,11 @@ pub struct WebUi {
     is_bootstrap_secured: bool,
     pub(super) connections: Arc<ConnectionRegistry>,
     cache: ViewCache,
-    readers: Readers,
 }
 
 impl WebUi {
     pub fn new(connections: Arc<ConnectionRegistry>, is_bootstrap_secured: bool) -> Self {
-        Self {
-            sampler: Sampler::default(),
-            is_bootstrap_secured,
-            connections,
-            cache: ViewCache::default(),
-            readers: Readers::default(),
-        }
+        Self { sampler: Sampler::default(), is_bootstrap_secured, connections, cache: ViewCache::default() }
     }
 
     /// Creates the web UI of a gateway, which shows only groups.

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{CollectMap, InstanceId, MemberId, ProcessId, TopicName};
 use streamkeeper_runtime::Handle;
+use streamkeeper_state::coordinator::streams::explain::{StreamsDetails, StreamsMember};
 use streamkeeper_state::coordinator::streams::records::{StreamsGroupTopologyDescriptionValue, TopicInfo};
-use streamkeeper_state::coordinator::streams::stats::{Health, StreamsDetails, StreamsMemberDetails};
+use streamkeeper_state::coordinator::streams::stats::Health;
 use streamkeeper_state::coordinator::streams::tasks::{Role, SubtopologyId};
 
 use crate::explain::is_gateway;
@@ -94,7 +95,7 @@ impl StreamsView {
         let image = handle.image();
         let topic_names = topic_names(&subtopologies, details.description.as_ref());
         let topics = topic_names.into_iter().filter_map(|name| image.topic(name));
-        let members = details.members.into_iter().map(|StreamsMemberDetails { id, metadata, .. }| Member {
+        let members = details.members.into_iter().map(|StreamsMember { id, metadata, .. }| Member {
             id,
             process_id: metadata.process_id,
             instance_id: metadata.instance_id,
@@ -110,7 +111,7 @@ impl StreamsView {
             description: details.description,
             takes_descriptions: handle.config().group_streams_topology_description_plugin_class.is_some(),
             members: members.collect(),
-            task_offset_interval_ms: details.task_offset_interval_ms,
+            task_offset_interval_ms: details.config.streams_task_offset_interval_ms,
         }
     }
 }
@@ -141,15 +142,15 @@ fn topic_names<'a>(
     names
 }
 
-fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<SubtopologyId, Vec<TaskReplica>> {
+fn task_replicas(members: &[StreamsMember], health: &Health) -> BTreeMap<SubtopologyId, Vec<TaskReplica>> {
     let restores = health.restores().map(|progress| {
         let key = (progress.process_id, progress.subtopology, progress.partition, progress.role);
         (key, Restore { lag: progress.lag, end: progress.end_offset })
     });
     let restores = restores.collect_map();
     let mut by_subtopology = BTreeMap::<SubtopologyId, Vec<TaskReplica>>::new();
-    for (member_index, StreamsMemberDetails { metadata, assigned, revoking, target, .. }) in members.iter().enumerate()
-    {
+    for (member_index, StreamsMember { metadata, assigned, revoking, target, .. }) in members.iter().enumerate() {
+        let assigned = assigned.to_tasks();
         for (role, assigned, revoking, target) in [
             (Role::Active, &assigned.active, &revoking.active, &target.active),
             (Role::Standby, &assigned.standby, &revoking.standby, &target.standby),

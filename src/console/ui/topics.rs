@@ -41,7 +41,6 @@ pub(crate) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let list_query = ListQuery::of(call)?;
     let ui = &call.context.ui;
     let sample = ui.sample().await?;
-    ui.readers.refresh(&sample, &call.running()?.handle).await;
     let history = ui.sampler.history();
     let mut matching: Vec<_> = sample.topics.iter().filter(|(name, _)| list_query.matches(name)).collect();
     match call.get(&SORT)? {
@@ -53,9 +52,9 @@ pub(crate) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
         }
     }
 
-    let mut group_counts = BTreeMap::<TopicName, usize>::new();
-    for topic in sample.groups.iter().flat_map(|group| ui.readers.topics_of(group)) {
-        *group_counts.entry(topic).or_default() += 1;
+    let mut group_counts = BTreeMap::<&TopicName, usize>::new();
+    for input in sample.groups.iter().flat_map(|group| &group.stats.inputs) {
+        *group_counts.entry(&input.topic.name).or_default() += 1;
     }
     let row = |(name, topic)| summary(name, topic, group_counts.get(name).copied().unwrap_or(0), &history);
     to_json(&json!({ "topics": list_query.paginate(matching, row) }))
@@ -70,14 +69,13 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let handle = &call.running()?.handle;
     let sample = ui.sample().await?;
-    ui.readers.refresh(&sample, handle).await;
     let image = handle.image();
     let topic = image.topic(&name).ok_or_else(|| HttpError::not_found(format!("topic {name} does not exist")))?;
     let logs = TopicSample::of(handle.logs(), topic);
 
     let mut group_lags = Vec::new();
     for group in &sample.groups {
-        if ui.readers.topics_of(group).contains(&topic.name) {
+        if group.stats.inputs.iter().any(|input| input.topic.id == topic.id) {
             group_lags.push((&group.stats, group.topics.iter().find(|lag| lag.topic == topic.name)));
         }
     }

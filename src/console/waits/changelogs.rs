@@ -5,7 +5,7 @@
 
 use streamkeeper_base::memory::in_place;
 use streamkeeper_protocol::batch::{self, BatchHeader, FieldKind, RecordStream};
-use streamkeeper_state::coordinator::GroupExplanation;
+use streamkeeper_state::coordinator::{Details, GroupDescription};
 use streamkeeper_storage::log::{PartitionLog, ReadLimit};
 
 /// The name of Faust's assignor, and the prefix of its default client id.
@@ -17,15 +17,15 @@ const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 64 * 1024, at_least_one: tr
 
 /// Whether `topic` is one of the group's own changelogs. Called only for topics in which the group has no committed
 /// offset.
-pub(super) fn is_own_changelog(group: &str, explained: &GroupExplanation, topic: &str, log: &PartitionLog) -> bool {
-    let is_quix_changelog = is_quix_name(group, topic) && in_place(true, || is_written_by_quix(log));
-    is_quix_changelog || is_faust_changelog(group, explained, topic)
+pub(super) fn is_own_changelog(group: &GroupDescription, topic: &str, log: &PartitionLog) -> bool {
+    let is_quix_changelog = is_quix_name(group.id(), topic) && in_place(true, || is_written_by_quix(log));
+    is_quix_changelog || is_faust_changelog(group, topic)
 }
 
 /// Whether `topic` may be one of the group's own changelogs. This reads no records, so it also recognizes an empty Quix
 /// Streams changelog, by its name alone.
-pub(super) fn may_be_own_changelog(group: &str, explained: &GroupExplanation, topic: &str) -> bool {
-    is_quix_name(group, topic) || is_faust_changelog(group, explained, topic)
+pub(super) fn may_be_own_changelog(group: &GroupDescription, topic: &str) -> bool {
+    is_quix_name(group.id(), topic) || is_faust_changelog(group, topic)
 }
 
 /// Whether Faust or Quix Streams would give this name to one of the group's changelogs.
@@ -42,14 +42,14 @@ fn is_faust_name(group: &str, topic: &str) -> bool {
     topic.strip_prefix(group).is_some_and(|rest| rest.starts_with('-') && rest.ends_with("-changelog"))
 }
 
-fn is_faust_changelog(group: &str, explained: &GroupExplanation, topic: &str) -> bool {
-    is_faust_name(group, topic) && is_faust(explained)
+fn is_faust_changelog(group: &GroupDescription, topic: &str) -> bool {
+    is_faust_name(group.id(), topic) && is_faust(group)
 }
 
-fn is_faust(explained: &GroupExplanation) -> bool {
-    let GroupExplanation::Classic(group) = explained else { return false };
+fn is_faust(group: &GroupDescription) -> bool {
+    let Details::Classic(classic) = &group.details else { return false };
     // Faust's librdkafka driver cannot use the Faust assignor, so check the client id too.
-    group.protocol.as_deref() == Some(FAUST)
+    classic.protocol.as_deref() == Some(FAUST)
         || group.members.iter().any(|member| member.client_id.starts_with(&format!("{FAUST}-")))
 }
 

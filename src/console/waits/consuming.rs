@@ -11,16 +11,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use streamkeeper_base::types::{TimestampMs, TopicPartition};
+use streamkeeper_base::types::{MemberId, TimestampMs, TopicPartition};
 use streamkeeper_broker::ConnectionRegistry;
 use streamkeeper_broker::recent_fetches::Arrival;
 use streamkeeper_runtime::{Handle, Unavailable};
-use streamkeeper_state::coordinator::GroupExplanation;
+use streamkeeper_state::coordinator::members::explain::{Member, NamedPartitions};
+use streamkeeper_state::coordinator::{Details, GroupDescription};
 
 use super::changelogs::may_be_own_changelog;
 use super::reasons::{format_list, no_partitions};
 use crate::explain::{group_ids, query_group};
-use crate::members::{GroupMember, PartitionKey, members_of};
 
 /// Maximum number of other groups that are searched for members with the same client id.
 const OTHER_GROUPS_MAX: usize = 1_000;
@@ -31,14 +31,14 @@ const ACTIVE_STATES: [&str; 5] = ["Stable", "PreparingRebalance", "CompletingReb
 pub(super) struct ConsumingCheck {
     connections: Arc<ConnectionRegistry>,
     /// The group epoch and the assignment at the last check.
-    seen: Option<(i32, Vec<GroupMember>)>,
+    seen: Option<(i32, Vec<(MemberId, NamedPartitions)>)>,
     /// The sequence number of the latest fetch at the time when `seen` last changed.
     seen_after: u64,
 }
 
 /// The fetches of an assigned partition.
 struct Fetched<'a> {
-    owner: &'a GroupMember,
+    owner: &'a Member,
     /// The number of connections with the owner's client id and host that have fetched the partition.
     connections: usize,
 }
@@ -53,47 +53,43 @@ impl ConsumingCheck {
     pub(super) async fn describe_unfetched(
         &mut self,
         handle: &Handle,
-        group: &str,
-        explained: &GroupExplanation,
+        group: &GroupDescription,
     ) -> Result<Option<String>, Unavailable> {
-        let members = members_of(explained, &handle.image());
-        if members.iter().all(|member| member.partitions.is_empty()) {
-            return Ok(Some(no_partitions(group)));
+        let (id, members) = (group.id(), &group.members);
+        if !group.has_assigned_partitions() {
+            return Ok(Some(no_partitions(id)));
         }
-        let (epoch, history) = match explained {
-            GroupExplanation::Classic(group) => (group.generation, &group.history),
-            GroupExplanation::Consumer(group) => (group.epoch, &group.history),
-            GroupExplanation::Streams(group) => (group.epoch, &group.history),
-            // A share group is stable only once its first fetches have set the start offsets.
-            GroupExplanation::Share(_) | GroupExplanation::Unknown | GroupExplanation::OffsetsOnly { .. } => {
-                return Ok(None);
-            }
-        };
-        let is_unchanged =
-            self.seen.as_ref().is_some_and(|(seen_epoch, seen)| *seen_epoch == epoch && *seen == members);
-        if !is_unchanged {
-            self.seen = Some((epoch, members.clone()));
+        // A share group is stable only once its first fetches have set the start offsets.
+        if group.is_share_group() {
+            return Ok(None);
+        }
+        let owners = members.iter().map(|member| (member.id.clone(), member.partitions.clone()));
+        let current = Some((group.epoch, owners.collect()));
+        if self.seen != current {
+            self.seen = current;
             self.seen_after = self.connections.fetches.last_sequence();
         }
 
-        let assignment = history.decisions.iter().rfind(|entry| entry.is_assigned);
+        let assignment = group.history.decisions.iter().rfind(|entry| entry.is_assigned);
         let assigned_at = assignment.map_or(TimestampMs(i64::MIN), |entry| entry.at);
         let mut member_counts = BTreeMap::new();
-        for member in &members {
-            *member_counts.entry((&member.client_id, &member.host)).or_insert(0_usize) += 1;
+        for member in members {
+            *member_counts.entry((&member.client_id, member.host())).or_insert(0_usize) += 1;
         }
 
         let mut fetched = BTreeMap::new();
-        for owner in &members {
+        for owner in members {
             // Fetches count from the time of the assignment, unless they could be the previous owner's. In a classic
             // group they cannot be, because partitions are revoked before they are assigned. In other groups the
             // previous owner keeps fetching for a while, so the owner's client id and host must be unique.
-            let is_unambiguous = matches!(explained, GroupExplanation::Classic(_))
-                || member_counts.get(&(&owner.client_id, &owner.host)) == Some(&1);
+            let is_unambiguous = matches!(group.details, Details::Classic(_))
+                || member_counts.get(&(&owner.client_id, owner.host())) == Some(&1);
             let counts_from = if is_unambiguous { Some(assigned_at) } else { None };
-            for key in owner.partitions.iter().filter(|(topic, _)| !may_be_own_changelog(group, explained, topic)) {
-                let connections = self.count_connections(handle, owner, key, counts_from);
-                fetched.insert(key, Fetched { owner, connections });
+            for (topic, partition, _) in
+                owner.partitions.iter().filter(|(topic, ..)| !may_be_own_changelog(group, topic))
+            {
+                let connections = self.count_connections(handle, owner, topic, partition, counts_from);
+                fetched.insert((Arc::clone(topic), partition), Fetched { owner, connections });
             }
         }
 
@@ -104,10 +100,10 @@ impl ConsumingCheck {
             }
         }
         if unfetched.is_empty() {
-            return describe_ambiguity(handle, group, fetched).await;
+            return describe_ambiguity(handle, id, fetched).await;
         }
         Ok(Some(format!(
-            "{group} has not fetched {} on an open connection since the assignment. The consumer may be stopped, \
+            "{id} has not fetched {} on an open connection since the assignment. The consumer may be stopped, \
              paused, not polling, or still restoring state.",
             format_list("partition", &unfetched)
         )))
@@ -119,12 +115,13 @@ impl ConsumingCheck {
     fn count_connections(
         &self,
         handle: &Handle,
-        owner: &GroupMember,
-        (topic, partition): &PartitionKey,
+        owner: &Member,
+        topic: &str,
+        partition: i32,
         counts_from: Option<TimestampMs>,
     ) -> usize {
         let Some(topic_id) = handle.image().topic(topic).map(|topic| topic.id) else { return 0 };
-        let partition = TopicPartition { topic_id, partition: *partition };
+        let partition = TopicPartition { topic_id, partition };
         let bounds = handle.logs().get(partition).map(|log| log.bounds()).unwrap_or_default();
         let mut count = 0;
         for (client, fetch) in self.connections.fetches.of(partition) {
@@ -150,26 +147,23 @@ impl ConsumingCheck {
 async fn describe_ambiguity(
     handle: &Handle,
     group: &str,
-    mut fetched: BTreeMap<&PartitionKey, Fetched<'_>>,
+    mut fetched: BTreeMap<(Arc<str>, i32), Fetched<'_>>,
 ) -> Result<Option<String>, Unavailable> {
-    let image = handle.image();
     let groups = group_ids(handle, &ACTIVE_STATES).await?;
     let other_groups = groups.iter().map(|other| &**other).filter(|other| *other != group);
     for other in other_groups.take(OTHER_GROUPS_MAX) {
-        let explained = query_group(handle, other).await?;
-        if matches!(explained, GroupExplanation::Share(_)) {
+        let Some(other_group) = query_group(handle, other).await?.filter(|group| !group.is_share_group()) else {
             continue;
-        }
-        for member in members_of(&explained, &image) {
-            for key in &member.partitions {
-                let Some(shared) = fetched.get_mut(key) else { continue };
-                if !shared.owner.is_client(&member.client_id, &member.host) {
+        };
+        for member in &other_group.members {
+            for (topic, partition, _) in member.partitions.iter() {
+                let Some(shared) = fetched.get_mut(&(Arc::clone(topic), partition)) else { continue };
+                if !shared.owner.is_client(&member.client_id, &member.client_host) {
                     continue;
                 }
                 // Assume that one of the connections belongs to the other group.
                 shared.connections = shared.connections.saturating_sub(1);
                 if shared.connections == 0 {
-                    let (topic, partition) = key;
                     return Ok(Some(format!(
                         "{group} and {other} both read {topic}-{partition} with the client id {}, and one of them has \
                          not fetched it. To tell them apart, give each consumer its own client.id.",

@@ -1,26 +1,23 @@
 //! The wait conditions for groups.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use streamkeeper_base::types::TopicName;
 use streamkeeper_base::types::printable::pluralize;
-use streamkeeper_base::types::{Offset, TopicPartition};
 use streamkeeper_client::admin::{Admin, DescribeGroupsOptions};
 use streamkeeper_runtime::{Handle, Unavailable};
-use streamkeeper_state::coordinator::{ClassicGroupState, ClassicWait, GroupExplanation};
-use streamkeeper_storage::log::PartitionLog;
+use streamkeeper_state::coordinator::stats::{InputTopic, Position};
+use streamkeeper_state::coordinator::{ClassicGroupState, Details, GroupDescription};
 
-use super::changelogs;
-use super::committed::{Committed, committed_offsets};
+use super::changelogs::is_own_changelog;
 use super::condition::{CheckResult, WaitOutcome};
 use super::consuming::ConsumingCheck;
 use super::goals::{Goal, GroupWait, Requirement};
 use super::inputs::InputTopics;
 use super::reasons::{self, format_list};
-use super::records::has_records_from;
-use crate::explain::{Explanation, nearest_group, query_group, to_explanation, unknown_group};
-use crate::members::{PartitionKey, members_of};
+use crate::explain::{nearest_group, query_group, state_reason, unknown_group, wait_texts};
+use crate::lag::InputPartition;
 
 /// The bounds on how long one check waits for a gateway's upstream cluster. The minimum allows a check at the deadline,
 /// which is the only check if the timeout is 0.
@@ -29,41 +26,40 @@ const UPSTREAM_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
 pub(super) async fn check(
     handle: &Handle,
-    group: &str,
+    id: &str,
     (wait, topic): (GroupWait, Option<&str>),
     consuming: &mut ConsumingCheck,
     inputs: &mut InputTopics,
 ) -> Result<CheckResult, Unavailable> {
-    let explained = query_group(handle, group).await?;
-    let Some(explanation) = to_explanation(handle, group, &explained) else {
+    let Some(group) = &query_group(handle, id).await? else {
         if wait.goal != Goal::Empty {
-            return Ok(CheckResult::NotMet(unknown_group(handle, group)));
+            return Ok(CheckResult::NotMet(unknown_group(handle, id)));
         }
-        let nearest = nearest_group(handle, group).await?;
+        let nearest = nearest_group(handle, id).await?;
         let state = ClassicGroupState::Dead.name().to_owned();
-        let outcome = WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest };
-        return Ok(CheckResult::Met(outcome));
+        return Ok(CheckResult::Met(WaitOutcome::Group { group: id.to_owned(), state, members: 0, nearest }));
     };
 
+    let members = group.members.len();
     for requirement in wait.requirements() {
-        let unmet_reason = match requirement {
-            Requirement::NoMembers if explanation.members.is_empty() => None,
-            Requirement::NoMembers => Some(format!("{group} still has {}", list_members(&explanation))),
-            Requirement::Stable => (!is_stable(&explained, &explanation)).then(|| describe_state(&explanation)),
-            Requirement::Rebalanced => describe_rebalance(&explained, &explanation, wait.members),
-            Requirement::Fetched => consuming.describe_unfetched(handle, group, &explained).await?,
-            Requirement::NoLag => describe_lag(handle, &explained, &explanation, inputs, topic).await?,
+        let unmet_reason = match (requirement, wait.members) {
+            (Requirement::NoMembers, _) => (members > 0).then(|| format!("{id} still has {}", list_members(group))),
+            (Requirement::Stable, _) => (!group.is_settled()).then(|| describe_state(handle, group)),
+            (Requirement::Rebalanced, Some(expected)) if expected != members => {
+                let list = if members == 0 { String::new() } else { format!(" ({})", list_members(group)) };
+                let state = describe_state(handle, group);
+                Some(format!("{id} has {}, not {expected}{list}. {state}", pluralize(members, "member")))
+            }
+            (Requirement::Rebalanced, _) => describe_rebalance(handle, group),
+            (Requirement::Fetched, _) => consuming.describe_unfetched(handle, group).await?,
+            (Requirement::NoLag, _) => describe_lag(handle, group, inputs, topic).await,
         };
         if let Some(reason) = unmet_reason {
             return Ok(CheckResult::NotMet(reason));
         }
     }
-    Ok(CheckResult::Met(WaitOutcome::Group {
-        group: group.to_owned(),
-        state: explanation.state,
-        members: explanation.members.len(),
-        nearest: None,
-    }))
+    let state = group.stats.label.state_name().to_owned();
+    Ok(CheckResult::Met(WaitOutcome::Group { group: id.to_owned(), state, members, nearest: None }))
 }
 
 /// Checks that the group has no members in a gateway's upstream cluster, which coordinates the other group types.
@@ -91,158 +87,83 @@ pub(super) async fn check_empty_upstream(admin: &mut Admin, group: &str, time_le
     Some(CheckResult::NotMet(reason))
 }
 
-fn list_members(explanation: &Explanation) -> String {
-    let ids: Vec<String> = explanation.members.iter().map(|member| member.id.clone()).collect();
+fn list_members(group: &GroupDescription) -> String {
+    let ids: Vec<String> = group.members.iter().map(|member| member.id.to_string()).collect();
     format_list("member", &ids)
 }
 
-/// Returns `None` if the group has finished rebalancing with the expected number of members. Otherwise describes what
-/// is missing.
-pub(crate) fn describe_rebalance(
-    explained: &GroupExplanation,
-    explanation: &Explanation,
-    expected: Option<usize>,
-) -> Option<String> {
-    let group = &explanation.group;
-    let count = explanation.members.len();
-    if let Some(expected) = expected
-        && expected != count
-    {
-        let list = if count == 0 { String::new() } else { format!(" ({})", list_members(explanation)) };
-        return Some(format!(
-            "{group} has {}, not {expected}{list}. {}",
-            pluralize(count, "member"),
-            describe_state(explanation)
-        ));
+/// Describes the group's rebalance. Returns `None` if the group has members and has finished rebalancing.
+pub(crate) fn describe_rebalance(handle: &Handle, group: &GroupDescription) -> Option<String> {
+    if !group.is_settled() {
+        return Some(describe_state(handle, group));
     }
-    if !is_stable(explained, explanation) {
-        return Some(describe_state(explanation));
-    }
-    if matches!(explained, GroupExplanation::Classic(classic) if classic.is_revoking) {
-        return Some(format!(
-            "{group} is in a cooperative rebalance: a member must still revoke partitions and rejoin"
-        ));
-    }
-    None
+    let is_revoking = matches!(&group.details, Details::Classic(classic) if classic.is_revoking);
+    let id = group.id();
+    is_revoking.then(|| format!("{id} is in a cooperative rebalance: a member must still revoke partitions and rejoin"))
 }
 
-fn is_stable(explained: &GroupExplanation, explanation: &Explanation) -> bool {
-    let is_awaiting_sync = |wait: &ClassicWait| matches!(wait, ClassicWait::Sync { .. });
-    let is_waiting = match explained {
-        GroupExplanation::Classic(group) => group.waits.iter().any(is_awaiting_sync),
-        GroupExplanation::Share(group) => !group.is_ready(),
-        _ => false,
-    };
-    explanation.state == ClassicGroupState::Stable.name() && !explanation.members.is_empty() && !is_waiting
-}
-
-fn describe_state(explanation: &Explanation) -> String {
-    let Explanation { group, state, why, waits, .. } = explanation;
+fn describe_state(handle: &Handle, group: &GroupDescription) -> String {
+    let waits = wait_texts(group, handle.now());
     let waits: Vec<&str> = waits.iter().map(|wait| wait.trim_end_matches('.')).collect();
     let waits = if waits.is_empty() { String::new() } else { format!(" Waiting for {}.", waits.join("; ")) };
-    format!("{group} is {state}. {why}{waits}")
+    format!("{} is {}. {}{waits}", group.id(), group.stats.label.state_name(), state_reason(group))
 }
 
-/// A partition in which a group may still have records to read.
-#[derive(Clone)]
-pub(crate) struct Lagging {
-    pub(crate) key: PartitionKey,
-    pub(crate) log: Arc<PartitionLog>,
-    pub(crate) committed: Committed,
-}
-
-impl Lagging {
-    /// The first offset that the group has not committed, and that has not been deleted.
-    pub(crate) fn start(&self) -> Offset {
-        let log_start = self.log.bounds().log_start;
-        if let Committed::At(offset) = self.committed { offset.max(log_start) } else { log_start }
-    }
-
-    /// The number of offsets that have been deleted after the committed one.
-    pub(crate) fn deleted_count(&self) -> i64 {
-        if let Committed::At(offset @ Offset(0..)) = self.committed { self.start().0 - offset.0 } else { 0 }
-    }
-
-    /// The number of offsets between the start and the log end, in either direction.
-    pub(crate) fn distance(&self) -> u64 {
-        self.start().0.abs_diff(self.log.bounds().high_watermark.0)
-    }
-
-    pub(crate) fn is_beyond_end(&self) -> bool {
-        self.start() > self.log.bounds().high_watermark
-    }
-
-    /// Whether the log has records from the start on, or ends before it.
-    pub(crate) async fn has_lag(&self) -> bool {
-        self.is_beyond_end() || has_records_from(&self.log, self.start()).await
-    }
-
-    pub(crate) fn describe(&self) -> String {
-        reasons::position(&self.key, self.committed, self.log.bounds().high_watermark.0)
-    }
+/// Whether the group has committed offsets. A share group needs only partitions.
+pub(super) fn has_offsets(group: &GroupDescription) -> bool {
+    group.stats.inputs.iter().any(|input| input.has_offsets() || group.is_share_group())
 }
 
 /// Describes what the group still has to read. Returns `None` if it has caught up.
 async fn describe_lag(
     handle: &Handle,
-    explained: &GroupExplanation,
-    explanation: &Explanation,
+    group: &GroupDescription,
     inputs: &mut InputTopics,
     only_topic: Option<&str>,
-) -> Result<Option<String>, Unavailable> {
-    let group = &explanation.group;
+) -> Option<String> {
     let image = handle.image();
-    let rebalance = describe_rebalance(explained, explanation, None);
-    inputs.update(group, explained, &image, rebalance.is_none());
-    let committed = committed_offsets(handle, group, explained).await?;
-    if committed.is_empty() {
-        return Ok(Some(reasons::no_offsets(group)));
+    let rebalance = describe_rebalance(handle, group);
+    inputs.update(group, rebalance.is_none());
+    if !has_offsets(group) {
+        return Some(reasons::no_offsets(group.id()));
     }
-    let unassigned = match only_topic.map(|name| (name, image.topic(name))) {
-        Some((name, None)) => return Ok(Some(reasons::no_topic(name))),
-        Some((name, Some(topic))) => (0..topic.partition_count).map(|index| (name.to_owned(), index)).collect(),
-        None if rebalance.is_some() => inputs.partitions(explained, &committed, &image),
+    let whole_topics = match only_topic {
+        Some(name) if image.topic(name).is_none() => return Some(reasons::no_topic(name)),
+        Some(name) => BTreeSet::from([name.into()]),
+        None if rebalance.is_some() => inputs.topics(group, &image),
         None => BTreeSet::new(),
     };
     let mut descriptions = Vec::new();
-    for partition in may_lag(handle, group, explained, &committed, unassigned) {
-        if only_topic.is_none_or(|topic| topic == partition.key.0) && partition.has_lag().await {
+    for partition in partitions_to_read(handle, group, &whole_topics) {
+        if only_topic.is_none_or(|topic| topic == partition.topic.as_str()) && partition.is_behind().await {
             descriptions.push(partition.describe());
         }
     }
-    if descriptions.is_empty() {
-        // Members that wait for their first assignment may have subscribed to further topics.
-        let members = members_of(explained, &image);
-        let is_unassigned = !members.is_empty() && members.iter().all(|member| member.partitions.is_empty());
-        return Ok(if is_unassigned { rebalance } else { None });
-    }
-    Ok(reasons::lag(group, &descriptions))
+    // Members that wait for their first assignment may have subscribed to further topics.
+    let is_unassigned = !group.members.is_empty() && !group.has_assigned_partitions();
+    reasons::lag(group.id(), &descriptions).or(rebalance.filter(|_| is_unassigned))
 }
 
-/// Returns the group's inputs: the committed partitions, the assigned ones and `partitions`.
-pub(crate) fn may_lag(
+/// Returns the group's partitions and all those of `whole_topics`, without the group's own changelogs.
+pub(crate) fn partitions_to_read(
     handle: &Handle,
-    group: &str,
-    explained: &GroupExplanation,
-    committed: &BTreeMap<PartitionKey, Committed>,
-    mut partitions: BTreeSet<PartitionKey>,
-) -> Vec<Lagging> {
+    group: &GroupDescription,
+    whole_topics: &BTreeSet<TopicName>,
+) -> Vec<InputPartition> {
     let image = handle.image();
-    partitions.extend(committed.keys().cloned());
-    if !matches!(explained, GroupExplanation::Share(_)) {
-        partitions.extend(members_of(explained, &image).into_iter().flat_map(|member| member.partitions));
+    let mut partitions = InputPartition::all_of(handle, &group.stats);
+    for topic in whole_topics.iter().filter_map(|name| image.topic(name)) {
+        let positions = (0..topic.partition_count).map(|partition| Position { partition, ..Position::default() });
+        partitions.extend(positions.map(|position| InputPartition::new(handle, topic, position)));
     }
-    let mut lagging = Vec::new();
-    let committed_topics: BTreeSet<&String> = committed.keys().map(|(topic, _)| topic).collect();
-    for key in partitions {
-        let (topic, partition) = &key;
-        let Some(topic_id) = image.topic(topic).map(|topic| topic.id) else { continue };
-        let Some(log) = handle.logs().get(TopicPartition { topic_id, partition: *partition }) else { continue };
-        if !committed_topics.contains(topic) && changelogs::is_own_changelog(group, explained, topic, &log) {
-            continue;
-        }
-        let committed = committed.get(&key).copied().unwrap_or(Committed::Nothing);
-        lagging.push(Lagging { key, log, committed });
-    }
-    lagging
+    // The sort is stable, so a partition keeps the group's own position.
+    partitions.sort_by_key(|partition| (partition.topic.clone(), partition.id));
+    partitions.dedup_by_key(|partition| partition.id);
+
+    let committed = group.stats.inputs.iter().filter(|input| input.has_offsets());
+    let committed_topics: BTreeSet<_> = committed.map(|InputTopic { topic, .. }| &topic.name).collect();
+    partitions.retain(|InputPartition { topic, log, .. }| {
+        committed_topics.contains(topic) || log.as_ref().is_none_or(|log| !is_own_changelog(group, topic, log))
+    });
+    partitions
 }

@@ -3,18 +3,15 @@
 
 use streamkeeper_broker::{ConnectionRegistry, lookups};
 use streamkeeper_runtime::{Handle, Unavailable};
-use streamkeeper_state::coordinator::GroupExplanation;
-use streamkeeper_state::coordinator::stats::StatsQuery;
+use streamkeeper_state::coordinator::GroupDescription;
 use streamkeeper_storage::log::PartitionLog;
 
-use super::committed::committed_offsets;
 use super::condition::WaitCondition;
 use super::goals::{Goal, GroupWait};
-use super::groups::Lagging;
+use super::groups::{describe_rebalance, has_offsets};
 use crate::explain::lag::{self, NO_MEMBERS, OPEN_TRANSACTION};
-use crate::explain::{nearest_group, nearest_topic, report, warnings, with_suggestion};
-use crate::members::{GroupMember, members_of};
-use crate::sampler::query_stats;
+use crate::explain::{nearest_group, nearest_topic, query_group, report, warnings, with_suggestion};
+use crate::lag::InputPartition;
 
 const TOO_FEW_MEMBERS: &str = "A consumer joins only once it has subscribed. Some also need to poll.";
 const TOO_MANY_MEMBERS: &str = "A consumer that stops without leaving stays a member until its session times out. Static \
@@ -58,21 +55,19 @@ async fn for_group(
     (wait, topic): (GroupWait, Option<&str>),
     reason: String,
 ) -> Result<String, Unavailable> {
-    let image = handle.image();
-    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
-    let (Some(mut stats), Some(details)) = (page.groups.pop(), page.details) else {
+    let Some(mut description) = query_group(handle, group).await? else {
         let nearest = nearest_group(handle, group).await?;
         return Ok(join(
             with_suggestion(reason, nearest.as_deref()),
             &report::absence_hints(handle, connections, group),
         ));
     };
-    lookups::attribute_missing_topics(&mut stats.findings, &connections.lookups.all(), &image);
+    lookups::attribute_missing_topics(&mut description.stats.findings, &connections.lookups.all(), &handle.image());
 
-    let members = members_of(&details.explained, &image);
+    let GroupDescription { stats, members, .. } = &description;
     let mut hints = Vec::new();
     if matches!(wait.goal, Goal::CaughtUp | Goal::Consuming) {
-        hints = warnings::obstacles(handle, connections, &stats, details.streams.as_ref(), &members);
+        hints = warnings::obstacles(handle, connections, &description);
     }
     let has_topics = stats.findings.missing_topics.count + stats.findings.unmatched_regexes.count == 0;
     match wait.members {
@@ -86,7 +81,7 @@ async fn for_group(
         }
         Some(expected) if members.len() > expected => hints.push(TOO_MANY_MEMBERS.to_owned()),
         _ if wait.goal == Goal::CaughtUp && has_topics => {
-            let causes = lag_causes(handle, connections, group, &details.explained, &members, topic).await?;
+            let causes = lag_causes(handle, connections, &description, topic).await?;
             hints.extend(causes.into_iter().filter(|cause| *cause != reason));
         }
         _ => {}
@@ -98,24 +93,22 @@ async fn for_group(
 async fn lag_causes(
     handle: &Handle,
     connections: &ConnectionRegistry,
-    group: &str,
-    explained: &GroupExplanation,
-    members: &[GroupMember],
+    group: &GroupDescription,
     topic: Option<&str>,
 ) -> Result<Vec<String>, Unavailable> {
-    if members.is_empty() {
+    if group.members.is_empty() {
         return Ok(vec![NO_MEMBERS.to_owned()]);
     }
-    if matches!(explained, GroupExplanation::Share(_)) || members.iter().all(|member| member.partitions.is_empty()) {
-        return Ok(Vec::from_iter(lag::rebalance(handle, group, explained)));
+    if group.is_share_group() || !group.has_assigned_partitions() {
+        return Ok(Vec::from_iter(describe_rebalance(handle, group)));
     }
-    let is_awaited = |partition: &Lagging| topic.is_none_or(|topic| topic == partition.key.0);
-    Ok(match &*lag::causes(handle, connections, group, explained, is_awaited).await? {
-        [] if committed_offsets(handle, group, explained).await?.is_empty() => vec![NOTHING_TO_READ.to_owned()],
+    let is_awaited = |partition: &InputPartition| topic.is_none_or(|topic| topic == partition.topic.as_str());
+    Ok(match &*lag::causes(handle, connections, group, is_awaited).await? {
+        [] if !has_offsets(group) => vec![NOTHING_TO_READ.to_owned()],
         [only] if !only.has_others => vec![only.text.clone()],
         causes => causes
             .iter()
-            .map(|cause| format!("On {}-{}: {}", cause.partition.key.0, cause.partition.key.1, cause.text))
+            .map(|cause| format!("On {}-{}: {}", cause.partition.topic, cause.partition.id.partition, cause.text))
             .collect(),
     })
 }

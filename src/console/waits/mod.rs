@@ -5,7 +5,6 @@
 //! exponential backoff.
 
 pub mod changelogs;
-pub mod committed;
 mod condition;
 mod consuming;
 mod goals;

@@ -1,7 +1,6 @@
 //! The reasons why a group does not meet a condition, for the broker and for an external Kafka.
 
-use super::committed::Committed;
-use crate::members::PartitionKey;
+use streamkeeper_state::coordinator::stats::Position;
 
 /// Maximum number of items listed in a message. The rest are only counted.
 const LISTED_MAX: usize = 5;
@@ -23,11 +22,11 @@ pub fn lag(group: &str, positions: &[String]) -> Option<String> {
     in_partitions(group, "has not caught up on", positions)
 }
 
-pub fn position((topic, partition): &PartitionKey, committed: Committed, end: i64) -> String {
-    let committed = match committed {
-        Committed::At(offset) => format!("committed offset {offset}"),
-        Committed::Pending => "commit pending".to_owned(),
-        Committed::Nothing => "no committed offset".to_owned(),
+pub fn position(topic: &str, Position { partition, offset, is_pending, .. }: &Position, end: i64) -> String {
+    let committed = match offset {
+        _ if *is_pending => "commit pending".to_owned(),
+        Some(offset) => format!("committed offset {offset}"),
+        None => "no committed offset".to_owned(),
     };
     format!("{topic}-{partition} ({committed}, end offset {end})")
 }
@@ -37,7 +36,7 @@ pub fn in_partitions(group: &str, problem: &str, partitions: &[String]) -> Optio
     (!partitions.is_empty()).then(|| format!("{group} {problem} {}", format_list("partition", partitions)))
 }
 
-pub(super) fn format_list(noun: &str, items: &[String]) -> String {
+pub(crate) fn format_list(noun: &str, items: &[String]) -> String {
     let (listed, omitted) = items.split_at(LISTED_MAX.min(items.len()));
     let names = listed.join(", ");
     let plural = if items.len() == 1 { "" } else { "s" };

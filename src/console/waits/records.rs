@@ -79,7 +79,7 @@ impl PartitionCount {
 
 /// Whether there are records to consume at or after `from`, including those of open transactions.
 /// An unreadable log, such as that of a topic being deleted, is assumed to have some.
-pub async fn has_records_from(log: &PartitionLog, from: Offset) -> bool {
+pub(crate) async fn has_records_from(log: &PartitionLog, from: Offset) -> bool {
     let Bounds { log_start, high_watermark, .. } = log.bounds();
     let counted = count(log, from.max(log_start), high_watermark, 1).await;
     counted.is_none_or(|(records, _)| records > 0)

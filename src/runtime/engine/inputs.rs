@@ -54,7 +54,7 @@ pub enum Input {
     /// Explains a group's current state.
     Explain { to: ReplyTo, group: GroupId },
     /// Collects statistics about groups.
-    GroupStats { to: ReplyTo, query: coordinator::stats::StatsQuery },
+    GroupStats { to: ReplyTo, after: Option<GroupId> },
     /// Replies once all expired timers have been processed.
     CatchUp { to: ReplyTo },
     /// Expires a timer early, for tests.
@@ -103,7 +103,7 @@ pub enum Reply {
     /// The result of one step of a share group request.
     SharePartitions(share_partitions::Reply),
     /// The data from which the explanation of a group's state is built.
-    Explanation(Box<coordinator::GroupExplanation>),
+    Explanation(Box<Option<coordinator::GroupDescription>>),
     /// Statistics about groups.
     GroupStats(Box<coordinator::stats::StatsPage>),
     /// The result of a step of bringing `__consumer_offsets` up to date.

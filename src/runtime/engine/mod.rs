@@ -272,7 +272,7 @@ impl Engine {
                 }
             }
             Input::RemoveOrphanedShares { after } => self.remove_orphaned_shares(after.as_ref(), &mut step),
-            Input::GroupStats { to, query } => self.group_stats(to, &query, &mut step),
+            Input::GroupStats { to, after } => self.group_stats(to, after.as_ref(), &mut step),
             Input::DescribeShareGroupOffsets(describe) => self.describe_share_offsets(&describe, &mut step),
             Input::CompleteDeadLetters { to, letters, append } => {
                 self.complete_dead_letters(to, &letters, append, &mut step);
@@ -443,11 +443,11 @@ impl Engine {
     }
 
     fn explain(&mut self, to: ReplyTo, group: &GroupId, step: &mut Step) {
-        let explain = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.explain(soft, env, group);
+        let progress = self.share_progress(group);
+        let explain = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.explain(soft, env, group, &progress);
         let result = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, explain);
-        let Some((mut explanation, mut required_lsn)) = result else { return };
-        if let coordinator::GroupExplanation::Share(share_group) = &mut explanation {
-            share_group.progress = self.share_progress(group);
+        let Some((explanation, mut required_lsn)) = result else { return };
+        if explanation.as_ref().is_some_and(coordinator::GroupDescription::is_share_group) {
             required_lsn = self.last_lsn;
         }
         self.finish(Vec::new(), required_lsn, vec![(to, Box::new(explanation))], Reply::Explanation, step);

@@ -120,15 +120,15 @@ impl Engine {
     }
 
     /// Collects statistics about groups of all types, including the progress of share groups.
-    pub(crate) fn group_stats(&mut self, to: ReplyTo, query: &coordinator::stats::StatsQuery, step: &mut Step) {
+    pub(crate) fn group_stats(&mut self, to: ReplyTo, after: Option<&GroupId>, step: &mut Step) {
         let log_offsets = |partition| offsets_of(&self.partitions.hard, partition);
         let page = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, |machine, soft, env| {
-            machine.stats(soft, env, query, &|group| {
+            machine.stats(soft, env, after, &|group| {
                 self.share_partitions.hard.progress(&self.share_partitions.soft, env, group, log_offsets)
             })
         });
         let Some(mut page) = page else { return };
-        if matches!(query, coordinator::stats::StatsQuery::After(None)) {
+        if after.is_none() {
             for started in self.transactions.hard.open_transaction_starts(&self.transactions.soft) {
                 page.open_transaction_count += 1;
                 page.oldest_transaction_start = Some(page.oldest_transaction_start.unwrap_or(started).min(started));

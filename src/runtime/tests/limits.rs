@@ -9,7 +9,7 @@ use streamkeeper_protocol::messages::IncrementalAlterConfigsRequest;
 use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper_protocol::messages::streams_group_heartbeat_request::TaskOffset;
 use streamkeeper_state::coordinator::harness::config;
-use streamkeeper_state::coordinator::{self, GroupExplanation};
+use streamkeeper_state::coordinator::{self, Details};
 use streamkeeper_state::{Env, Limits, ReplyTo, StoredSize, metadata, share_partitions, transactions};
 use streamkeeper_storage::journal::Entry;
 
@@ -305,7 +305,8 @@ fn histories_with_long_ids_evict_each_other() {
     let lengths = ["healthy".to_owned(), long_name(0), long_name(19)].map(|group| {
         let reply = broker.call(Input::Explain { to: TO, group: group.into() });
         let Some(Ok(Reply::Explanation(explanation))) = reply else { panic!("no explanation") };
-        let GroupExplanation::Consumer(group) = *explanation else { panic!("not a consumer group") };
+        let group = explanation.expect("the group exists");
+        assert!(matches!(group.details, Details::Consumer));
         group.history.decisions.len()
     });
     assert_eq!(lengths, [1, 0, 1]);

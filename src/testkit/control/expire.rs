@@ -4,7 +4,7 @@ use serde::Deserialize;
 use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, TransactionalId};
 use streamkeeper_broker::Running;
 use streamkeeper_console::call::Call;
-use streamkeeper_console::explain::{query_group, to_explanation};
+use streamkeeper_console::explain::query_group;
 use streamkeeper_console::parameters::{GROUP, Parameter};
 use streamkeeper_http::ControlError;
 use streamkeeper_http::body::NoFields;
@@ -61,13 +61,12 @@ pub async fn fence(running: &Running, faults: &Faults, group: &str, member: &str
     }
 
     // Find out whether the group or only the member is missing.
-    let explained = query_group(handle, group).await?;
-    let Some(explanation) = to_explanation(handle, group, &explained) else {
+    let Some(description) = query_group(handle, group).await? else {
         return Err(ControlError::NotFound(format!("group {group} does not exist")));
     };
-    let members: Vec<&str> = explanation.members.iter().take(LISTED_MEMBERS_MAX).map(|member| &*member.id).collect();
+    let members: Vec<&str> = description.members.iter().take(LISTED_MEMBERS_MAX).map(|member| &*member.id).collect();
     let member_list = if members.is_empty() { "none".to_owned() } else { members.join(", ") };
-    let more = if explanation.members.len() > members.len() { ", …" } else { "" };
+    let more = if description.members.len() > members.len() { ", …" } else { "" };
     Err(ControlError::NotFound(format!("group {group} has no member {member} (members: {member_list}{more})")))
 }
 

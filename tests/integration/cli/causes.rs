@@ -138,6 +138,18 @@ async fn no_members() {
 }
 
 #[tokio::test]
+async fn offset_beyond_the_end_of_a_partition_that_was_never_written() {
+    let mut stage = Stage::new().await;
+    commit_offsets(&mut stage.admin, "audit", "log", &[4]).await;
+    http::get_until(stage.server.http(), "/api/group?id=audit", r#""beyond_end":1"#).await;
+    let cause = "log-0 (committed offset 4, end offset 0)";
+    let explanation = stage.output(&["explain", "audit"]);
+    assert!(explanation.contains(&format!("{cause}. The committed offset is beyond the log end")), "{explanation}");
+    let reason = expect_failure(&mut stage.command(&["explain", "audit", "--wait", "caught-up", "--timeout", "0"]));
+    assert!(reason.contains(cause), "{reason}");
+}
+
+#[tokio::test]
 async fn missing_topic() {
     Stage::joined(&["pay", "pai"]).await.assert_first_cause("Topic pai does not exist (did you mean pay?).").await;
 }

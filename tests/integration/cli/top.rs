@@ -46,6 +46,7 @@ async fn piped_top_prints_everything_once_as_plain_text() {
     assert_eq!(age.len(), 1, "{details}");
     expect![[r"
         audit (streams) is Stable. Its only member has all tasks.
+        Lag in orders-2 (committed offset 99, end offset 0). The committed offset is beyond the log end, so consumers fall back to auto.offset.reset.
         Lag in orders-1 (committed offset 20, end offset 50) and others. The consumer has not fetched past these records on an open connection.
         1 member; lag 36
         The committed offset is beyond the log end in 1 partition.

@@ -8,8 +8,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_base::types::printable::pluralize;
-use streamkeeper_state::coordinator::GroupExplanation;
-use streamkeeper_state::coordinator::streams::explain::{ExplainedGroup, StreamsGroupWait};
+use streamkeeper_state::coordinator::GroupDescription;
+use streamkeeper_state::coordinator::members::explain::Wait;
+use streamkeeper_state::coordinator::streams::explain::StreamsDetails;
 
 use super::commands::Commands;
 
@@ -43,20 +44,27 @@ impl Step {
     }
 }
 
+/// The streams group that is diagnosed.
+struct Application<'a> {
+    streams: &'a StreamsDetails,
+    has_live_members: bool,
+    commands: &'a Commands<'a>,
+}
+
 /// Returns the diagnoses of a group, the most urgent first.
-pub(crate) fn of(explained: &GroupExplanation, commands: &Commands<'_>, now: TimestampMs) -> Vec<Diagnosis> {
-    let GroupExplanation::Streams(group) = explained else { return Vec::new() };
-    let changes = group.topology_changes.iter().map(|change| topology::diagnosis(change, group, commands, now));
-    let mismatch = group.mismatched_topics.as_ref().map(|topics| topology::partition_mismatch(topics, group, commands));
-    shutdown(group, commands).into_iter().chain(changes).chain(mismatch).collect()
+pub(crate) fn of(group: &GroupDescription, commands: &Commands<'_>, now: TimestampMs) -> Vec<Diagnosis> {
+    let Some(streams) = group.streams() else { return Vec::new() };
+    let has_live_members = group.members.iter().any(|member| !member.has_left());
+    let application = Application { streams, has_live_members, commands };
+    let shutdown = group.waits.iter().find_map(|wait| shutdown(wait, &application));
+    let changes = streams.topology_changes.iter().map(|change| topology::diagnosis(change, &application, now));
+    let mismatch = streams.mismatched_topics.as_ref().map(|topics| topology::partition_mismatch(topics, &application));
+    shutdown.into_iter().chain(changes).chain(mismatch).collect()
 }
 
 /// Explains a shutdown request that restarted instances run into, or would.
-fn shutdown(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Diagnosis> {
-    let is_shutdown = |wait: &&StreamsGroupWait| matches!(wait, StreamsGroupWait::Shutdown { .. });
-    let Some(StreamsGroupWait::Shutdown { requested_by, join_count }) = group.waits.iter().find(is_shutdown) else {
-        return None;
-    };
+fn shutdown(wait: &Wait, application: &Application<'_>) -> Option<Diagnosis> {
+    let Wait::Shutdown { requested_by, join_count } = wait else { return None };
     let is_loop = *join_count > 0;
     let joins = if is_loop {
         format!("{} since then got SHUTDOWN_APPLICATION.", pluralize(*join_count, "join"))
@@ -67,7 +75,7 @@ fn shutdown(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Diagnosis
         "Member {requested_by} requested a shutdown of the application after a fatal error. The request lasts until \
          the group is empty. {joins} A static or killed member stays in the group for {} s after it stops, and each \
          restart renews that time.",
-        group.session_timeout_ms / 1000
+        application.streams.config.streams_session_timeout_ms / 1000
     );
     Some(Diagnosis {
         kind: if is_loop { "shutdown_loop" } else { "shutdown_requested" }.to_owned(),
@@ -76,16 +84,16 @@ fn shutdown(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Diagnosis
         differences: Vec::new(),
         state_changes: Vec::new(),
         steps: vec![
-            stop_all_instances(group, commands),
+            stop_all_instances(application),
             Step::new("Fix the error, which is in that member's log, and start the application.", None),
         ],
     })
 }
 
-fn stop_all_instances(group: &ExplainedGroup, commands: &Commands<'_>) -> Step {
+fn stop_all_instances(application: &Application<'_>) -> Step {
     let text = "Stop all instances, keep them from being restarted, and wait until the group is empty. \
                 Offsets that are older than offsets.retention.minutes can then expire.";
-    Step::new(text, commands.wait_until_empty(group.session_timeout_ms))
+    Step::new(text, application.commands.wait_until_empty(application.streams.config.streams_session_timeout_ms))
 }
 
 impl fmt::Display for Diagnosis {

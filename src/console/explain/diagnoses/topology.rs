@@ -4,13 +4,9 @@
 
 use streamkeeper_base::config::TopologyUpdates;
 use streamkeeper_base::types::TimestampMs;
-use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
-use streamkeeper_state::coordinator::streams::explain::{
-    Bounded, Difference, ExplainedGroup, HazardKind, Outcome, TopologyChange,
-};
+use streamkeeper_state::coordinator::streams::explain::{Bounded, Difference, HazardKind, Outcome, TopologyChange};
 
-use super::{Diagnosis, Step, stop_all_instances};
-use crate::explain::commands::Commands;
+use super::{Application, Diagnosis, Step, stop_all_instances};
 use crate::explain::format_span;
 
 const START_OVER: &str = "If the change cannot be made safe, use a new application.id, which leaves this group's state \
@@ -22,24 +18,19 @@ const CLASSIC_DEPLOYMENT: &str = "A gateway does not see deployments that use th
                                   version. In that case skip the steps that change the topology, and use the override \
                                   if there is one.";
 
-pub(super) fn diagnosis(
-    change: &TopologyChange,
-    group: &ExplainedGroup,
-    commands: &Commands<'_>,
-    now: TimestampMs,
-) -> Diagnosis {
+pub(super) fn diagnosis(change: &TopologyChange, application: &Application<'_>, now: TimestampMs) -> Diagnosis {
     let (verdict, steps) = match change.outcome {
         Outcome::Accepted => ("accepted", Vec::new()),
         Outcome::Waiting => {
             let text = "If the new instances are still running, stop any old ones. The new ones retry their join.";
-            ("waiting", remedies(change, group).chain([Step::new(text, None)]).collect())
+            ("waiting", remedies(change, application).chain([Step::new(text, None)]).collect())
         }
         Outcome::Disabled | Outcome::Unusable | Outcome::Unsafe | Outcome::StillRunning => {
-            ("rejected", deployment_steps(change, group, commands))
+            ("rejected", deployment_steps(change, application))
         }
     };
-    let mut summary = summary(change, group, now);
-    if commands.is_gateway && change.outcome != Outcome::Accepted && is_unsafe(change) {
+    let mut summary = summary(change, application, now);
+    if application.commands.is_gateway && change.outcome != Outcome::Accepted && is_unsafe(change) {
         summary = format!("{summary} {CLASSIC_DEPLOYMENT}");
     }
     Diagnosis {
@@ -53,11 +44,7 @@ pub(super) fn diagnosis(
 }
 
 /// Explains internal topics that no longer match the group's own topology.
-pub(super) fn partition_mismatch(
-    topics: &Bounded<Difference>,
-    group: &ExplainedGroup,
-    commands: &Commands<'_>,
-) -> Diagnosis {
+pub(super) fn partition_mismatch(topics: &Bounded<Difference>, application: &Application<'_>) -> Diagnosis {
     let summary = "The group gets no tasks, because its internal topics do not match its source topics. Follow the \
                    steps only if a source topic's partition count has changed. Otherwise an internal topic was \
                    altered or created with the wrong count: keep each state.dir, and see \"A deleted internal topic\" \
@@ -71,8 +58,8 @@ pub(super) fn partition_mismatch(
         "{START_OVER} It must repartition its input, because a key's old and new records can be in different \
          partitions."
     );
-    let mut steps: Vec<Step> = allow_updates_step(group, commands).into_iter().collect();
-    steps.extend(has_live_members(group).then(|| stop_all_instances(group, commands)));
+    let mut steps: Vec<Step> = allow_updates_step(application).into_iter().collect();
+    steps.extend(application.has_live_members.then(|| stop_all_instances(application)));
     steps.extend([Step::new(keep_state, None), Step::new(start_over, None)]);
     Diagnosis {
         kind: "partition_mismatch".to_owned(),
@@ -84,15 +71,11 @@ pub(super) fn partition_mismatch(
     }
 }
 
-fn has_live_members(group: &ExplainedGroup) -> bool {
-    group.members.iter().any(|member| member.epoch != LEAVE_STATIC_EPOCH)
-}
-
 fn is_unsafe(change: &TopologyChange) -> bool {
     !change.diff.hazards.first.is_empty()
 }
 
-fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) -> String {
+fn summary(change: &TopologyChange, application: &Application<'_>, now: TimestampMs) -> String {
     let outcome = match change.outcome {
         Outcome::Accepted if is_unsafe(change) => {
             "The group accepted it by override and kept its offsets. It may lose or mix data."
@@ -110,22 +93,22 @@ fn summary(change: &TopologyChange, group: &ExplainedGroup, now: TimestampMs) ->
         (None, Some(hint)) if change.outcome == Outcome::Unsafe => format!("{summary} {hint}"),
         _ => summary,
     };
-    if change.outcome != Outcome::Accepted && !change.had_live_members && has_live_members(group) {
+    if change.outcome != Outcome::Accepted && !change.had_live_members && application.has_live_members {
         return format!("{summary} A member has joined since. If it runs a corrected version, skip the steps.");
     }
     summary
 }
 
 /// Returns the steps that deploy a rejected topology safely.
-fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
-    let mut steps: Vec<Step> = remedies(change, group).collect();
+fn deployment_steps(change: &TopologyChange, application: &Application<'_>) -> Vec<Step> {
+    let mut steps: Vec<Step> = remedies(change, application).collect();
     let needs_remedy = !steps.is_empty() || change.problem.is_some();
     if change.problem.is_some() {
         steps.push(Step::new("Correct the topology, or create the topics that it needs.", None));
     }
-    steps.extend(allow_updates_step(group, commands));
-    if has_live_members(group) {
-        steps.push(stop_all_instances(group, commands));
+    steps.extend(allow_updates_step(application));
+    if application.has_live_members {
+        steps.push(stop_all_instances(application));
     }
     steps.push(Step::new("Start the application with the changed topology.", None));
     if is_unsafe(change) {
@@ -137,15 +120,16 @@ fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &
     steps
 }
 
-fn allow_updates_step(group: &ExplainedGroup, commands: &Commands<'_>) -> Option<Step> {
+fn allow_updates_step(application: &Application<'_>) -> Option<Step> {
     let text = "Let the group accept a changed topology while it has no live members.";
-    (group.topology_updates == TopologyUpdates::Reject).then(|| Step::new(text, commands.allow_topology_updates()))
+    (application.streams.topology_updates == TopologyUpdates::Reject)
+        .then(|| Step::new(text, application.commands.allow_topology_updates()))
 }
 
 /// Returns one step for each way to remove a hazard.
-fn remedies(change: &TopologyChange, group: &ExplainedGroup) -> impl Iterator<Item = Step> {
+fn remedies(change: &TopologyChange, application: &Application<'_>) -> impl Iterator<Item = Step> {
     let mut texts = Vec::new();
-    for text in change.diff.hazards.first.iter().map(|hazard| remedy(hazard.kind, group.can_run)) {
+    for text in change.diff.hazards.first.iter().map(|hazard| remedy(hazard.kind, application.streams.can_run)) {
         if !texts.contains(&text) {
             texts.push(text);
         }

@@ -1,87 +1,59 @@
-//! The text of explanations: streams groups, and the helpers shared by all group types.
+//! Turns a group's description into the text of its explanation.
 
-mod classic;
-mod consumers;
 mod moves;
-mod shares;
+mod state;
+mod waits;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use streamkeeper_base::types::TimestampMs;
-use streamkeeper_base::types::printable::pluralize;
+use streamkeeper_base::types::{ShareProgress, TimestampMs};
+use streamkeeper_state::coordinator::members::explain::NamedPartitions;
 use streamkeeper_state::coordinator::members::history::{Cause, History, HistoryEntry};
-use streamkeeper_state::coordinator::members::partitions::PartitionSet;
-use streamkeeper_state::coordinator::streams::explain::{
-    ExplainedGroup, ExplainedMember, MemberWait, StreamsGroupWait,
-};
-use streamkeeper_state::coordinator::streams::tasks::SubtopologyId;
-use streamkeeper_state::coordinator::{GroupExplanation, GroupType, StreamsGroupState};
+use streamkeeper_state::coordinator::stats::GroupStats;
+use streamkeeper_state::coordinator::streams::explain::StreamsMember;
+use streamkeeper_state::coordinator::{Details, GroupDescription, GroupType};
 
-use super::{AssignedTasks, Decision, Explanation, Member};
+use super::{AssignedPartitions, AssignedTasks, Decision, Explanation, Member, SharePartitionProgress};
+pub(crate) use state::state_reason;
+pub(crate) use waits::wait_texts;
 
-/// Maximum number of tasks or partitions listed in a sentence. The rest are only counted.
-const LISTED_MAX: usize = 5;
-
-/// Builds the explanation of a group of any type. Returns `None` if the group does not exist.
-pub(super) fn explanation(
-    group: &str,
-    explained: &GroupExplanation,
-    now: TimestampMs,
-    wall: TimestampMs,
-) -> Option<Explanation> {
-    match explained {
-        GroupExplanation::Unknown => None,
-        GroupExplanation::OffsetsOnly { offset_count } => Some(Explanation {
-            group: group.to_owned(),
-            group_type: GroupType::Classic.name().to_owned(),
-            state: StreamsGroupState::Empty.name().to_owned(),
-            why: format!("It has no members, only {}.", pluralize(*offset_count, "committed offset")),
-            ..Explanation::default()
-        }),
-        GroupExplanation::Consumer(explained) => Some(consumers::explanation(group, explained, now, wall)),
-        GroupExplanation::Classic(explained) => Some(classic::explanation(group, explained, now, wall)),
-        GroupExplanation::Share(explained) => Some(shares::explanation(group, explained, now, wall)),
-        GroupExplanation::Streams(explained) => Some(streams_explanation(group, explained, now, wall)),
-    }
-}
-
-fn streams_explanation(group: &str, explained: &ExplainedGroup, now: TimestampMs, wall: TimestampMs) -> Explanation {
-    let mut waits: Vec<String> = explained.waits.iter().map(|wait| group_wait(wait, now)).collect();
-    for member in &explained.members {
-        waits.extend(member.waits.iter().map(|wait| member_wait(&member.member_id, wait, explained.loaded_at, now)));
-    }
-    waits.extend(moves::waits(&explained.moves, now));
-    let members = explained
-        .members
-        .iter()
-        .map(|member| Member::new(&member.member_id, &member.client_id, &member.client_host, member.epoch));
-    Explanation {
-        group: group.to_owned(),
-        group_type: GroupType::Streams.name().to_owned(),
-        state: explained.state.name().to_owned(),
-        why: state_reason(explained),
-        waits,
+/// Builds the explanation, without warnings, diagnoses and the causes of lag.
+pub(super) fn explanation(group: &GroupDescription, now: TimestampMs, wall: TimestampMs) -> Explanation {
+    let members = group.members.iter().map(|member| Member {
+        id: member.id.to_string(),
+        client_id: member.client_id.clone(),
+        host: member.host().to_owned(),
+        epoch: member.epoch,
+    });
+    let unit = match &group.details {
+        Details::Classic(classic) if !classic.uses_consumer_protocol => "resource",
+        _ => assignment_unit(&group.stats),
+    };
+    let mut explanation = Explanation {
+        group: group.id().to_string(),
+        group_type: group.stats.label.group_type().name().to_owned(),
+        state: group.stats.label.state_name().to_owned(),
+        why: state_reason(group),
+        waits: wait_texts(group, now),
         members: members.collect(),
-        tasks: explained.members.iter().flat_map(assigned_tasks).collect(),
-        ..from_history(&explained.history, "tasks", now, wall)
+        refused_join: rejected_join(&group.history, now),
+        decisions: group.history.decisions.iter().rev().map(|entry| decision(entry, unit, now, wall)).collect(),
+        ..Explanation::default()
+    };
+    match group.streams() {
+        Some(streams) => explanation.tasks = streams.members.iter().flat_map(assigned_tasks).collect(),
+        None => explanation.partitions = assigned_partitions(group),
     }
+    if let Details::Share(share) = &group.details {
+        explanation.deliveries = share.progress.iter().filter_map(partition_progress).collect();
+        explanation.deliveries.sort_by(|first, second| first.topic.cmp(&second.topic));
+    }
+    explanation
 }
 
-/// An explanation with only the parts that come from the group's history.
-fn from_history(history: &History, resources: &str, now: TimestampMs, wall: TimestampMs) -> Explanation {
-    let decisions = history.decisions.iter().rev().map(|entry| decision(entry, resources, now, wall));
-    Explanation { refused_join: rejected_join(history, now), decisions: decisions.collect(), ..Explanation::default() }
-}
-
-/// Describes a stable group in which only `busy_count` members have partitions.
-fn describe_partly_idle(busy_count: usize, member_count: usize) -> String {
-    match (busy_count, member_count) {
-        (_, 1) => "Its only member has no partitions.".to_owned(),
-        (0, _) => format!("None of its {member_count} members has partitions."),
-        (1, _) => format!("Only 1 of its {member_count} members has partitions."),
-        _ => format!("Only {busy_count} of its {member_count} members have partitions."),
-    }
+/// The unit of assignment: "task" or "partition".
+pub(super) fn assignment_unit(stats: &GroupStats) -> &'static str {
+    if stats.label.group_type() == GroupType::Streams { "task" } else { "partition" }
 }
 
 /// Describes the most recent rejected join.
@@ -91,114 +63,15 @@ fn rejected_join(history: &History, now: TimestampMs) -> Option<String> {
     Some(format!("{} was rejected {ago} ago: {}", rejected.member_id, rejected.reason))
 }
 
-fn state_reason(explained: &ExplainedGroup) -> String {
-    let member_count = explained.members.len();
-    match explained.state {
-        StreamsGroupState::Empty | StreamsGroupState::Dead => "It has no members.".to_owned(),
-        StreamsGroupState::Initializing => "No member has sent its topology yet.".to_owned(),
-        StreamsGroupState::NotReady => {
-            "Required topics are missing or have the wrong partition counts, so no tasks are assigned.".to_owned()
-        }
-        StreamsGroupState::Assigning => format!(
-            "Members, topics or settings changed in epoch {}, but the target assignment is still from epoch {}.",
-            explained.epoch, explained.assignment_epoch
-        ),
-        StreamsGroupState::Reconciling if member_count == 1 => {
-            "Its only member has not reached its target assignment yet.".to_owned()
-        }
-        StreamsGroupState::Reconciling => {
-            let reconciled_count = explained.members.iter().filter(|member| is_reconciled(member)).count();
-            format!("{reconciled_count} of {member_count} members have reached their target assignment.")
-        }
-        StreamsGroupState::Stable if explained.moves.count() > 0 => {
-            let moves = pluralize(explained.moves.count(), "pending task move");
-            format!("All members have reached their target assignment, but the group still has {moves}.")
-        }
-        StreamsGroupState::Stable if member_count == 1 => "Its only member has all tasks.".to_owned(),
-        StreamsGroupState::Stable => format!("All {member_count} members have reached their target assignment."),
-    }
-}
-
-fn is_reconciled(member: &ExplainedMember) -> bool {
-    let mut waits = member.waits.iter();
-    waits.all(|wait| matches!(wait, MemberWait::StaleTopology { .. } | MemberWait::MissedHeartbeats { .. }))
-}
-
-fn group_wait(wait: &StreamsGroupWait, now: TimestampMs) -> String {
-    match wait {
-        StreamsGroupWait::Topics(detail) => format!("topics: {detail}"),
-        StreamsGroupWait::InitialDelay { until } => {
-            let remaining = format_span(now, *until);
-            format!("more members: the first assignment is due in {remaining} (streams.initial.rebalance.delay.ms)")
-        }
-        StreamsGroupWait::AssignmentInterval { until } => {
-            let remaining = format_span(now, *until);
-            format!("the assignment interval, which ends in {remaining} (streams.assignment.interval.ms)")
-        }
-        StreamsGroupWait::Assignor { reason } => format!("a new assignment: {reason}"),
-        StreamsGroupWait::Heartbeat => "a heartbeat from any member, which triggers a new assignment".to_owned(),
-        StreamsGroupWait::Shutdown { requested_by, .. } => {
-            format!("all members to shut down, as requested by {requested_by} after a fatal error")
-        }
-    }
-}
-
-fn member_wait(member: &str, wait: &MemberWait, loaded_at: Option<TimestampMs>, now: TimestampMs) -> String {
-    let list = |tasks| format_partitions(tasks, "task", '_');
-    match wait {
-        MemberWait::Revocation { tasks, fenced_at } => {
-            let fenced = fenced_at.map(|at| format!(" (or be fenced in {})", format_span(now, at)));
-            format!("{member} to revoke {}{}", list(tasks), fenced.unwrap_or_default())
-        }
-        MemberWait::Heartbeat => format!("{member} to send a heartbeat and receive its new tasks"),
-        MemberWait::Release { tasks, holders } if holders.is_empty() => {
-            format!("{member} to send a heartbeat and receive {}", list(tasks))
-        }
-        MemberWait::Release { tasks, holders } => {
-            let holders: Vec<&str> = holders.iter().map(|holder| &**holder).collect();
-            format!("{} to revoke {} for reassignment to {member}", holders.join(", "), list(tasks))
-        }
-        // -1 marks a member that has no topology epoch, and whose topology id differs from the group's.
-        MemberWait::StaleTopology { own: -1, .. } => {
-            format!("{member} to be stopped or redeployed: its topology differs from the group's")
-        }
-        MemberWait::StaleTopology { own, group } => {
-            format!("{member} to be restarted: its topology epoch is {own}, but the group's is {group}")
-        }
-        MemberWait::LeftTemporarily { fenced_at } => {
-            let remaining = format_span(now, *fenced_at);
-            format!("static member {member} to rejoin: it left temporarily and keeps its tasks for another {remaining}")
-        }
-        MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at } => {
-            missed_heartbeats(member, *last_heartbeat_at, *fenced_at, loaded_at, now)
-        }
-    }
-}
-
-fn missed_heartbeats(
-    member: &str,
-    last_heartbeat: TimestampMs,
-    fenced_at: TimestampMs,
-    loaded_at: Option<TimestampMs>,
-    now: TimestampMs,
-) -> String {
-    let bound = if loaded_at.is_some_and(|at| last_heartbeat <= at) { "at least " } else { "" };
-    let elapsed = format_span(last_heartbeat, now);
-    let remaining = format_span(now, fenced_at);
-    format!(
-        "a heartbeat from {member}: the last one was {bound}{elapsed} ago, and its session times out in {remaining}"
-    )
-}
-
-/// Describes a decision. `resources` names what the group assigns, such as "tasks".
-fn decision(entry: &HistoryEntry, resources: &str, now: TimestampMs, wall: TimestampMs) -> Decision {
+/// Describes a decision. `unit` names what the group assigns, such as "task".
+fn decision(entry: &HistoryEntry, unit: &str, now: TimestampMs, wall: TimestampMs) -> Decision {
     let mut parts = Vec::new();
     if !entry.causes.is_empty() {
         let causes: Vec<String> = entry.causes.iter().map(cause).collect();
         parts.push(causes.join(", "));
     }
     if entry.is_assigned {
-        parts.push(format!("{resources} were assigned"));
+        parts.push(format!("{unit}s were assigned"));
     }
 
     let age_ms = now.0.saturating_sub(entry.at.0);
@@ -240,48 +113,58 @@ fn cause(cause: &Cause) -> String {
     }
 }
 
-/// Lists a member's tasks. Active tasks are grouped by the epoch at which they were assigned.
-fn assigned_tasks(member: &ExplainedMember) -> Vec<AssignedTasks> {
-    let mut actives = BTreeMap::<(&SubtopologyId, i32), Vec<i32>>::new();
-    for (id, partition, epoch) in member.tasks.active.iter() {
-        actives.entry((id, epoch)).or_default().push(partition);
+/// Groups partitions or tasks by their key and by the epoch at which they were assigned.
+fn by_epoch(partitions: &NamedPartitions) -> BTreeMap<(&str, i32), Vec<i32>> {
+    let mut grouped = BTreeMap::<_, Vec<i32>>::new();
+    for (key, partition, epoch) in partitions.iter() {
+        grouped.entry((&**key, epoch)).or_default().push(partition);
     }
+    grouped
+}
 
+fn assigned_partitions(group: &GroupDescription) -> Vec<AssignedPartitions> {
     let mut assigned = Vec::new();
-    for ((id, epoch), partitions) in actives {
-        assigned.push(AssignedTasks {
-            subtopology: id.to_string(),
-            partitions,
-            role: "active".to_owned(),
-            member: member.member_id.to_string(),
-            since_epoch: Some(epoch),
-        });
-    }
-    for (tasks, role) in [(&member.tasks.standby, "standby"), (&member.tasks.warmup, "warm-up")] {
-        for (id, partitions) in tasks.by_subtopology() {
-            assigned.push(AssignedTasks {
-                subtopology: id.to_string(),
-                partitions: partitions.iter().copied().collect(),
-                role: role.to_owned(),
-                member: member.member_id.to_string(),
-                since_epoch: None,
-            });
+    for member in &group.members {
+        for ((topic, epoch), partitions) in by_epoch(&member.partitions) {
+            let since_epoch = matches!(group.details, Details::Consumer).then_some(epoch);
+            let member = member.id.to_string();
+            assigned.push(AssignedPartitions { topic: topic.to_owned(), partitions, member, since_epoch });
         }
     }
     assigned
 }
 
-/// Formats tasks or partitions in their usual notation, such as `tasks 0_1, 0_2`.
-fn format_partitions(partitions: &PartitionSet<Arc<str>>, noun: &str, separator: char) -> String {
-    let mut partitions = partitions.iter();
-    let names: Vec<String> =
-        partitions.by_ref().take(LISTED_MAX).map(|(id, partition)| format!("{id}{separator}{partition}")).collect();
-    let plural = if names.len() == 1 { "" } else { "s" };
-    let unlisted_count = partitions.count();
-    match unlisted_count {
-        0 => format!("{noun}{plural} {}", names.join(", ")),
-        more => format!("{noun}{plural} {} and {more} more", names.join(", ")),
+fn assigned_tasks(StreamsMember { id: member, assigned, .. }: &StreamsMember) -> Vec<AssignedTasks> {
+    let entry = |subtopology: &str, partitions, role: &str, since_epoch| AssignedTasks {
+        subtopology: subtopology.to_owned(),
+        partitions,
+        role: role.to_owned(),
+        member: member.to_string(),
+        since_epoch,
+    };
+    let mut entries = Vec::new();
+    for ((id, epoch), partitions) in by_epoch(&assigned.active) {
+        entries.push(entry(id, partitions, "active", Some(epoch)));
     }
+    for (tasks, role) in [(&assigned.standby, "standby"), (&assigned.warmup, "warm-up")] {
+        for (id, partitions) in tasks.by_subtopology() {
+            entries.push(entry(id, partitions.iter().copied().collect(), role, None));
+        }
+    }
+    entries
+}
+
+/// Returns `None` if the partition has no start offset yet.
+fn partition_progress(progress: &ShareProgress) -> Option<SharePartitionProgress> {
+    Some(SharePartitionProgress {
+        topic: progress.topic.to_string(),
+        partition: progress.partition.partition,
+        start_offset: progress.start_offset?,
+        end_offset: progress.end_offset,
+        lag: progress.lag,
+        in_flight: progress.in_flight,
+        returned: progress.returned,
+    })
 }
 
 /// Formats the time from `from` to `to`, such as `3 s` or `5 min`. A negative span is shown as `0 ms`.

@@ -1,100 +1,43 @@
-//! Structured facts about a consumer group's state and what blocks its progress. The console turns them into text.
+//! The description of a consumer group.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use streamkeeper_base::config::GroupConfig;
-use streamkeeper_base::types::{GroupId, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
+use streamkeeper_base::types::{GroupId, MemberId, TopicId, TopicName, TopicPartition};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 
 use super::reconcile::MemberState;
 use super::records::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
 use super::{ConsumerGroup, ConsumerGroupState};
 use crate::Env;
-use crate::coordinator::Soft;
 use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::explain::{Member, MemberWait, NamedPartitions, Wait, interval_wait, session_wait};
 use crate::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
-use crate::coordinator::members::history::History;
-use crate::coordinator::members::membership::{Assignee, Membership};
-use crate::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
-use crate::coordinator::members::schedule::is_interval_over;
+use crate::coordinator::members::membership::{Assignee, Membership, Summary};
+use crate::coordinator::members::partitions::PartitionSet;
 use crate::coordinator::members::timers;
+use crate::coordinator::stats::GroupStats;
+use crate::coordinator::{Details, GroupDescription, Soft};
 
-/// The explanation of a consumer group.
-#[derive(Clone, Debug)]
-pub struct ExplainedGroup {
-    pub state: ConsumerGroupState,
-    /// The group epoch.
-    pub epoch: i32,
-    /// The epoch of the target assignment.
-    pub assignment_epoch: i32,
-    /// Set if the target assignment is older than the group epoch.
-    pub wait: Option<AssignmentWait>,
-    pub members: Vec<ExplainedMember>,
-    pub history: History,
-    /// A session that was renewed no later than this may have been renewed by a load.
-    pub loaded_at: Option<TimestampMs>,
-}
-
-/// The reason a new target assignment has not been computed yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AssignmentWait {
-    /// The minimum interval between two assignments has not elapsed.
-    AssignmentInterval { until: TimestampMs },
-    /// An offloaded computation is in progress or has failed.
-    Assignor { reason: String },
-    /// The next heartbeat from any member will compute the assignment.
-    Heartbeat,
-}
-
-/// The explanation of one member.
-#[derive(Clone, Debug)]
-pub struct ExplainedMember {
-    pub member_id: MemberId,
-    pub client_id: String,
-    pub client_host: String,
-    /// The member epoch, or -2 for a static member that has left temporarily.
-    pub epoch: i32,
-    /// The assigned partitions by topic name, each with the epoch at which it was assigned.
-    pub partitions: PartitionEpochs<Arc<str>>,
-    pub waits: Vec<MemberWait>,
-}
-
-/// A condition that a member is waiting for, or that makes other members wait. Partitions are keyed by topic name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum MemberWait {
-    /// The member has not yet acknowledged the revocation of these partitions. It will be fenced at `fenced_at`.
-    Revocation { partitions: PartitionSet<Arc<str>>, fenced_at: Option<TimestampMs> },
-    /// The member will receive its new assignment with its next heartbeat.
-    Heartbeat,
-    /// The member's target includes partitions that `holders` have not released. `holders` is empty if the partitions
-    /// are now free.
-    Release { partitions: PartitionSet<Arc<str>>, holders: BTreeSet<MemberId> },
-    /// The member's subscription regex is slow, and has no stored topics yet.
-    Regex,
-    /// A static member has left temporarily. Its partitions stay reserved until `fenced_at`.
-    LeftTemporarily { fenced_at: TimestampMs },
-    /// The member has missed its recent heartbeats. It will be fenced at `fenced_at`.
-    MissedHeartbeats { last_heartbeat_at: TimestampMs, fenced_at: TimestampMs },
-}
-
-/// Lists each member's partitions.
-pub(in crate::coordinator) fn assignees(group: &ConsumerGroup) -> Vec<Assignee<'_>> {
+pub(in crate::coordinator) fn summary<'a>(
+    id: &GroupId,
+    group: &'a ConsumerGroup,
+    soft: &Soft,
+    env: &Env,
+) -> Summary<'a> {
     let assignees = group.members.iter().filter_map(|(member_id, metadata)| {
         let assigned = group.current.get(member_id)?.assigned_partitions.iter();
         let partitions = assigned.map(|(&topic_id, partition, _)| TopicPartition { topic_id, partition }).collect();
         Some(Assignee { member_id, client_id: &metadata.client_id, client_host: &metadata.client_host, partitions })
     });
-    assignees.collect()
-}
-
-/// The group's member count and last assignment time.
-pub(in crate::coordinator) fn membership(group: &ConsumerGroup) -> Membership {
-    Membership::new(group.members.len(), group.assignment_timestamp())
+    Summary {
+        membership: Membership::new(group.members.len(), group.assignment_timestamp()),
+        findings: findings(id, group, soft, env),
+        assignees: assignees.collect(),
+    }
 }
 
 /// Reports missing topics, regexes that match no topic, and idle or overdue members.
-pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &ConsumerGroup, soft: &Soft, env: &Env) -> Findings {
+fn findings(group_id: &GroupId, group: &ConsumerGroup, soft: &Soft, env: &Env) -> Findings {
     let topics = group.name_subscribers.keys().map(TopicName::as_str);
     let unmatched = group.resolved_regexes.iter().filter(|(_, resolved)| resolved.topics.is_empty());
     let mut findings = Findings {
@@ -118,22 +61,20 @@ pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &ConsumerGroup
     findings
 }
 
-/// Explains a group.
-pub(in crate::coordinator) fn group(
-    group_id: &GroupId,
+pub(in crate::coordinator) fn describe(
+    stats: GroupStats,
     group: &ConsumerGroup,
     soft: &Soft,
     env: &Env,
-) -> ExplainedGroup {
-    let explainer = Explainer { group_id, group, soft, env, config: group_config(env, group_id) };
-    ExplainedGroup {
-        state: group.state(),
+) -> GroupDescription {
+    let explainer = Explainer { group_id: &stats.id, group, soft, env };
+    GroupDescription {
         epoch: group.epoch(),
         assignment_epoch: group.assignment_epoch(),
-        wait: explainer.assignment_wait(),
         members: group.members.iter().map(|(member_id, metadata)| explainer.member(member_id, metadata)).collect(),
-        loaded_at: soft.loaded_at,
-        history: soft.consumers.get(group_id).map(|soft| soft.history.clone()).unwrap_or_default(),
+        waits: Vec::from_iter(explainer.assignment_wait()),
+        history: soft.consumers.get(&stats.id).map(|soft| soft.history.clone()).unwrap_or_default(),
+        ..GroupDescription::new(stats, Details::Consumer, soft)
     }
 }
 
@@ -142,29 +83,23 @@ struct Explainer<'a> {
     group: &'a ConsumerGroup,
     soft: &'a Soft,
     env: &'a Env,
-    config: GroupConfig,
 }
 
 impl Explainer<'_> {
-    fn assignment_wait(&self) -> Option<AssignmentWait> {
+    fn assignment_wait(&self) -> Option<Wait> {
         if self.group.state() != ConsumerGroupState::Assigning {
             return None;
         }
         let soft_group = self.soft.consumers.get(self.group_id);
         if let Some(reason) = soft_group.and_then(|soft| soft.offload_delay(self.group.epoch(), self.env.now)) {
-            return Some(AssignmentWait::Assignor { reason });
+            return Some(Wait::Assignor { reason });
         }
-        let assigned_at = self.group.assignment_timestamp();
-        let interval_ms = self.group.assignment_interval_ms(&self.config);
-        if is_interval_over(assigned_at, interval_ms, self.env.wall()) {
-            return Some(AssignmentWait::Heartbeat);
-        }
-        let until = self.env.timer_at(assigned_at.plus_ms(i64::from(interval_ms)));
-        Some(AssignmentWait::AssignmentInterval { until })
+        let interval_ms = self.group.assignment_interval_ms(&group_config(self.env, self.group_id));
+        interval_wait(self.group.assignment_timestamp(), interval_ms, self.env).or(Some(Wait::Heartbeat))
     }
 
-    fn member(&self, member_id: &MemberId, metadata: &ConsumerGroupMemberMetadataValue) -> ExplainedMember {
-        let mut partitions = PartitionEpochs::default();
+    fn member(&self, member_id: &MemberId, metadata: &ConsumerGroupMemberMetadataValue) -> Member {
+        let mut partitions = NamedPartitions::default();
         let mut waits = Vec::new();
         if let Some(current) = self.group.current.get(member_id) {
             for (topic, partition, epoch) in current.assigned_partitions.iter() {
@@ -179,16 +114,11 @@ impl Explainer<'_> {
         {
             waits.push(MemberWait::Regex);
         }
-        waits.extend(self.session_wait(member_id));
+        let epoch = self.group.epoch_of(member_id);
+        waits.extend(session_wait(&self.soft.timers, self.group_id, member_id, epoch, self.env.now));
 
-        ExplainedMember {
-            member_id: member_id.clone(),
-            client_id: metadata.client_id.clone(),
-            client_host: metadata.client_host.clone(),
-            epoch: self.group.epoch_of(member_id),
-            partitions,
-            waits,
-        }
+        let (client_id, client_host) = (metadata.client_id.clone(), metadata.client_host.clone());
+        Member { id: member_id.clone(), client_id, client_host, epoch, partitions, waits }
     }
 
     /// The condition that keeps a member from reaching its target assignment, if any.
@@ -218,16 +148,6 @@ impl Explainer<'_> {
         let holders = unreleased.iter().flat_map(|(topic, partition)| self.group.holders.of(topic, partition));
         let holders = holders.filter(|holder| *holder != member_id).cloned().collect();
         Some(MemberWait::Release { partitions: self.by_topic_name(unreleased.iter()), holders })
-    }
-
-    /// Reports a member that has left temporarily or missed its recent heartbeats.
-    fn session_wait(&self, member_id: &MemberId) -> Option<MemberWait> {
-        let session = timers::session(self.group_id, member_id);
-        if self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
-            return Some(MemberWait::LeftTemporarily { fenced_at: self.soft.timers.deadline(&session)? });
-        }
-        let (last_heartbeat_at, fenced_at) = timers::missed_heartbeats(&self.soft.timers, &session, self.env.now)?;
-        Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
     }
 
     fn by_topic_name<'p>(&self, partitions: impl Iterator<Item = (&'p TopicId, i32)>) -> PartitionSet<Arc<str>> {

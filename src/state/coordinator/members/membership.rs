@@ -2,6 +2,16 @@
 
 use streamkeeper_base::types::{MemberId, TimestampMs, TopicPartition};
 
+use super::findings::Findings;
+
+/// What each group type contributes to a group's statistics.
+#[derive(Default)]
+pub(in crate::coordinator) struct Summary<'a> {
+    pub(in crate::coordinator) membership: Membership,
+    pub(in crate::coordinator) findings: Findings,
+    pub(in crate::coordinator) assignees: Vec<Assignee<'a>>,
+}
+
 /// The membership statistics that every group type provides.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Membership {

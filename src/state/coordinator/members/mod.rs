@@ -8,6 +8,7 @@ pub(super) mod classic_requests;
 pub(super) mod config;
 mod counts;
 pub(super) mod epochs;
+pub mod explain;
 pub mod findings;
 pub mod history;
 mod holders;

@@ -43,7 +43,7 @@ impl PendingOffsets {
     }
 
     /// Whether the partition has a pending offset under the topic's current id.
-    pub(super) fn contains(&self, topic: &TopicImage, partition: i32) -> bool {
+    pub(in crate::coordinator) fn contains(&self, topic: &TopicImage, partition: i32) -> bool {
         let by_producer = self.by_partition.get(&(topic.name.clone(), partition));
         by_producer.is_some_and(|by_producer| by_producer.values().any(|pending| pending.value.topic_id == topic.id))
     }

@@ -1,25 +1,19 @@
-//! Read-only views of a streams group for metrics and the web UI: its topology, task placement and state restoration
-//! progress.
+//! The statistics of a streams group: its health, and the progress of state restoration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use streamkeeper_base::types::{
-    CollectMap, GroupId, MemberId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition,
-};
+use streamkeeper_base::types::{CollectMap, GroupId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition};
 
-use super::reconcile::pending_revocation;
-use super::records::{
-    StreamsGroupMemberMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue, Subtopology,
-};
+use super::records::{StreamsGroupTopologyValue, Subtopology};
 use super::soft::{SoftGroup, SoftMember, configured};
 use super::status::Status;
-use super::tasks::{AssignedTasks, Role, SubtopologyId, Tasks};
-use super::{StreamsGroup, StreamsGroupState, assignor, config};
+use super::tasks::{AssignedTasks, Role, SubtopologyId};
+use super::{StreamsGroup, StreamsGroupState, assignor};
 use crate::Env;
 use crate::coordinator::Soft;
 use crate::coordinator::members::findings::{Findings, NameSample};
-use crate::coordinator::members::membership::{Assignee, Membership};
+use crate::coordinator::members::membership::{Assignee, Membership, Summary};
 use crate::coordinator::members::timers;
 
 /// How long a rejected join counts as recent, in milliseconds.
@@ -34,8 +28,6 @@ pub struct Health {
     pub stale_member_count: usize,
     /// Whether a join was rejected recently, for example because the application's topology changed.
     pub has_rejected_join: bool,
-    /// Whether that join only has to wait and retry.
-    pub is_join_deferred: bool,
     /// Whether the assignor has further steps to take.
     pub has_pending_moves: bool,
     reports: Vec<Report>,
@@ -61,34 +53,21 @@ pub struct Restore<'a> {
     pub lag: i64,
 }
 
-/// The data for the web UI's detail view of a streams group.
-#[derive(Debug)]
-pub struct StreamsDetails {
-    pub topology_epoch: Option<i32>,
-    pub subtopologies: Vec<Subtopology>,
-    /// Empty while source topics are missing or topics are incorrectly partitioned.
-    pub task_counts: BTreeMap<SubtopologyId, i32>,
-    pub description: Option<StreamsGroupTopologyDescriptionValue>,
-    pub members: Vec<StreamsMemberDetails>,
-    /// The interval at which members report task offsets.
-    pub task_offset_interval_ms: i32,
-    /// The client tags by which standby tasks are spread.
-    pub rack_aware_tags: Vec<String>,
-}
-
-/// A member with its tasks.
-#[derive(Debug)]
-pub struct StreamsMemberDetails {
-    pub id: MemberId,
-    pub metadata: StreamsGroupMemberMetadataValue,
-    pub assigned: Tasks,
-    /// The tasks pending revocation.
-    pub revoking: Tasks,
-    pub target: Tasks,
+pub(in crate::coordinator) fn summary<'a>(
+    id: &GroupId,
+    group: &'a StreamsGroup,
+    soft: &Soft,
+    env: &Env,
+) -> Summary<'a> {
+    Summary {
+        membership: Membership::new(group.members.len(), group.assignment_timestamp()),
+        findings: findings(id, group, soft, env),
+        assignees: assignees(group, &env.image),
+    }
 }
 
 /// Lists the input partitions of each member's active tasks.
-pub(in crate::coordinator) fn assignees<'a>(group: &'a StreamsGroup, image: &MetadataImage) -> Vec<Assignee<'a>> {
+fn assignees<'a>(group: &'a StreamsGroup, image: &MetadataImage) -> Vec<Assignee<'a>> {
     let input_ids = |subtopology: &Subtopology| -> Vec<TopicId> {
         subtopology.inputs().filter_map(|name| Some(image.topic(name)?.id)).collect()
     };
@@ -105,12 +84,8 @@ pub(in crate::coordinator) fn assignees<'a>(group: &'a StreamsGroup, image: &Met
     assignees.collect()
 }
 
-pub(in crate::coordinator) fn membership(group: &StreamsGroup) -> Membership {
-    Membership::new(group.members.len(), group.assignment_timestamp())
-}
-
 /// Finds missing source topics, overdue members, and members that have no tasks in any role.
-pub(in crate::coordinator) fn findings(group_id: &GroupId, group: &StreamsGroup, soft: &Soft, env: &Env) -> Findings {
+fn findings(group_id: &GroupId, group: &StreamsGroup, soft: &Soft, env: &Env) -> Findings {
     let mut findings = Findings {
         overdue_count: timers::overdue_count(&soft.timers, group_id, group.members.keys(), env.now),
         ..Findings::default()
@@ -162,7 +137,6 @@ pub(in crate::coordinator) fn health(group_id: &GroupId, group: &StreamsGroup, s
     Health {
         not_ready,
         has_rejected_join: rejected.is_some_and(|rejected| env.now < rejected.at.plus_ms(RECENT_REJECTION_MS)),
-        is_join_deferred: rejected.is_some_and(|rejected| rejected.is_deferred),
         stale_member_count: group.members.values().filter(|member| member.topology_epoch < topology.epoch).count(),
         has_pending_moves: soft.is_some_and(|soft| soft.steps.has_pending_moves()),
         reports: reports.collect(),
@@ -197,43 +171,5 @@ impl Health {
     /// The number of offsets from which `restores` is computed.
     pub(crate) fn offset_count(&self) -> usize {
         self.reports.iter().map(|report| report.progress.task_end_offsets.len()).sum()
-    }
-}
-
-pub(in crate::coordinator) fn details(
-    group_id: &GroupId,
-    group: &StreamsGroup,
-    soft: &Soft,
-    env: &Env,
-) -> StreamsDetails {
-    let topology = group.topology.as_ref();
-    let configured = topology.and_then(|topology| configured(soft.streams.get(group_id), topology, &env.image).ok());
-    let configured_subtopologies = configured.iter().flat_map(|configured| configured.subtopologies.iter().flatten());
-    let task_counts =
-        configured_subtopologies.map(|(id, subtopology)| (SubtopologyId::clone(id), subtopology.task_count));
-    let config = config::effective(env, group_id, group);
-    StreamsDetails {
-        topology_epoch: topology.map(|topology| topology.epoch),
-        subtopologies: topology.map(|topology| topology.subtopologies.clone()).unwrap_or_default(),
-        task_counts: task_counts.collect_map(),
-        description: group.current_description().cloned(),
-        members: group.members.iter().map(|(id, metadata)| member_details(group, id, metadata)).collect(),
-        task_offset_interval_ms: config.streams_task_offset_interval_ms,
-        rack_aware_tags: config.streams_rack_aware_assignment_tags,
-    }
-}
-
-fn member_details(
-    group: &StreamsGroup,
-    id: &MemberId,
-    metadata: &StreamsGroupMemberMetadataValue,
-) -> StreamsMemberDetails {
-    let current = group.current.get(id);
-    StreamsMemberDetails {
-        id: id.clone(),
-        metadata: metadata.clone(),
-        assigned: current.map(|current| current.assigned.to_tasks()).unwrap_or_default(),
-        revoking: current.map(|current| pending_revocation(current).to_tasks()).unwrap_or_default(),
-        target: group.target_of(id).cloned().unwrap_or_default(),
     }
 }

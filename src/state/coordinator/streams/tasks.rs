@@ -88,7 +88,7 @@ impl Tasks {
 
 impl AssignedTasks {
     /// The tasks without their epochs.
-    pub(super) fn to_tasks(&self) -> Tasks {
+    pub fn to_tasks(&self) -> Tasks {
         Tasks { active: self.active.to_set(), standby: self.standby.clone(), warmup: self.warmup.clone() }
     }
 

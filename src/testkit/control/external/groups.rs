@@ -12,9 +12,11 @@ use streamkeeper_client::admin::{
 use streamkeeper_client::records::{FetchedRecord, earliest_and_latest_offsets};
 use streamkeeper_console::GroupMember;
 use streamkeeper_console::call::Call;
+use streamkeeper_console::lag::PartitionLag;
 use streamkeeper_console::members::PartitionKey;
 use streamkeeper_console::parameters::GROUP;
 use streamkeeper_http::responses::{HttpError, HttpResult, done, ok};
+use streamkeeper_state::coordinator::stats::Position;
 
 use super::records::{scan, whole};
 use super::{find_topic, usable};
@@ -108,10 +110,12 @@ pub(super) async fn offsets(
     let mut offsets = Vec::new();
     for (partition, end) in ends {
         let committed = committed.get(&partition).copied();
-        let from = committed.max(starts.get(&partition).copied()).unwrap_or(0);
+        let position = Position { partition: partition.partition, offset: committed, ..Position::default() };
+        let log_start = starts.get(&partition).copied().unwrap_or(0);
+        let PartitionLag { start, lag, .. } = PartitionLag::new(&position, 0, log_start..end);
         let has_open_transaction = stable_ends.get(&partition).is_some_and(|stable_end| *stable_end < end);
-        let has_lag = from < end && (has_open_transaction || has_records_from(admin, &partition, from).await?);
-        let lag = if has_lag { end - from } else { 0 };
+        let has_lag = lag > 0 && (has_open_transaction || has_records_from(admin, &partition, start).await?);
+        let lag = if has_lag { lag } else { 0 };
         offsets.push(GroupOffset { topic: partition.topic, partition: partition.partition, committed, end, lag });
     }
     Ok(offsets)

@@ -4,18 +4,17 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use streamkeeper_base::types::Offset;
 use streamkeeper_client::Admin;
 use streamkeeper_client::admin::{GroupDetails, GroupState, TopicPartition};
 use streamkeeper_client::records::FetchedRecord;
 use streamkeeper_console::call::Call;
 use streamkeeper_console::waits::changelogs::is_changelog_name;
-use streamkeeper_console::waits::committed::Committed;
 use streamkeeper_console::waits::records::COUNT_LIMIT_MIN;
 use streamkeeper_console::waits::routes::{self, TIMEOUT, Timeout, acquire_permit, not_reached, reached};
 use streamkeeper_console::waits::{CheckResult, Goal, Requirement, WaitOutcome, reasons};
 use streamkeeper_console::{GroupWait, WaitCondition, WaitError};
 use streamkeeper_http::responses::{HttpError, HttpResult};
+use streamkeeper_state::coordinator::stats::Position;
 use tokio::time::Instant;
 
 use super::groups::{describe_state, members_of, offsets};
@@ -175,8 +174,8 @@ async fn describe_lag(
         let is_own_changelog = committed.is_none() && is_changelog_name(name, &topic);
         let is_covered = only_topic.map_or(!is_own_changelog, |only| only == topic);
         if is_covered && (lag > 0 || committed > Some(end)) {
-            let committed = committed.map_or(Committed::Nothing, |offset| Committed::At(Offset(offset)));
-            lagging.push(reasons::position(&(topic, partition), committed, end));
+            let position = Position { partition, offset: committed, ..Position::default() };
+            lagging.push(reasons::position(&topic, &position, end));
         }
     }
     // Members that wait for their first assignment may have subscribed to further topics.

@@ -742,7 +742,7 @@ fn explain_lists_the_members_the_group_is_waiting_for() {
             A: generation 1 range led by A A:x
             > wait 7000
             > explain
-            CompletingRebalance, 0 of 1 joined, waits for [Assignment { leader: "A", until: TimestampMs(1000030000) }, MissedHeartbeats { member: "A", last_heartbeat_at: TimestampMs(1000000000), until: TimestampMs(1000010000) }]
+            CompletingRebalance, 0 of 1 joined, waits for [Assignment { leader: "A", until: TimestampMs(1000030000) }, "A": MissedHeartbeats { last_heartbeat_at: TimestampMs(1000000000), fenced_at: TimestampMs(1000010000) }]
             > S A A:all
             A: has "all"
             > explain
@@ -770,7 +770,7 @@ fn explain_lists_the_members_the_group_is_waiting_for() {
             > H A
             A: NONE
             > explain
-            Stable, 0 of 2 joined, waits for [MissedHeartbeats { member: "C", last_heartbeat_at: TimestampMs(1000008000), until: TimestampMs(1000018000) }]
+            Stable, 0 of 2 joined, waits for ["C": MissedHeartbeats { last_heartbeat_at: TimestampMs(1000008000), fenced_at: TimestampMs(1000018000) }]
         "#]],
     );
 }

@@ -36,7 +36,7 @@ use streamkeeper_protocol::messages::{
 use streamkeeper_protocol::{Response, StrBytes, message};
 
 use crate::coordinator::harness::{Harness, InputResult, config};
-use crate::coordinator::{GroupExplanation, Input, classic};
+use crate::coordinator::{Details, GroupLabel, Input, classic};
 use crate::{ReplyTo, RequestContext};
 
 /// Runs a script with no initial rebalance delay.
@@ -150,16 +150,7 @@ impl Script {
                 let request = message!(DeleteGroupsRequest { groups_names: vec!["g".into()] });
                 self.send("group", 2, request, Input::DeleteGroups);
             }
-            "explain" => {
-                let (explained, _) =
-                    self.harness.coordinator.explain(&self.harness.soft, &self.harness.env, &GroupId::from("g"));
-                let GroupExplanation::Classic(explained) = explained else { panic!("{explained:?}") };
-                let joined = explained.joined_count;
-                let members = explained.members.len();
-                let text =
-                    format!("{:?}, {joined} of {members} joined, waits for {:?}", explained.state, explained.waits);
-                writeln!(self.out, "{}", self.replace_ids_with_names(text)).unwrap();
-            }
+            "explain" => self.explain(),
             "offsets" => {
                 let count = self.harness.coordinator.groups.get("g").map_or(0, |group| group.offsets.len());
                 writeln!(self.out, "{count}").unwrap();
@@ -182,6 +173,21 @@ impl Script {
                 self.print_replies(result);
             }
         }
+    }
+
+    fn explain(&mut self) {
+        let Harness { coordinator, soft, env, .. } = &self.harness;
+        let group = coordinator.explain(soft, env, &GroupId::from("g"), &[]).0.unwrap();
+        let (GroupLabel::Classic(state), Details::Classic(classic)) = (group.stats.label, &group.details) else {
+            panic!("{group:?}")
+        };
+        let (joined, members) = (classic.joined_count, group.members.len());
+        let mut waits: Vec<String> = group.waits.iter().map(|wait| format!("{wait:?}")).collect();
+        for member in &group.members {
+            waits.extend(member.waits.iter().map(|wait| format!("{:?}: {wait:?}", member.id)));
+        }
+        let text = format!("{state:?}, {joined} of {members} joined, waits for [{}]", waits.join(", "));
+        writeln!(self.out, "{}", self.replace_ids_with_names(text)).unwrap();
     }
 
     /// Returns the id of the named member, or the name itself if that member has never received an id.

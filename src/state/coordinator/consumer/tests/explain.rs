@@ -5,20 +5,20 @@ use std::collections::BTreeSet;
 use streamkeeper_base::types::GroupId;
 
 use super::script::run;
-use crate::coordinator::GroupExplanation;
-use crate::coordinator::consumer::explain::{AssignmentWait, ExplainedGroup, MemberWait};
 use crate::coordinator::consumer::tests::script::Script;
+use crate::coordinator::members::explain::{MemberWait, Wait};
 use crate::coordinator::members::history::Cause;
+use crate::coordinator::{Details, GroupDescription};
 
-fn explain(script: &Script) -> ExplainedGroup {
+pub(super) fn explain(script: &Script) -> GroupDescription {
     let harness = &script.harness;
-    let (explained, _) = harness.coordinator.explain(&harness.soft, &harness.env, &GroupId::from("g"));
-    let GroupExplanation::Consumer(group) = explained else { panic!("{explained:?}") };
-    *group
+    let group = harness.coordinator.explain(&harness.soft, &harness.env, &GroupId::from("g"), &[]).0.unwrap();
+    assert!(matches!(group.details, Details::Consumer), "{group:?}");
+    group
 }
 
 fn waits(script: &Script) -> Vec<(String, Vec<MemberWait>)> {
-    explain(script).members.into_iter().map(|member| (member.member_id.to_string(), member.waits)).collect()
+    explain(script).members.into_iter().map(|member| (member.id.to_string(), member.waits)).collect()
 }
 
 #[test]
@@ -82,9 +82,22 @@ fn group_reports_when_its_next_assignment_is_due() {
         wait 1000
         J B names=in");
     let until = script.harness.env.now.plus_ms(4_000);
-    assert_eq!(explain(&script).wait, Some(AssignmentWait::AssignmentInterval { until }));
+    assert_eq!(explain(&script).waits, [Wait::AssignmentInterval { until }]);
     script.command("wait 4000");
-    assert_eq!(explain(&script).wait, Some(AssignmentWait::Heartbeat));
+    assert_eq!(explain(&script).waits, [Wait::Heartbeat]);
     script.command("H A 2");
-    assert_eq!(explain(&script).wait, None);
+    assert_eq!(explain(&script).waits, []);
+}
+
+#[test]
+fn positions_cover_each_assigned_partition_once_and_name_its_owner() {
+    let script = run("topic b 1
+        topic a 2
+        J A names=a,b");
+    let stats = explain(&script).stats;
+    let positions = stats.positions().map(|(topic, position)| {
+        let owner = &position.owner.as_ref().unwrap().member_id;
+        format!("{}-{} {:?} {owner}", topic.name, position.partition, position.offset)
+    });
+    assert_eq!(positions.collect::<Vec<_>>(), ["a-0 None A", "a-1 None A", "b-0 None A"]);
 }

@@ -1,7 +1,8 @@
 //! Assignments that are computed on a background thread.
 
+use super::explain::explain;
 use super::script::{Script, run};
-use crate::coordinator::consumer::explain::{self, AssignmentWait};
+use crate::coordinator::members::explain::Wait;
 use crate::coordinator::{Assignors, Effect};
 
 /// A group in which A has both partitions, and the assignment for B's join is being computed.
@@ -53,9 +54,9 @@ fn failed_computation_is_explained_and_retried() {
     script.harness.compute_assignments(|_| Err("it is busy".to_owned()));
     script.command("J B names=in");
     assert_eq!(script.harness.effects, []);
-    let explained = explain::group(&"g".into(), script.group(), &script.harness.soft, &script.harness.env);
+    let explained = explain(&script);
     let reason = "it is busy; retrying after 10 s or when the group changes".to_owned();
-    assert_eq!(explained.wait, Some(AssignmentWait::Assignor { reason }));
+    assert_eq!(explained.waits, [Wait::Assignor { reason }]);
 
     for command in ["wait 10000", "J B names=in", "assign"] {
         script.command(command);

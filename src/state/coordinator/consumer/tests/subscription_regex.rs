@@ -137,7 +137,8 @@ fn slow_regex_is_matched_in_steps_and_keeps_its_topics_meanwhile() {
 
 #[test]
 fn slower_regex_passes_its_turn_and_is_dropped_once_no_member_waits_for_it() {
-    use crate::coordinator::consumer::explain::{self, MemberWait};
+    use super::explain::explain;
+    use crate::coordinator::members::explain::MemberWait;
 
     let (mut script, pattern) = with_slow_regex();
     let slower: Vec<_> = (1..=1_500).map(|number| format!(".*{:.3}.*x", hex(number))).collect();
@@ -149,7 +150,7 @@ fn slower_regex_passes_its_turn_and_is_dropped_once_no_member_waits_for_it() {
         script.harness.input(Input::RegexScan);
     }
     assert_eq!([join(&mut script, "A", &slower), join(&mut script, "B", &pattern)], [None, Some(100)]);
-    let explained = explain::group(&"g".into(), script.group(), &script.harness.soft, &script.harness.env);
+    let explained = explain(&script);
     let waiting: Vec<_> = explained.members.iter().map(|member| member.waits.contains(&MemberWait::Regex)).collect();
     assert_eq!(waiting, [true, false]);
 

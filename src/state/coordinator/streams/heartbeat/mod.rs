@@ -27,7 +27,8 @@ use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
-use super::{StreamsGroup, config, explain, history, leave, offload, timers, topology_description};
+use super::{StreamsGroup, config, history, leave, offload, timers, topology_description};
+use crate::coordinator::members::explain::session_wait;
 use crate::coordinator::members::presence::Presence;
 use crate::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, capacity};
 use crate::{Decision, Env, RequestContext, Timers};
@@ -71,7 +72,7 @@ impl<'s> HeartbeatView<'_, 's> {
 
     /// Whether the member has missed heartbeats, is disconnected or has left temporarily.
     fn is_unresponsive(&self, member_id: &MemberId) -> bool {
-        explain::session_wait(self.timers, (&self.group_id, self.group), member_id, self.env.now).is_some()
+        session_wait(self.timers, &self.group_id, member_id, self.group.epoch_of(member_id), self.env.now).is_some()
             || self.is_disconnected(member_id)
     }
 

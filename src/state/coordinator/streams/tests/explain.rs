@@ -6,9 +6,10 @@ use expect_test::expect;
 use streamkeeper_base::types::GroupId;
 
 use super::Script;
-use crate::coordinator::GroupExplanation;
-use crate::coordinator::streams::explain::{ExplainedGroup, MemberWait, Outcome};
+use crate::coordinator::members::explain::MemberWait;
+use crate::coordinator::streams::explain::{Outcome, StreamsDetails};
 use crate::coordinator::streams::history::Cause;
+use crate::coordinator::{Details, GroupDescription};
 
 pub(super) fn run(script: &mut Script, commands: &str) {
     for command in commands.lines() {
@@ -16,11 +17,14 @@ pub(super) fn run(script: &mut Script, commands: &str) {
     }
 }
 
-pub(super) fn explain(script: &Script) -> ExplainedGroup {
+fn explain(script: &Script) -> GroupDescription {
     let harness = &script.harness;
-    let (explained, _) = harness.coordinator.explain(&harness.soft, &harness.env, &GroupId::from("g"));
-    let GroupExplanation::Streams(group) = explained else { panic!("{explained:?}") };
-    *group
+    harness.coordinator.explain(&harness.soft, &harness.env, &GroupId::from("g"), &[]).0.unwrap()
+}
+
+pub(super) fn details(script: &Script) -> StreamsDetails {
+    let Details::Streams(details) = explain(script).details else { panic!("not a streams group") };
+    *details
 }
 
 /// Returns the causes of the recent decisions, oldest first.
@@ -72,7 +76,7 @@ fn temporarily_absent_static_member_keeps_its_tasks_until_its_session_expires() 
     let explained = explain(&script);
     let fenced_at = script.harness.env.now.plus_ms(44_000);
     assert_eq!(explained.members[0].waits, [MemberWait::LeftTemporarily { fenced_at }]);
-    assert_eq!(explained.members[0].tasks.active.len(), 2);
+    assert_eq!(details(&script).members[0].assigned.active.len(), 2);
     run(&mut script, "J B pB instance=i1");
     assert!(explain(&script).members[0].waits.is_empty());
     assert_eq!(causes(&script)[1], [Cause::LeftTemporarily("A".into())]);
@@ -107,14 +111,14 @@ fn history_keeps_the_last_64_decisions_and_is_deleted_with_the_group() {
 }
 
 fn outcomes(script: &Script) -> Vec<Outcome> {
-    explain(script).topology_changes.iter().map(|change| change.outcome).collect()
+    details(script).topology_changes.iter().map(|change| change.outcome).collect()
 }
 
 /// Offers `new` to a group that has the topology `old`, and returns the differences.
 fn diff(topics: &str, old: &str, new: &str) -> String {
     let mut script = Script::new();
     run(&mut script, &format!("{topics}\ntopology {old}\nJ A pA\ncreate-topics\ntopology {new}\nJ B pB"));
-    let group = explain(&script);
+    let group = details(&script);
     let diff = &group.topology_changes[0].diff;
     let mut out = String::new();
     for difference in &diff.differences.first {
@@ -196,7 +200,7 @@ fn difference_to_a_large_topology_is_bounded() {
         &mut script,
         &format!("topic in 1\nJ A pA\ntopology {long_id}: source=in changelog={}\nJ B pB", stores.join(",")),
     );
-    let group = explain(&script);
+    let group = details(&script);
     let diff = &group.topology_changes[0].diff;
     assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (200, 303));
     let text = format!("{diff:?}");
@@ -210,10 +214,10 @@ fn added_source_partitions_list_every_mismatched_topic_of_an_empty_group() {
         &mut script,
         "topic in 2\ntopology 0: source=in sink=r 1: repartition=r changelog=c\nJ A pA\ncreate-topics\nL A",
     );
-    assert_eq!(explain(&script).mismatched_topics, None);
+    assert_eq!(details(&script).mismatched_topics, None);
     run(&mut script, "topic in +3");
     let found: Vec<String> =
-        explain(&script).mismatched_topics.unwrap().first.iter().map(ToString::to_string).collect();
+        details(&script).mismatched_topics.unwrap().first.iter().map(ToString::to_string).collect();
     assert_eq!(
         found,
         ["c", "r"].map(|name| format!("Topic {name} has a partition count of 2, but the topology needs 3."))
@@ -224,9 +228,9 @@ fn added_source_partitions_list_every_mismatched_topic_of_an_empty_group() {
 fn topology_cannot_run_without_its_source_topic() {
     let mut script = Script::new();
     run(&mut script, "topic in 2\ntopology 0: source=in changelog=c\nJ A pA\nL A");
-    assert!(explain(&script).can_run);
+    assert!(details(&script).can_run);
     run(&mut script, "topic in gone");
-    assert!(!explain(&script).can_run);
+    assert!(!details(&script).can_run);
 }
 
 #[test]
@@ -245,7 +249,9 @@ fn standby_in_another_process_does_not_hold_up_an_active_task() {
          H B 3",
     );
     let explained = explain(&script);
-    let [MemberWait::Release { tasks, holders }] = &explained.members[2].waits[..] else { panic!("{explained:?}") };
-    assert!(!tasks.is_disjoint(&explained.members[1].tasks.standby), "{explained:?}");
+    let [MemberWait::Release { partitions: tasks, holders }] = &explained.members[2].waits[..] else {
+        panic!("{explained:?}")
+    };
+    assert!(!tasks.is_disjoint(&details(&script).members[1].assigned.standby), "{explained:?}");
     assert_eq!(holders.iter().map(ToString::to_string).collect::<Vec<_>>(), ["A"]);
 }

@@ -4,7 +4,7 @@
 use streamkeeper_base::types::Lsn;
 
 use super::Script;
-use super::explain::{explain, run};
+use super::explain::{details, run};
 
 const UNSAFE: &str = "STREAMS_INVALID_TOPOLOGY The changed topology may lose or mix data.";
 
@@ -84,7 +84,7 @@ fn change_is_accepted_only_if_all_data_keeps_its_place() {
         let is_unsafe = expected != "none";
         assert_eq!(join(&mut script, offsets).contains(UNSAFE), is_unsafe, "{case}");
         assert_eq!(is_accepted(&script), !is_unsafe, "{case}");
-        let group = explain(&script);
+        let group = details(&script);
         let hazards = group.topology_changes[0].diff.hazards.first.iter();
         let found: Vec<_> = hazards.map(|hazard| format!("{:?} {}", hazard.kind, hazard.topic)).collect();
         assert_eq!(found.join(", "), if is_unsafe { expected } else { "" }, "{case}");
@@ -97,7 +97,7 @@ fn hazards_of_a_large_topology_are_bounded() {
     let old = format!("0: source=in sink=r 1: repartition=r changelog={}", stores.join(","));
     let mut script = running(&old, "0: source=in");
     assert!(join(&mut script, "r 0 5 9").contains(UNSAFE));
-    let group = explain(&script);
+    let group = details(&script);
     let hazards = &group.topology_changes[0].diff.hazards;
     assert_eq!((hazards.first.len(), hazards.omitted_count), (200, 301));
 }
@@ -281,7 +281,7 @@ fn changed_topology_has_the_size_limit_of_a_first_one() {
     script.command("L A");
     script.harness.env.limits.decision_bytes = 20_000;
     assert!(script.command("J B pB").contains("exceeds 20000 bytes"));
-    assert!(explain(&script).topology_changes.is_empty());
+    assert!(details(&script).topology_changes.is_empty());
     script.harness.env.limits.decision_bytes = 40_000;
     script.command("J B pB");
     assert!(is_accepted(&script));

@@ -1,0 +1,119 @@
+//! A group's lag in a partition. The metrics, the web UI, `explain`, the waits and the fixtures all take it from here.
+//!
+//! They differ in two documented ways. Without a committed offset, the sampler counts from the member's first fetch,
+//! and a wait or a fixture from the log start offset. Only the latter read the log, to find out whether the lag is
+//! nothing but transaction markers and aborted records.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use streamkeeper_base::types::{Offset, TopicImage, TopicName, TopicPartition};
+use streamkeeper_runtime::Handle;
+use streamkeeper_state::coordinator::stats::{GroupStats, Position};
+use streamkeeper_storage::log::{Bounds, PartitionLog};
+
+use crate::waits::reasons;
+use crate::waits::records::has_records_from;
+
+/// The lag of a group in a partition.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PartitionLag {
+    pub partition: i32,
+    pub committed: Option<i64>,
+    /// The first offset that the group has yet to read and that has not been deleted. May be beyond the log end.
+    pub start: i64,
+    /// The number of offsets left to read.
+    pub lag: i64,
+}
+
+impl PartitionLag {
+    /// Compares a position with the offsets of its `log`. Without a committed offset, the lag counts from `first_read`.
+    pub fn new(position: &Position, first_read: i64, log: Range<i64>) -> Self {
+        let start = position.offset.unwrap_or(first_read).max(log.start);
+        let lag = log.end.saturating_sub(start).saturating_sub(position.completed_count).max(0);
+        Self { partition: position.partition, committed: position.offset, start, lag }
+    }
+}
+
+/// A partition that a group reads, with the current state of its log.
+#[derive(Clone)]
+pub struct InputPartition {
+    pub topic: TopicName,
+    pub id: TopicPartition,
+    pub position: Position,
+    pub bounds: Bounds,
+    /// `None` if the partition has never been written to or fetched.
+    pub(crate) log: Option<Arc<PartitionLog>>,
+}
+
+impl InputPartition {
+    pub(crate) fn new(handle: &Handle, topic: &TopicImage, position: Position) -> Self {
+        let id = TopicPartition { topic_id: topic.id, partition: position.partition };
+        let log = handle.logs().get(id);
+        let bounds = log.as_ref().map(|log| log.bounds()).unwrap_or_default();
+        Self { topic: topic.name.clone(), id, position, bounds, log }
+    }
+
+    /// The partitions that are assigned to a group or have a committed offset, sorted by topic and partition.
+    pub fn all_of(handle: &Handle, group: &GroupStats) -> Vec<Self> {
+        group.positions().map(|(topic, position)| Self::new(handle, topic, position.clone())).collect()
+    }
+
+    fn offset_lag(&self) -> PartitionLag {
+        PartitionLag::new(&self.position, 0, self.bounds.log_start.0..self.bounds.high_watermark.0)
+    }
+
+    /// The number of offsets left to read. It is 0 if only transaction markers and aborted records are left.
+    pub async fn lag(&self) -> i64 {
+        let PartitionLag { start, lag, .. } = self.offset_lag();
+        match &self.log {
+            Some(log) if lag > 0 && has_records_from(log, Offset(start)).await => lag,
+            _ => 0,
+        }
+    }
+
+    /// Whether the group has records left, or an offset that is about to change or beyond the log end.
+    pub(crate) async fn is_behind(&self) -> bool {
+        self.position.is_pending || self.is_beyond_end() || self.lag().await > 0
+    }
+
+    /// See [`PartitionLag::start`].
+    pub(crate) fn start(&self) -> Offset {
+        Offset(self.offset_lag().start)
+    }
+
+    /// The number of offsets that have been deleted after the committed one.
+    pub(crate) fn deleted_count(&self) -> i64 {
+        let committed = self.position.offset.filter(|_| !self.position.is_pending);
+        committed.map_or(0, |offset| self.start().0 - offset)
+    }
+
+    /// The number of offsets between the start and the log end, in either direction.
+    pub(crate) fn distance(&self) -> u64 {
+        self.start().0.abs_diff(self.bounds.high_watermark.0)
+    }
+
+    pub(crate) fn is_beyond_end(&self) -> bool {
+        self.start() > self.bounds.high_watermark
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        reasons::position(&self.topic, &self.position, self.bounds.high_watermark.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lag_leaves_out_deleted_skipped_and_completed_offsets() {
+        let lag = |offset, first_read, completed_count| {
+            let position = Position { offset, completed_count, ..Position::default() };
+            let PartitionLag { start, lag, .. } = PartitionLag::new(&position, first_read, 10..20);
+            (start, lag)
+        };
+        assert_eq!([lag(Some(15), 18, 0), lag(Some(3), 0, 0), lag(Some(25), 0, 0)], [(15, 5), (10, 10), (25, 0)]);
+        assert_eq!([lag(None, 0, 0), lag(None, 18, 0), lag(Some(15), 0, 2)], [(10, 10), (18, 2), (15, 3)]);
+    }
+}
