@@ -10,6 +10,7 @@ pub(super) mod classic_requests;
 pub(super) mod config;
 mod counts;
 pub(super) mod epochs;
+pub mod explain;
 pub mod findings;
 mod group;
 pub mod history;
